@@ -1,4 +1,4 @@
-"""The ways into a network: snap sync, an older chain, and several clusters from one command."""
+"""The ways into a network: snap sync, and several clusters from one command."""
 
 import re
 import threading
@@ -24,9 +24,7 @@ from tests.followers.sources import changing, source
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.json_rpc import JsonRpc
 from tests.processes.operator import Operator
-from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_pruning import first_kept
-from tests.releases.stored import unpack
 
 pytestmark = pytest.mark.processes
 
@@ -71,34 +69,6 @@ def test_snap_sync_joins_a_pruned_chain_despite_a_wrong_state_and_an_interruptio
                 queries = [("eth_getProof", (each, ["0x0"], head)) for each in created]
                 assert load.rpc.request_all(queries) == JsonRpc(producer.url).request_all(queries)
                 succeeds(follower, "audit")
-
-
-def test_the_chain_of_a_release_gets_a_producer_and_is_followed_with_trust(tmp_path):
-    (tmp_path / "old").mkdir()
-    with RunningCluster(unpack("b273210", tmp_path / "old")) as producer:
-        genesis = producer.data_dir / "genesis.json"
-        code, said = run_script(
-            "run_cluster",
-            "--data-dir",
-            tmp_path / "refused",
-            "--genesis",
-            genesis,
-            "--follow",
-            producer.url,
-        )
-        assert (code != 0, "--trust" in said) == (True, True), said
-        wait_for(
-            lambda: (
-                Operator(producer).run_script("change_rules", "--producer", "new", "--yes")[0] == 0
-            ),
-            "no producer",
-        )
-        wait_for(lambda: network_of(producer)["producer"], "the change never holds")
-        with follower_of(
-            producer, tmp_path, "--trust", network_of(producer)["producer"]
-        ) as follower:
-            assert catch_up(follower, producer) > 0
-            succeeds(follower, "audit", "--all")
 
 
 def test_one_command_runs_three_clusters(tmp_path):

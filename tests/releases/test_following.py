@@ -1,4 +1,4 @@
-"""Clusters of this release and of the last one follow each other, as far as they can."""
+"""Clusters of this release and of earlier ones follow each other, as far as they can."""
 
 import pytest
 
@@ -6,17 +6,21 @@ from tests.followers.clusters import (
     catch_up,
     cluster_in,
     devnet_with,
+    follower_of,
     head_of,
     launcher_of,
     log_of,
     network_of,
     pay_at,
+    run_script,
     succeeds,
 )
 from tests.patience import wait_for
 from tests.processes.operator import Operator
+from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_pruning import first_kept
 from tests.releases.last_release import OLD
+from tests.releases.stored import unpack
 
 pytestmark = pytest.mark.processes
 
@@ -77,3 +81,31 @@ def test_the_forks_are_known_when_the_block_before_the_rise_is_pruned(tmp_path, 
         wait_for(lambda: first_kept(cluster) > rise + 40, "the chain isn't pruned")
     with cluster_in(tmp_path, "chain") as cluster:  # its gateway has no old block in its memory
         assert cluster.rpc("eth_config") == forks
+
+
+def test_the_chain_of_a_release_gets_a_producer_and_is_followed_with_trust(tmp_path):
+    (tmp_path / "old").mkdir()
+    with RunningCluster(unpack("b273210", tmp_path / "old")) as producer:
+        genesis = producer.data_dir / "genesis.json"
+        code, said = run_script(
+            "run_cluster",
+            "--data-dir",
+            tmp_path / "refused",
+            "--genesis",
+            genesis,
+            "--follow",
+            producer.url,
+        )
+        assert (code != 0, "--trust" in said) == (True, True), said
+        wait_for(
+            lambda: (
+                Operator(producer).run_script("change_rules", "--producer", "new", "--yes")[0] == 0
+            ),
+            "no producer",
+        )
+        wait_for(lambda: network_of(producer)["producer"], "the change never holds")
+        with follower_of(
+            producer, tmp_path, "--trust", network_of(producer)["producer"]
+        ) as follower:
+            assert catch_up(follower, producer) > 0
+            succeeds(follower, "audit", "--all")
