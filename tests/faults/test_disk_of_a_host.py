@@ -83,9 +83,9 @@ def test_the_power_of_one_host_is_cut_and_nothing_acknowledged_is_lost(
     for _ in range(ROUNDS):
         rounds.go_on()
         with cluster.launcher_paused():
-            disk.image.cut_power()
-            for name in host:
+            for name in host:  # first, or one could confirm a sync that only seems to succeed
                 os.kill(cluster.pid(name), signal.SIGKILL)
+            disk.image.cut_power()
             rounds.measure("the power of a host is cut", host)
             disk.unbind()
             disk.image.restore_power()

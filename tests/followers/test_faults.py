@@ -74,8 +74,9 @@ def test_a_power_cut_on_either_side_loses_no_receipt(tmp_path, side):
             victim = producer if side == "producer" else follower
 
             def cut():
-                disk.cut_power()
+                # A process that outlived the disk could pass on a block whose sync only seems to succeed.
                 victim.kill_descendants()
+                disk.cut_power()
                 disk.restore_power()
                 victim.start()
 
