@@ -17,7 +17,7 @@ from tests.faults.test_kill import check_books, pending_fees, wait_for_progress
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS, Crowd, Node
 from tests.processes.json_rpc import JsonRpc
-from tests.processes.payers import pay
+from tests.processes.payers import ask, pay
 
 CLIENTS, HASTY = 3, 1
 PROBERS: Final = [ACCOUNTS[number] for number in (9, 4, 3, 8)]
@@ -62,9 +62,7 @@ class Rounds:
         crowd.check_nonces()
         crowd.check_money(pending_fees(data_dir))
         crowd.check_order()
-        wait_for(lambda: _is_healed(self._urls[0]), "some replicas don't work again")
-        reached = int(JsonRpc(self._urls[0]).request("eth_blockNumber"), 16)
-        wait_for(lambda: _is_at_rest(self._urls[0]), "blocks keep coming")
+        reached = wait_until_settled(self._urls[0])
         stop()
         check_books(data_dir, whole=True)
         sys.stdout.write(
@@ -78,6 +76,18 @@ class Rounds:
         return reached
 
 
+def wait_until_settled(url: str) -> int:
+    """Wait until every replica works, and the chain is at rest. Returns a block from when all worked."""
+    wait_for(lambda: _is_healed(url), "some replicas don't work again")
+    reached = _head(url)
+    wait_for(lambda: _is_at_rest(url), "blocks keep coming")
+    return reached
+
+
+def _head(url: str) -> int:
+    return int(ask(JsonRpc(url), "eth_blockNumber"), 16)
+
+
 def _is_healed(url: str) -> bool:
     """Whether every replica works, so that the audit checks all of them."""
     shards = JsonRpc(url).request("qp_getCluster")["shards"]
@@ -87,9 +97,9 @@ def _is_healed(url: str) -> bool:
 
 def _is_at_rest(url: str) -> bool:
     """Whether the quick blocks after the last transaction are over. During those, replicas stop at different ones."""
-    before = JsonRpc(url).request("eth_blockNumber")
+    before = _head(url)
     time.sleep(2 * CONFIRMATION_MS / 1_000)
-    return bool(JsonRpc(url).request("eth_blockNumber") == before)
+    return _head(url) == before
 
 
 def _probe(url: str, prober: LocalAccount) -> None:

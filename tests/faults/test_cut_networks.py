@@ -107,9 +107,9 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(900 + 60 * ROUNDS)]
 def test_the_chain_goes_on_and_loses_nothing_when_the_network_is_cut(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(json_rpc, "TIMEOUT_S", CLIENT_TIMEOUT_S)
     with RunningHosts(tmp_path) as hosts:
         rounds = Rounds(hosts, [url(host) for host in HOSTS])
+        monkeypatch.setattr(json_rpc, "TIMEOUT_S", CLIENT_TIMEOUT_S)
         for round_number in range(ROUNDS):
             rounds.go_on()
             fault = FAULTS[round_number % len(FAULTS)](hosts)
@@ -119,6 +119,7 @@ def test_the_chain_goes_on_and_loses_nothing_when_the_network_is_cut(
                 rounds.measure(fault.words, [f"gateway-{host - 1}" for host in fault.hosts])
                 commit_more(rounds.crowd)
             hosts.until_whole()
+        monkeypatch.undo()  # the checks ask only once
         rounds.go_on()
         reached = rounds.check(hosts.data(), hosts.stop)
         check_replicas(hosts.data(), shard_count=4, reached=reached)

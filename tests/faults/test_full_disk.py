@@ -72,12 +72,13 @@ def test_a_full_disk_only_stops_new_work(disk: Path) -> None:
             pay(rpc, rich(), payer(shard).address, ETHER)
         processes = [cluster.pid(name) for name in cluster.names()]
         filler = fill(disk, DISK_RESERVE_BYTES // 2)
-        wait_until(lambda: "nearly full" in trouble(cluster))
+        # The master stops the blocks, and a slave may notice before it does.
+        wait_until(lambda: "nearly full" in (cluster.rpc("qp_getCluster")["trouble"] or ""))
         with pytest.raises(Refused, match="nearly full"):
             rpc.request("eth_sendRawTransaction", sign(payer(0), payer(0).address, 1, 0))
-        head = rpc.request("eth_blockNumber")
+        head = int(rpc.request("eth_blockNumber"), 16)
         time.sleep(HEARTBEATS_S)
-        assert rpc.request("eth_blockNumber") == head
+        assert int(rpc.request("eth_blockNumber"), 16) <= head + 1, "only an open epoch may end"
         assert int(rpc.request("eth_getBalance", payer(0).address, "latest"), 16) == ETHER
         filler.unlink()
         wait_until(lambda: not trouble(cluster))

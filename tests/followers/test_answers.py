@@ -7,6 +7,7 @@ import pytest
 import requests
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from tests.conformance.blocks.load import Load
 from tests.followers.clusters import (
     BOB,
@@ -82,7 +83,7 @@ def test_a_wallet_sees_the_producers_pool_through_a_follower(chain):
     waiting = rpc.request("eth_sendRawTransaction", later)
     assert rpc.request("eth_getTransactionByHash", waiting)["blockNumber"] is None
     assert "1" in rpc.request("txpool_contentFrom", alice.address)["queued"]
-    receipt = rpc.request("eth_sendRawTransactionSync", first)
+    receipt = rpc.request("eth_sendRawTransactionSync", first, SYNC_WAIT_MS_MAX)
     assert int(receipt["blockNumber"], 16) <= head_of(chain.far)
     assert rpc.request("eth_getTransactionCount", alice.address, "pending") == "0x2"
     assert wait_for(lambda: rpc.request("eth_getTransactionReceipt", waiting), "no receipt")

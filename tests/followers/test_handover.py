@@ -100,6 +100,7 @@ def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_r
         heir.start()
         assert f"has blocks {common + 1} to {last}" in fails(heir, *appoint)
         assert "withdrawn: for block 500" in succeeds(heir, *appoint, "--force")
+        wait_for(lambda: head_of(heir) > common, "no block records the appointment")
         assert heir.rpc("qp_getRules")["upcoming"] == []
 
         old.start()

@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(1_800)]
 LET_HOST_3_LEAD_ETCD = """
 etcdctl="etcdctl --endpoints=10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 --user=root:$(cat data/etcd/password)"
 etcdctl="$etcdctl --cacert=data/etcd/cert.pem --cert=data/etcd/cert.pem --key=data/etcd/key.pem"
+etcdctl="$etcdctl --dial-timeout=60s --command-timeout=60s"
 $etcdctl move-leader $($etcdctl member list | grep -F //10.0.0.3: | cut -d, -f1)
 """
 """Losing etcd's leader is the harder case: the others answer nobody until they have elected another."""

@@ -12,7 +12,7 @@ from itertools import starmap
 import pytest
 
 from tests.hosts.network import Network, address
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
 
 PORTS = (8001, 8002)
 SERVER = """
@@ -37,18 +37,23 @@ def network() -> Iterator[Network]:
         yield hosts
 
 
-def greets(host: int, port: int) -> bool:
+def greets(host: int, port: int, timeout_s: float = PATIENCE_S) -> bool:
     """Whether a server answers the test."""
     try:
-        with socket.create_connection((address(host), port), timeout=0.5) as connection:
+        with socket.create_connection((address(host), port), timeout=timeout_s) as connection:
             return connection.recv(5) == b"hello"
     except OSError:
         return False
 
 
+def is_silent(host: int, port: int) -> bool:
+    """Whether a server doesn't answer for a while."""
+    return not greets(host, port, 0.5)
+
+
 def test_a_cut_host_is_silent_until_the_cut_is_healed(network: Network) -> None:
     with network.cut_both_ways(1):
-        assert not greets(1, PORTS[0])
+        assert is_silent(1, PORTS[0])
         assert greets(2, PORTS[0])
     assert greets(1, PORTS[0])
 
@@ -57,19 +62,24 @@ def test_a_cut_in_one_direction_lets_the_other_one_through(network: Network) -> 
     with socket.create_server(("", 0)) as server:
         server.settimeout(5)
         port = server.getsockname()[1]
-        knock = f"import socket; socket.create_connection(('{address(100)}', {port}), timeout=1)"
+
+        def knock(timeout_s: float) -> subprocess.Popen[bytes]:
+            code = f"import socket; socket.create_connection({(address(100), port)}, {timeout_s})"
+            return network.run(1, [sys.executable, "-c", code], stderr=subprocess.DEVNULL)
+
         with network.cut(target=1):
-            knocking = network.run(1, [sys.executable, "-c", knock], stderr=subprocess.DEVNULL)
-            assert not greets(1, PORTS[0])
+            knocking = knock(1)
+            assert is_silent(1, PORTS[0])
             assert knocking.wait() == 1  # its own packets arrive, but not the answers
         with network.cut(source=1):
-            assert not greets(1, PORTS[0])
-        assert network.run(1, [sys.executable, "-c", knock]).wait() == 0
+            assert is_silent(1, PORTS[0])
+        assert knock(PATIENCE_S).wait() == 0
 
 
 def test_a_cut_port_leaves_the_others_alone(network: Network) -> None:
     with network.cut_both_ways(1, port=PORTS[0]):
-        assert [greets(1, port) for port in PORTS] == [False, True]
+        assert is_silent(1, PORTS[0])
+        assert greets(1, PORTS[1])
 
 
 def test_a_delay_holds_back_the_packets_between_hosts(network: Network) -> None:

@@ -57,7 +57,9 @@ def test_changing_the_clock_delays_no_transaction_and_moves_no_timestamp(tmp_pat
                 _wait_for_a_later_time(cluster)
             health = requests.get(f"{cluster.url}/health", timeout=60)
             assert "warning: the master's clock is 365 days ahead" in health.text
-            metrics = requests.get(f"{cluster.url}/metrics", timeout=60).text
+            metrics = wait_for(
+                lambda: _metrics_with_the_masters(cluster), "the master is left out"
+            )
             assert "quarkparsec_clock_warning 1" in metrics
             ahead_s = float(metrics.split("\nquarkparsec_clock_ahead_seconds ")[1].split()[0])
             assert abs(ahead_s - YEAR_S) < HOUR_S
@@ -116,6 +118,12 @@ def _confirm(cluster: RunningCluster, clock: Path) -> None:
 def _wait_for_a_later_time(cluster: RunningCluster) -> None:
     before_s = _timestamp(cluster, "latest")
     wait_for(lambda: _timestamp(cluster, "latest") > before_s, "the chain's time stands still")
+
+
+def _metrics_with_the_masters(cluster: RunningCluster) -> str:
+    """A scrape; "" if it has left out the master, as it does with one that is slow to answer."""
+    text = requests.get(f"{cluster.url}/metrics", timeout=60).text
+    return text if "\nquarkparsec_clock_ahead_seconds " in text else ""
 
 
 def _is_ahead(cluster: RunningCluster) -> bool:

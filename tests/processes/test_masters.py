@@ -112,7 +112,9 @@ def refuses(rpc: JsonRpc, method: str) -> bool:
 def test_a_master_with_an_emptied_disk_is_complete_before_it_leads(
     cluster: RunningCluster, tmp_path: Path
 ) -> None:
-    before = JsonRpc(cluster.url).request("eth_getBlockByNumber", "0x1", False)
+    before = wait_for(
+        lambda: JsonRpc(cluster.url).request("eth_getBlockByNumber", "0x1", False), "no block"
+    )
     emptied, other = sorted({"master-0", "master-1", "master-2"} - {leader(cluster)})
     with cluster.launcher_paused():
         pid = cluster.pid(emptied)

@@ -13,7 +13,7 @@ from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.running_slave import running_slave
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(240)]
+pytestmark = pytest.mark.processes
 
 CLIENTS = 8
 

@@ -119,15 +119,23 @@ def home_of(account: LocalAccount) -> int:
 def test_a_process_answers_while_its_evm_is_busy(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     endless = send(w3, ALICE, data=DAWDLING, **FEES)["contractAddress"]
-    poison = [start(w3, BOB, to=endless, gas=GAS, **DEAR) for _ in range(3)]
+    poison: list[bytes] = []
     heads = Counter()
-    while w3.eth.get_transaction_count(BOB.address) < w3.eth.get_transaction_count(
-        BOB.address, "pending"
-    ):
-        heads[w3.eth.block_number] += 1
-    assert [wait(w3, each)["gasUsed"] for each in poison] == [GAS] * 3
-    # The pending nonce comes from the busy slave. If it answered only between blocks, each head would be seen once.
-    assert max(heads.values()) > 2
+
+    def has_answered_within_a_block() -> bool:
+        """Loops are added as they end, because a test that stands still for a moment would miss a few."""
+        done, sent = (
+            w3.eth.get_transaction_count(BOB.address, tag) for tag in ("latest", "pending")
+        )
+        if done < sent:
+            heads[w3.eth.block_number] += 1
+        else:
+            poison.extend(start(w3, BOB, to=endless, gas=GAS, **DEAR) for _ in range(3))
+        # The busy slave tells the pending nonce. If it answered only between blocks, each head would be seen once.
+        return max(heads.values(), default=0) > 2
+
+    wait_for(has_answered_within_a_block, "the slave answers only between blocks", 0)
+    assert {wait(w3, each)["gasUsed"] for each in poison} == {GAS}
 
 
 def said_by_master(cluster: RunningCluster) -> str:

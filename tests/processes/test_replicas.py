@@ -16,6 +16,7 @@ from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.types import ShardId
 from tests.cluster.commands.auditing.test_command import a_wei_more, audit, with_store
+from tests.faults.rounds import wait_until_settled
 from tests.faults.test_kill import check_books
 from tests.patience import wait_for
 from tests.processes.crowd import ACCOUNTS
@@ -63,6 +64,7 @@ def test_replicas_stay_equal_through_a_split_a_failover_and_lost_databases(clust
     kill_a_leader_during_payments(cluster)
     lose_two_replicas(cluster)
     wait_for(lambda: len(set(leaders(cluster))) == REPLICAS, "the leaders aren't spread")
+    wait_until_settled(cluster.url)
     cluster.stop()
     check_replicas(cluster.data_dir, SHARDS)
     check_that_the_audit_names_bad_replicas(cluster)
@@ -91,13 +93,18 @@ def lose_two_replicas(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     receipt = send(w3, ALICE, to=BOB.address, value=1, **FEES)
     first, second, _ = leaders(cluster)[:3]
-    shutil.rmtree(folder(cluster, first, 1))  # a follower's
-    shutil.rmtree(folder(cluster, second, 1))  # the leader's
+    delete(cluster, folder(cluster, first, 1))  # a follower's
+    delete(cluster, folder(cluster, second, 1))  # the leader's
     for slave in (first, second):
         wait_for(folder(cluster, slave, 1).exists, f"{slave} has no replica of shard 1 again")
     leader(cluster)
     send(w3, ALICE, to=BOB.address, value=1, **FEES)
     assert w3.eth.get_transaction_receipt(receipt["transactionHash"]) == receipt
+
+
+def delete(cluster: RunningCluster, database: Path) -> None:
+    """Delete an open database. It is moved first, because a compaction may add and remove files."""
+    shutil.rmtree(database.rename(cluster.data_dir.with_name("deleted")))
 
 
 def check_that_the_audit_names_bad_replicas(cluster: RunningCluster) -> None:

@@ -140,11 +140,10 @@ def test_many_clients_read_and_write_during_splits(tmp_path: Path) -> None:
         operator = Operator(cluster)
         crowd.start()
         for count in (4, 8, 16):
-            before = len(crowd.receipts)
+            enough = len(crowd.receipts) + 60
             operator.reshard(count)
             operator.wait_until_swept()
-            while len(crowd.receipts) < before + 60:
-                crowd.raise_errors()
+            crowd.work_until(lambda enough=enough: len(crowd.receipts) >= enough)
         crowd.stop()
         crowd.check_receipts()
         crowd.check_nonces()

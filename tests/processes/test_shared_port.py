@@ -15,6 +15,7 @@ import pytest
 import requests
 
 from quarkparsec.chain.creation import create_address
+from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from tests.patience import PATIENCE_S, wait_for
 from tests.processes.json_rpc import Refused
 from tests.processes.listener import listening
@@ -102,7 +103,7 @@ def signed(account, nonce, **fields):
 
 def pay(client, to=BOB.address):
     raw = signed(ALICE, client.nonce(ALICE), to=to, value=1)
-    return client.ask("eth_sendRawTransactionSync", raw)
+    return client.ask("eth_sendRawTransactionSync", raw, SYNC_WAIT_MS_MAX)
 
 
 def test_what_one_process_has_acknowledged_is_read_at_once_at_the_others(clients):

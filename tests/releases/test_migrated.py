@@ -7,6 +7,7 @@ from eth_utils import keccak, to_checksum_address
 
 from cluster.local.banner import known_keys
 from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from tests.processes.running_cluster import RunningCluster
 from tests.releases.stored import ENTRY_POINT, MULTICALL, PERMIT2, unpack
 from tests.releases.test_reopen import differing
@@ -65,7 +66,7 @@ def send(cluster, key, to, data="0x", value=0):
         "gasPrice": 10**10,
     }
     raw = account.sign_transaction(fields).raw_transaction.to_0x_hex()
-    receipt = cluster.rpc("eth_sendRawTransactionSync", raw)
+    receipt = cluster.rpc("eth_sendRawTransactionSync", raw, SYNC_WAIT_MS_MAX)
     assert receipt["status"] == "0x1"
     return receipt
 

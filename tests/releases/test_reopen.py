@@ -12,6 +12,7 @@ import requests
 from eth_abi import encode
 
 from quarkparsec.chain.rules import LATEST_REVISION
+from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from tests.conformance.blocks.readers import check_is_true
 from tests.conformance.blocks.shown import Shown
 from tests.patience import PATIENCE_S, wait_for
@@ -95,7 +96,8 @@ def differing(cluster, calls):
 
 def pay(cluster, payment):
     before = int(cluster.rpc("eth_getBalance", payment["to"], "latest"), 16)
-    assert cluster.rpc("eth_sendRawTransactionSync", payment["raw"])["status"] == "0x1"
+    receipt = cluster.rpc("eth_sendRawTransactionSync", payment["raw"], SYNC_WAIT_MS_MAX)
+    assert receipt["status"] == "0x1"
     after = int(cluster.rpc("eth_getBalance", payment["to"], "latest"), 16)
     assert after - before == int(payment["value"], 16)
 
