@@ -24,7 +24,7 @@ from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.transactions import send_raw_transaction_sync
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
+from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, TIMED_OUT, RpcError
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.types import Recipient
 from quarkparsec.wire.connection_limiter import network_of
@@ -120,11 +120,13 @@ def faucet_method(cluster: Node, key: bytes) -> Method:
             limiter.take(now_ms(), recipient, network_of(client.network_address))
             fees = 0, 2 * head.header.base_fee
             gift = Unsigned(cluster.chain_id, nonce, *fees, _GAS_LIMIT, recipient, GIFT_WEI)
-            try:  # a gift that times out is still paid, but doesn't count
+            try:
                 receipt = await send_raw_transaction_sync(
                     cluster, client, sign_dynamic_fee(gift, key), SYNC_WAIT_MS_MAX
                 )
             except QuarkparsecError as error:
+                if isinstance(error, RpcError) and error.code == TIMED_OUT:
+                    raise  # the gift is in the pool and will be paid, so it counts
                 limiter.undo()
                 raise Rejected(f"the faucet can't pay: {error}") from error
             if receipt is not None and receipt["status"] != "0x1":

@@ -4,7 +4,7 @@ import pytest
 
 from cluster.gateway.page.faucet import CLIENT_GIFTS_MAX, PERIOD_MS, GiftLimiter, faucet_method
 from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
-from quarkparsec.jsonrpc.rpc_error import RpcError
+from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, TIMED_OUT, RpcError
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster
 
 
@@ -46,3 +46,11 @@ def test_the_faucet_waits_for_a_slow_block_as_long_as_any_request_may():
     receipt = Door(cluster, methods={faucet.name: faucet}).request(faucet.name, "0x" + "ab" * 20)
     assert receipt["to"] == "0x" + "ab" * 20
     assert [limit_ms for _, _, limit_ms in cluster.waits] == [SYNC_WAIT_MS_MAX]
+
+
+def test_a_gift_that_is_still_in_the_pool_counts():
+    cluster = MemoryCluster()
+    faucet = faucet_method(cluster, bytes([1]) * 32)
+    door = Door(cluster, methods={faucet.name: faucet})
+    codes = [door.refusal(faucet.name, "0x" + "ab" * 20)["code"] for _ in range(2)]
+    assert codes == [TIMED_OUT, LIMIT_EXCEEDED]
