@@ -147,8 +147,7 @@ class Watchdog:
                 pass_fds=port.descriptors if port else (),
                 process_group=0,  # Ctrl-C in the terminal is for the launcher alone; why no session: leveldb.py
             )
-        with contextlib.suppress(OSError):  # the disk is full; nothing depends on this file
-            (self._directory.run / f"{child.name}.pid").write_text(f"{process.pid}\n")
+        _write_pid(self._directory.run / f"{child.name}.pid", process.pid)
         try:
             reason = await self._read_output(child, process)
             return ProcessExit(await process.wait(), reason)
@@ -188,6 +187,14 @@ async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
+
+
+def _write_pid(path: Path, pid: int) -> None:
+    """Overwrite a pid file in place. So a reader never finds it emptied, and a full disk still has room for it."""
+    # Nothing depends on this file.
+    with contextlib.suppress(OSError), path.open("r+b" if path.exists() else "wb") as file:
+        file.write(b"%d\n" % pid)
+        file.truncate()
 
 
 async def _stop(process: asyncio.subprocess.Process) -> None:

@@ -126,7 +126,9 @@ class RunningCluster:
         return sorted(path.stem for path in (self.data_dir / "run").glob("*.pid"))
 
     def pid(self, name: str) -> int:
-        return int((self.data_dir / "run" / f"{name}.pid").read_text() or 0)
+        """The id of a process. Never 0, with which a signal would hit the tests themselves."""
+        path = self.data_dir / "run" / f"{name}.pid"
+        return int(wait_for(path.read_text, f"{path} stays empty").split()[0])
 
     def kill(self, name: str) -> None:
         """kill -9 one process. If the launcher is running, wait until it has restarted the process."""
