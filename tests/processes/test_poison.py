@@ -130,11 +130,12 @@ def test_a_process_answers_while_its_evm_is_busy(cluster: RunningCluster) -> Non
         if done < sent:
             heads[w3.eth.block_number] += 1
         else:
+            assert len(poison) < 15, "the slave answers only between blocks"
             poison.extend(start(w3, BOB, to=endless, gas=GAS, **DEAR) for _ in range(3))
         # The busy slave tells the pending nonce. If it answered only between blocks, each head would be seen once.
         return max(heads.values(), default=0) > 2
 
-    wait_for(has_answered_within_a_block, "the slave answers only between blocks", 0)
+    wait_for(has_answered_within_a_block, "the loops never end", 0)
     assert {wait(w3, each)["gasUsed"] for each in poison} == {GAS}
 
 
