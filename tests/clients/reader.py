@@ -1,7 +1,7 @@
 """Follows a page of the manual as its reader would: types each block of commands, and compares what it prints.
 
-A block of `text` after the commands shows their output. There, `…` stands for anything, and lines may be longer by
-spaces. Commands whose first line says that they keep running get a terminal of their own, until the page ends.
+A block of `text` after the commands shows their output. There, `…` stands for anything, and a table may be padded
+differently. Commands whose first line says that they keep running get their own terminal, until the page ends.
 """
 
 from __future__ import annotations
@@ -47,9 +47,13 @@ def follow(page: str, folder: Path, toolbox: Toolbox) -> int:
 
 def is_shown(shown: str, printed: str) -> bool:
     """Whether a page's output is all that was printed."""
-    pattern = re.escape(shown.strip()).replace("…\\\n", "…").replace("…", ".*")
-    trimmed = "\n".join(line.rstrip() for line in printed.strip().splitlines())
-    return re.fullmatch(pattern, trimmed, re.DOTALL) is not None
+    pattern = re.escape(_unpadded(shown)).replace("…\\\n", "…").replace("…", ".*")
+    return re.fullmatch(pattern, _unpadded(printed), re.DOTALL) is not None
+
+
+def _unpadded(text: str) -> str:
+    """The text with two spaces between a table's columns. Their width depends on cells that differ between runs."""
+    return "\n".join(re.sub(r"  +", "  ", line.rstrip()) for line in text.strip().splitlines())
 
 
 def _on_free_ports(page: str) -> str:
