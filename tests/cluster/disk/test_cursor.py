@@ -92,7 +92,8 @@ def test_only_the_lookups_of_leveldb_make_it_merge_tables(
     tables = {_write_table(store, dict.fromkeys(KEYS[start::2], b"x")) for start in (0, 1)}
     assert set(map(lookup(store), KEYS)) == {b"x"}
     if merges:  # a compaction that gets no core looks like one that is over
-        wait_for(lambda: not tables <= set(store.path.glob("*.ldb")), "no tables are merged")
+        # Look for the new table. The old ones stay if a lookup is reading them when the compaction ends.
+        wait_for(lambda: set(store.path.glob("*.ldb")) - tables, "no tables are merged")
     else:
         wait_for_compactions()
         assert set(store.path.glob("*.ldb")) == tables
