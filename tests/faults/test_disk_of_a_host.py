@@ -43,6 +43,7 @@ class HostDisk:
         """Move the host's data to the disk."""
         for name in self.NAMES:
             shutil.copytree(self._data_dir / name, self.path / name)
+        run("sync", "--file-system", str(self.path))  # the originals were durable, too
         self.bind()
 
     def bind(self) -> None:

@@ -90,7 +90,8 @@ class Crowd:
 
     def check_order(self) -> None:
         """The history has a serial order that agrees with real time."""
-        assert check(self.history) == []
+        anomalies = check(self.history)
+        assert anomalies == [], anomalies
 
     def check_money(self, pending: Mapping[int, int]) -> None:
         """At every block that a client read, the balances add up to the supply.
@@ -110,7 +111,7 @@ class Crowd:
             for cut in cuts
             if (lost := SUPPLY - burned[cut.block] - pending.get(cut.block, 0) - cut.total)
         ]
-        assert missing == []
+        assert missing == [], missing
 
     def check_receipts(self) -> None:
         """Receipts never change, and replaced transactions were never executed."""
@@ -124,7 +125,7 @@ class Crowd:
         for recorder in self.recorders:
             address = recorder.account.address
             blocks = [int(receipt["blockNumber"], 16) for receipt in recorder.receipts]
-            assert blocks == sorted(blocks)
+            assert blocks == sorted(blocks), blocks
             tags = ("latest", "pending")
             counts = self._ask([("eth_getTransactionCount", (address, tag)) for tag in tags])
             assert [int(count, 16) for count in counts] == [recorder.next_nonce] * len(tags)

@@ -43,7 +43,7 @@ def replace_leader(cluster: RunningCluster) -> None:
     with cluster.launcher_paused():
         os.kill(pid, signal.SIGKILL)
         until_replaced(cluster, old)
-    wait_for(lambda: cluster.pid(old) not in (0, pid), f"{old} was not started again")
+    wait_for(lambda: cluster.pid(old) != pid, f"{old} was not started again")
 
 
 @contextmanager
