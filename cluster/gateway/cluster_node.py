@@ -151,7 +151,7 @@ class ClusterNode:
         return os.urandom(32)
 
     async def until_led(self) -> None:
-        """Wait, but not for long, if the master was lost and another one will soon lead."""
+        """Wait, but not for long, until the latest block is known, as after the loss of the master."""
         await self._router.root.until_led()
 
     async def until_started(self) -> None:

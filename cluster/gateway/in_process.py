@@ -41,6 +41,9 @@ class LocalRoot(RootTracker):
     async def run(self) -> None:
         await asyncio.Event().wait()
 
+    async def refresh(self) -> None:
+        """Do nothing: each notice arrives when it is sent."""
+
     async def request(self, query: Message) -> Message:
         return await self._cluster.ask(self.master, query)
 

@@ -109,6 +109,7 @@ async def serve(
     meter = GatewayMeter(name, is_in_master=config == identity.config.gateway_in_master)
     router.root.measure = meter.measure
     router.root.scoreboard = share.scoreboard if share else None
+    router.root.expects_other_gateways = len(identity.config.gateways) > 1
     async with open_node(
         identity, router, takes_unprotected=_takes_unprotected(identity, config)
     ) as node:

@@ -2,13 +2,11 @@
 
 The gateway caches recent root blocks, and asks the master for older ones.
 
-If there are several masters, the last block that a gateway has heard of may be old: its master may have been replaced
-without noticing. So the gateway asks its master twice a second whether it still leads. The answer says for how long
-no other master can lead, and the gateway counts from before it asked. Without that, it doesn't call any block the
-latest.
+It calls a block the latest only while its master's lease holds (cluster/bus/lease_tracker.py).
 
-If several processes serve one port, a client may get a receipt from one, and ask another that hasn't heard of the
-block yet. So each notes its head on their scoreboard, and a request first waits for the highest one there.
+A client may get a receipt from one gateway process, and then ask another that hasn't heard of the block yet.
+Processes that serve one port note their heads on a scoreboard, and a request first waits for the highest one there.
+If there are gateways with other ports, a request first waits for the master's next answer.
 """
 
 from __future__ import annotations
@@ -20,11 +18,12 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
 from cluster.bus.connection import Connection, Credentials
+from cluster.bus.lease_tracker import LeaseTracker
 from cluster.bus.masters import LeadingMaster
 from cluster.config import MasterConfig
 from cluster.driver import awake_or_asleep_ms, now_ms
 from cluster.gateway.port.scoreboard import Scoreboard
-from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
+from cluster.limits import MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput, Unavailable, answer_of
@@ -45,8 +44,6 @@ from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.queries import Encoded, Nothing
 from quarkparsec.wire.root_queries import (
     Follow,
-    Lease,
-    ReadLease,
     ReadRootBlock,
     RemovedLogs,
     RootCommitted,
@@ -87,7 +84,7 @@ class RootTracker:
         self.master = ""
         """The name of the last master that led."""
         self._following: asyncio.Task[None] | None = None
-        """The last request for notices. asyncio itself doesn't keep its tasks."""
+        """What asks the connected master for notices and leases. asyncio itself doesn't keep its tasks."""
         self._trouble = TroubleChanged("", {})
         self._away: Collection[ShardId] | None = None
         """The shards that are away, if the master has said so since it was connected."""
@@ -99,10 +96,9 @@ class RootTracker:
         self.measure: Callable[[], Iterable[Measurement]] = tuple
         """The metrics of this gateway, which the master passes on to the others."""
         self._is_connected: Final = asyncio.Event()
-        self._led_until_ms = 0
-        """Until then, no other master than the connected one can lead."""
-        self._is_led: Final = asyncio.Event()
-        """Set when a master says that it leads."""
+        self._lease: Final = LeaseTracker(has_single_master=len(masters) == 1)
+        self.expects_other_gateways = False
+        """Whether the configuration has gateways with other ports."""
         self._head: RootBlock | None = None
         self.scoreboard: Scoreboard | None = None
         """Set if other processes serve the same port."""
@@ -123,14 +119,15 @@ class RootTracker:
 
     async def run(self) -> None:
         """Stay connected to the leading master until the task is cancelled."""
-        async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(LeadingMaster(self).follow(self._masters, self._credentials))
-            if len(self._masters) > 1:
-                tasks.create_task(self._keep_asking())
+        try:
+            await LeadingMaster(self).follow(self._masters, self._credentials)
+        finally:
+            if self._following is not None:
+                self._following.cancel()
 
     def check_led(self) -> None:
         """Raise Unavailable if another master may have committed blocks that this gateway hasn't heard of."""
-        if not self._knows_latest():
+        if not self._lease.holds():
             raise Unavailable(
                 "no master leads the chain at present, so its latest block isn't known"
             )
@@ -139,12 +136,8 @@ class RootTracker:
 
     async def until_led(self) -> None:
         """Wait until the latest block is known. If it hasn't been for a while, don't wait any longer."""
-        if not self._knows_latest():
-            self._is_led.clear()
-            left_ms = self._led_until_ms + MASTER_RESTART_MS - awake_or_asleep_ms()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(max(0, left_ms) / 1000):
-                    await self._is_led.wait()
+        if self._has_other_gateways() or not self._lease.holds():
+            await self.refresh()
         if self.scoreboard is not None and self._lacks(shown := self.scoreboard.head):
             await self._catch_up(shown)
 
@@ -157,13 +150,11 @@ class RootTracker:
     @property
     def knows_head(self) -> bool:
         """Whether a master that surely leads has named the latest block."""
-        return self._head is not None and self._knows_latest()
+        return self._head is not None and self._lease.holds()
 
     async def refresh(self) -> None:
-        """Hear of all blocks that the master has committed by now. Its answer comes after its notices."""
-        if self._connection is not None:
-            with contextlib.suppress(Unavailable):
-                await self._connection.request(ReadLease())
+        """Hear of all blocks that the master has committed by now, unless none has answered for a while."""
+        await self._lease.until_renewed()
 
     @property
     def is_connected(self) -> bool:
@@ -172,7 +163,7 @@ class RootTracker:
     @property
     def trouble(self) -> TroubleChanged:
         """What stops the chain or some of its shards, according to the master's last report."""
-        if self._trouble.chain or (self.is_connected and self._knows_latest()):
+        if self._trouble.chain or (self.is_connected and self._lease.holds()):
             return self._trouble
         reason = "the master can't be reached" if len(self._masters) == 1 else _LEADERLESS
         return TroubleChanged(reason, self._trouble.shards)
@@ -214,7 +205,7 @@ class RootTracker:
             try:
                 return await master.request(query)
             except Unavailable:
-                still_leads = self._knows_latest() and not master.lost.is_set()
+                still_leads = self._lease.holds() and not master.lost.is_set()
                 if still_leads or awake_or_asleep_ms() > patience_ends_ms:
                     raise
             await asyncio.sleep(SUCCESSOR_POLL_MS / 1000)
@@ -262,6 +253,8 @@ class RootTracker:
     def lost(self, master: Connection) -> None:
         self._connection = self._away = None
         self._is_connected.clear()
+        if self._following is not None:
+            self._following.cancel()
 
     # --- within
 
@@ -275,9 +268,10 @@ class RootTracker:
         except TimeoutError as error:
             raise Unavailable("the master can't be reached") from error
 
-    def _knows_latest(self) -> bool:
-        """Whether no other master can lead than the one that this gateway follows."""
-        return len(self._masters) == 1 or awake_or_asleep_ms() < self._led_until_ms
+    def _has_other_gateways(self) -> bool:
+        """Whether a gateway with another port may have heard of a block first."""
+        own_processes = 1 if self.scoreboard is None else self.scoreboard.processes
+        return self.expects_other_gateways or self._lease.gateways > own_processes
 
     def _lacks(self, number: int) -> bool:
         return number > (0 if self._head is None else self._head.number)
@@ -295,25 +289,10 @@ class RootTracker:
             self._missed = max(self._missed, number)
 
     async def _follow(self, master: Connection) -> None:
-        """Ask for all notices. The lease comes after the head, so that the head is the latest one."""
+        """Ask for all notices, and then for leases. In that order, the head is known before a lease holds."""
         with contextlib.suppress(Unavailable):
             await master.request(Follow())
-            await self._ask_lease(master)
-
-    async def _keep_asking(self) -> None:
-        while True:
-            await asyncio.sleep(LEASE_RENEWAL_MS / 1000)
-            if self._connection is not None:
-                with contextlib.suppress(Unavailable):
-                    await self._ask_lease(self._connection)
-
-    async def _ask_lease(self, master: Connection) -> None:
-        """Ask a master for how long it surely leads. Raises Unavailable."""
-        began_ms = awake_or_asleep_ms()
-        answer = await master.request(ReadLease(), timeout_ms=2 * LEASE_RENEWAL_MS)
-        if isinstance(answer, Lease) and master is self._connection:
-            self._led_until_ms = began_ms + answer.left_ms
-            self._is_led.set()
+        await self._lease.keep_asking(master)
 
     def _new_head(self, encoded: bytes) -> RootBlock:
         return RootBlock.decode(encoded)

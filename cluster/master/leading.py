@@ -259,7 +259,7 @@ class Master:
                 await self._poller.hear(message.packed)
                 return Nothing()
             case ReadLease():
-                return Lease(self._left_ms())
+                return Lease(self._left_ms(), len(self._gateways))
             case ReadMeasurements():
                 return await self._measure(connection)
             case Follow():

@@ -27,6 +27,8 @@ class Lease(BusMessage, frozen=True):
     """No other master can lead before this time is over. It began when the query was sent, or later."""
 
     left_ms: int
+    gateways: int = 0
+    """How many gateway processes follow the master. Release 0.3.0 doesn't say."""
 
 
 class Follow(BusMessage, frozen=True):

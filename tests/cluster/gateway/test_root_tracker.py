@@ -1,11 +1,13 @@
-"""A gateway calls a block the latest only while no other master than its own can lead."""
+"""A gateway calls a block the latest only if no other master can lead, and no other gateway shows a later one."""
 
 from __future__ import annotations
 
 import asyncio
+from contextlib import asynccontextmanager
 
 import pytest
 
+from cluster.bus import lease_tracker
 from cluster.bus.connection import Connection, listen
 from cluster.config import MasterConfig
 from cluster.gateway import root_tracker
@@ -29,13 +31,24 @@ class Master:
 
     def __init__(self) -> None:
         self.left_ms = 60_000
+        self.gateways = 1
+        self.head = 7
+        """A gateway hears of it only with the next lease, as if the notice were on its way."""
+        self.questions = 0
+        self.answers = asyncio.Event()
+        """While it isn't set, the answers are on their way."""
+        self.answers.set()
 
     async def opened(self, connection: Connection) -> None:
         connection.notify(Leading(1))
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         if isinstance(message, ReadLease):
-            return Lease(self.left_ms)
+            self.questions += 1
+            head = self.head
+            await self.answers.wait()
+            connection.notify(RootCommitted(root_block(head, summary(0)).encode(), backlog_ms=40))
+            return Lease(self.left_ms, self.gateways)
         if isinstance(message, Follow):
             connection.notify(RootCommitted(root_block(7, summary(0)).encode(), backlog_ms=40))
             return Nothing()
@@ -63,8 +76,8 @@ def is_led(tracker: RootTracker) -> bool:
 def test_the_latest_block_is_known_only_while_the_lease_holds(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(root_tracker, "MASTER_RESTART_MS", 500)
-    monkeypatch.setattr(root_tracker, "awake_or_asleep_ms", loop_ms)
+    monkeypatch.setattr(lease_tracker, "MASTER_RESTART_MS", 500)
+    monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", loop_ms)
 
     async def scene() -> None:
         names = MasterConfig("one", "127.0.0.1", free_port()), MasterConfig("two", "127.0.0.1", 1)
@@ -100,13 +113,109 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
     run_steadily(scene())
 
 
-def test_a_single_master_is_never_asked() -> None:
+def test_the_block_of_a_single_master_is_the_latest_without_a_lease() -> None:
     master = MasterConfig("one", "127.0.0.1", 1)
     tracker = RootTracker(
         (master,), credentials(GATEWAY), lambda _: None, lambda _: None, lambda _: None
     )
     assert is_led(tracker)
     run_steadily(asyncio.wait_for(tracker.until_led(), 1))
+
+
+@pytest.fixture
+def following(monkeypatch):
+    """Starts a master, and a tracker that has had its first lease. Further masters are away."""
+    monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", loop_ms)
+
+    @asynccontextmanager
+    async def start(masters=1, gateways=2):
+        places = [
+            MasterConfig("one", "127.0.0.1", free_port()),
+            MasterConfig("two", "127.0.0.1", 1),
+        ]
+        tracker = RootTracker(places[:masters], credentials(GATEWAY), *[lambda _: None] * 3)
+        master, me = Master(), credentials(Peer(Role.MASTER, "one"))
+        master.gateways, master.left_ms = gateways, 2_000
+        server = await listen("127.0.0.1", places[0].port, me, master)
+        running = asyncio.create_task(tracker.run())
+        while not master.questions:  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(0.01)
+        await asyncio.sleep(0.01)
+        try:
+            yield master, tracker
+        finally:
+            running.cancel()
+            await asyncio.gather(running, return_exceptions=True)
+            server.close()
+
+    return start
+
+
+@pytest.mark.parametrize("masters", [1, 2])
+@pytest.mark.parametrize("source", ["configuration", "master"])
+def test_a_request_sees_the_block_that_a_gateway_with_another_port_may_have_shown(
+    following, masters, source
+) -> None:
+    async def scene() -> None:
+        async with following(masters, 2 if source == "master" else 1) as (master, tracker):
+            tracker.expects_other_gateways = source == "configuration"
+            master.head, began_ms = 8, loop_ms()
+            await tracker.until_led()
+            assert tracker.head().number == 8
+            assert loop_ms() - began_ms < 100, "it doesn't wait for the regular renewal"
+
+    run_steadily(scene())
+
+
+def test_requests_share_the_first_question_that_is_sent_after_they_arrive(following) -> None:
+    async def head_seen(tracker: RootTracker) -> int:
+        await tracker.until_led()
+        return tracker.head().number
+
+    async def scene() -> None:
+        async with following() as (master, tracker):
+            master.answers.clear()
+            master.questions = 0
+            early = asyncio.create_task(head_seen(tracker))
+            await asyncio.sleep(0.01)
+            master.head = 8
+            late = asyncio.gather(*(head_seen(tracker) for _ in range(50)))
+            await asyncio.sleep(0.01)
+            master.answers.set()
+            assert await late == [8] * 50
+            assert await early in (7, 8)
+            assert master.questions == 2
+
+    run_steadily(scene())
+
+
+def test_requests_to_the_only_gateway_dont_wait_for_the_master(following) -> None:
+    async def scene() -> None:
+        async with following(gateways=1) as (master, tracker):
+            master.answers.clear()
+            began_ms = loop_ms()
+            await tracker.until_led()
+            assert loop_ms() == began_ms
+
+    run_steadily(scene())
+
+
+@pytest.mark.parametrize(("masters", "knows_latest"), [(1, True), (2, False)])
+def test_only_the_first_requests_wait_for_a_master_that_hangs(
+    following, masters, knows_latest
+) -> None:
+    async def scene() -> None:
+        async with following(masters) as (master, tracker):
+            master.answers.clear()
+            began_ms = loop_ms()
+            await tracker.until_led()
+            assert 4_000 < loop_ms() - began_ms <= 7_000
+            began_ms = loop_ms()
+            await tracker.until_led()
+            assert loop_ms() - began_ms <= 1
+            assert is_led(tracker) is knows_latest
+
+    run_steadily(scene())
 
 
 def behind_one_port() -> list[RootTracker]:
