@@ -1,8 +1,8 @@
 """What the public port answers to GET: a page that says what this is, and whether the cluster works.
 
-`/health` is for load balancers and container managers: 200 if the chain commits new blocks, every shard takes
-part and no transaction starves, and otherwise 503 with the reason. A follower must also have a source, and keep up
-with it.
+`/health` is for load balancers and container managers: 200 if the chain commits new blocks and every shard takes
+part, and otherwise 503 with the reason. A follower must also have a source, and keep up with it. No client may be
+able to make it fail. So a transaction that starves is only a warning, unless no blocks come either.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.node import ClusterView, Node
 
 
 class Page(NamedTuple):
@@ -38,7 +38,7 @@ def page(node: Node, path: str, host: str) -> Page:
     """The page at a path. `host` is where the client found this server."""
     if path == "/health":
         trouble = _trouble(node)
-        return Page(503, f"{trouble}\n") if trouble else Page(200, f"ok\n{_warning(node)}")
+        return Page(503, f"{trouble}\n") if trouble else Page(200, f"ok\n{_warnings(node)}")
     if path == "/":
         url = f"http://{host}/"
         return Page(
@@ -47,10 +47,22 @@ def page(node: Node, path: str, host: str) -> Page:
     return Page(404, "not found: try / or /health; JSON-RPC is a POST to / or /key/<shard key>\n")
 
 
-def _warning(node: Node) -> str:
-    """A line about a clock in doubt. The node works, so a balancer must keep it."""
-    words = node.cluster_view().clock_warning
-    return f"warning: {words}\n" if words else ""
+def _warnings(node: Node) -> str:
+    """Lines about a clock in doubt and a transaction that starves. The node works, so a balancer must keep it."""
+    view = node.cluster_view()
+    found = view.clock_warning, _starvation(view, is_stalled=False)
+    return "".join([f"warning: {words}\n" for words in found if words])
+
+
+def _starvation(view: ClusterView, *, is_stalled: bool) -> str:
+    """The first shard in which a transaction starves, while no blocks come or while they do; "" if there is none."""
+    starved = (
+        f"shard {each.shard_id}: transaction {data(starving.transaction_hash)} could run, "
+        f"but has waited for {starving.waited_s} s"
+        for each in view.shards
+        if (starving := view.starving(each.shard_id)) and starving.is_stalled == is_stalled
+    )
+    return next(starved, "")
 
 
 def _trouble(node: Node) -> str:
@@ -61,12 +73,6 @@ def _trouble(node: Node) -> str:
     except Unavailable as error:
         return str(error)
     shards = (f"shard {each.shard_id}: {each.trouble}" for each in view.shards if each.trouble)
-    starved = (
-        f"shard {each.shard_id}: transaction {data(starving.transaction_hash)} could run, "
-        f"but has waited for {starving.waited_s} s"
-        for each in view.shards
-        if (starving := view.starving(each.shard_id))
-    )
     network = view.network
     behind = ""
     if network.is_syncing and head < network.highest:
@@ -74,4 +80,4 @@ def _trouble(node: Node) -> str:
     elif network.is_syncing:
         behind = f"this follower is at block {head}, and its source is catching up"
     following = network.trouble or behind if network.follows else ""
-    return view.trouble or next(shards, "") or next(starved, "") or following
+    return view.trouble or next(shards, "") or _starvation(view, is_stalled=True) or following

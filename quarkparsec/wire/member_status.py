@@ -44,6 +44,8 @@ class Starving(Struct, frozen=True, array_like=True):
 
     transaction_hash: bytes
     waited_s: CountField
+    is_stalled: bool = True
+    """Whether no block has come for as long. Otherwise, blocks have had other work."""
 
 
 class ReplicaReport(Struct, frozen=True, array_like=True, rename={"reason": "words"}):

@@ -42,7 +42,15 @@ def test_a_cluster_is_healthy_until_something_is_in_trouble(cluster: MemoryClust
     assert page(cluster, "/health", HOST) == (503, "the disk is full\n")
 
 
-def test_a_producer_is_not_healthy_while_a_transaction_starves(cluster: MemoryCluster) -> None:
+def test_a_transaction_that_starves_while_blocks_come_is_only_a_warning(cluster) -> None:
+    starving = Starving(b"\xab" * 32, 31, is_stalled=False)
+    leader = ReplicaView("slave-0", ReplicaStage.LEADING, 0, None, "", starving)
+    cluster.member_status = MemberStatus([], [[leader]])
+    words = f"shard 0: transaction 0x{'ab' * 32} could run, but has waited for 31 s"
+    assert page(cluster, "/health", HOST) == (200, f"ok\nwarning: {words}\n")
+
+
+def test_a_producer_is_not_healthy_while_a_transaction_starves_without_blocks(cluster) -> None:
     cluster.member_status = STARVING_IN_SHARD_1
     words = f"shard 1: transaction 0x{'ab' * 32} could run, but has waited for 31 s\n"
     assert page(cluster, "/health", HOST) == (503, words)

@@ -44,4 +44,6 @@ class StarvationDetector:
         self.longest_ms = max(0, now_ms - min(since_ms.values(), default=now_ms))
         if self.longest_ms < STARVING_MS:
             return None
-        return Starving(min(since_ms, key=since_ms.__getitem__)[0], self.longest_ms // 1000)
+        is_stalled = now_ms - next_block_ms >= STARVING_MS
+        longest = min(since_ms, key=since_ms.__getitem__)[0]
+        return Starving(longest, self.longest_ms // 1000, is_stalled)

@@ -73,7 +73,14 @@ def test_the_wait_begins_with_the_first_block_that_the_settings_allow() -> None:
     assert detector.look(1_000, CHEAP, 60_000) is None
     assert detector.longest_ms == 0
     assert detector.look(60_000 + STARVING_MS - 1, CHEAP, 120_000) is None
-    assert detector.look(60_000 + STARVING_MS, CHEAP, 120_000) == Starving(signed().hash, 30)
+    found = detector.look(60_000 + STARVING_MS, CHEAP, 120_000)
+    assert found == Starving(signed().hash, 30, is_stalled=False)
+
+
+def test_the_chain_has_stalled_only_if_no_block_has_come_for_as_long() -> None:
+    _, detector = watched(signed())
+    assert not detector.look(STARVING_MS, CHEAP, 1).is_stalled
+    assert detector.look(STARVING_MS + 1, CHEAP, 1).is_stalled
 
 
 @pytest.mark.parametrize("outcome", [{"progress": 128}, {"setbacks": 1}])
