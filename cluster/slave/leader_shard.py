@@ -32,7 +32,7 @@ from quarkparsec.shard.events import (
     SplitDatabase,
 )
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.shard.states import Absent, Idle, Joining, Replaying
+from quarkparsec.shard.states import Absent, Crossing, Idle, Joining, Replaying
 from quarkparsec.shard.txpool.starvation import StarvationDetector
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.epoch import FromShard
@@ -113,6 +113,13 @@ class LeaderShard(OpenShard):
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
         starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
         return ReplicaReport(self.shard_id, ReplicaStage.LEADING, head.epoch, "", starving)
+
+    def close(self) -> None:
+        if isinstance(state := self.machine.state, Crossing):
+            self.driver.stop()
+            with contextlib.suppress(RuntimeError):  # it was closed before
+                self._thread.submit(state.run.end_turn).result()
+        super().close()
 
     def regroup(self, group: ShardGroup) -> bool:
         """Learn which replicas there are. Returns False if the shard can't lead them: it has to be opened again."""

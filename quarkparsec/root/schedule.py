@@ -21,6 +21,7 @@ the hosts are slow changes nothing. Shards get turns in the order in which they 
 
 For a minute after a long epoch with slow work, the pace is *cautious*. The shards of one slave share one interpreter,
 so their times would add up: only one of them takes heavy transactions in each epoch. An epoch with a turn takes none.
+Nobody may pay for a turn, so while other transactions wait, turns get only a small share of that time.
 
 The shards' brokers need tickets for every attempt at an epoch. The master makes a supply of them durable before it
 grants any.
@@ -48,6 +49,9 @@ from quarkparsec.wire.epoch import LaneEnded, Round, Tickets, Work
 
 CAUTION_MS: Final = 60_000
 """For this long after a slow epoch, only one shard of each slave executes heavy transactions at a time."""
+
+TURN_SHARE: Final = 10
+"""While the pace is cautious and other transactions wait, turns take one part in this many of the time."""
 
 LONG_EPOCH_MS: Final = 500
 """An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long."""
@@ -114,6 +118,8 @@ class Pace:
         """The shards in which the last epoch had no time for some transactions, or put them off."""
         self._had_turn = False
         """Whether the last epoch that wasn't light was planned with a turn."""
+        self._turn_due_ms = 0
+        """Until when the cautious pace prefers other waiting transactions to the next turn."""
         self._wanting: Final[dict[ShardId, int]] = {}
         """The shards that have asked for a turn, in that order, with the gas that they have last asked for."""
         self._reports: Collection[LaneEnded] = ()
@@ -126,7 +132,8 @@ class Pace:
         if now_ms < self._light_until_ms:
             return SlowWork()
         is_cautious = now_ms < self._cautious_until_ms
-        turn = None if is_cautious and self._had_turn else self._next_turn(present)
+        gives_way = self._had_turn or (bool(self._behind) and now_ms < self._turn_due_ms)
+        turn = None if is_cautious and gives_way else self._next_turn(present)
         self._had_turn = turn is not None
         if turn is not None:
             takes_heavy = frozenset(() if is_cautious else present)
@@ -174,6 +181,8 @@ class Pace:
         is_long = took_ms >= LONG_EPOCH_MS and (was_heavy or had_turn)
         if is_long or had_turn:
             self._light_until_ms = now_ms + took_ms
+        if had_turn:
+            self._turn_due_ms = self.opened_ms + TURN_SHARE * took_ms
         if is_long:
             self._cautious_until_ms = now_ms + CAUTION_MS
 

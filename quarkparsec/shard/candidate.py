@@ -7,7 +7,7 @@ for each (`lanes/block_time.py`). Transactions that need a turn (`lanes/tickets/
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from enum import IntEnum
 from typing import Final, NamedTuple
 
@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.state.missing import was_stopped
 from quarkparsec.types import Hash32, ShardKey
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.queries import Submission
@@ -27,11 +28,15 @@ most."""
 HEAVY_GAS_MIN: Final = 500_000
 """A transaction with at least this gas limit is heavy. It may run for tens of milliseconds."""
 
+REPEATED_MISSES: Final = 2
+"""A transaction with this many misses has missed again and again."""
+
 MISSES_MAX: Final = 8
 """A transaction with this many misses runs only in a turn from now on. Usual calls have one or two."""
 
 HEAVY_RUN_MISSES: Final = 3
-"""An abandoned run that has used the gas of a heavy transaction counts as this many misses."""
+"""An abandoned run that has used the gas of a heavy transaction counts as this many misses. But every call that needs
+other shards misses once, so a first run counts as one if it has got to its end."""
 
 DELAYS_MAX: Final = 2
 """A transaction with this many delays asks for a turn."""
@@ -55,6 +60,15 @@ class Candidate(Struct, frozen=True, gc=False):
     """How many keys its last turn has used of those that were known before."""
     setbacks: int = 0
     """Counts its turns that have ended without a result, and without more progress than the one before."""
+    unpaid_ms: int = 0
+    """The time that its abandoned runs and its turns have taken."""
+    is_ranked: bool = False
+    """Whether it may never pay, so that its rank in the pool counts instead of its tip (`txpool.ranking`)."""
+
+    @property
+    def keeps_missing(self) -> bool:
+        """Whether its runs have lacked something of other shards again and again, or it needs a turn."""
+        return self.misses >= (REPEATED_MISSES if self.needs else MISSES_MAX)
 
     @property
     def needs_turn(self) -> bool:
@@ -66,12 +80,15 @@ class Candidate(Struct, frozen=True, gc=False):
         """Whether it takes a turn if its shard has one."""
         return self.misses >= MISSES_MAX or self.delays >= DELAYS_MAX
 
-    def abandoned(self, gas_used: int, needs: tuple[Need, ...] | None = None) -> Candidate:
+    def abandoned(
+        self, gas_used: int, needs: tuple[Need, ...] | None = None, took_ms: int = 0
+    ) -> Candidate:
         """The candidate after another abandoned run, with the needs that are known now, if there are new ones."""
         return replace(
             self,
             needs=self.needs if needs is None else needs,
-            misses=self.misses + misses_of(gas_used),
+            misses=self.misses + misses_of(gas_used, needs or (), self.misses),
+            unpaid_ms=self.unpaid_ms + took_ms,
         )
 
 
@@ -87,9 +104,10 @@ def candidates_of(submissions: Iterable[Submission], chain_id: int) -> list[Cand
     ]
 
 
-def misses_of(gas_used: int) -> int:
-    """How many misses an abandoned run counts as."""
-    return HEAVY_RUN_MISSES if gas_used >= HEAVY_GAS_MIN else 1
+def misses_of(gas_used: int, lacking: Sequence[Need], before: int) -> int:
+    """How many misses an abandoned run counts as, if its transaction has had so many before."""
+    is_heavy = gas_used >= HEAVY_GAS_MIN and (before or was_stopped(lacking))
+    return HEAVY_RUN_MISSES if is_heavy else 1
 
 
 class Invalid(NamedTuple):

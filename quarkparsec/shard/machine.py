@@ -141,6 +141,8 @@ class ShardMachine:
         before, waiting = self._state, len(self.pool)
         if transition is not None:
             self._state = transition(self, before, event)
+        if isinstance(before, Crossing) and not isinstance(self._state, Crossing | Building):
+            before.run.drop()
         effects = self._effects.take()
         invariants.check_place(self._state, self._chain, self._term)
         invariants.check_promises(before, event, self._state, effects)

@@ -11,7 +11,7 @@ that have changed since, is left for the next run.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from msgspec.structs import replace
@@ -21,10 +21,11 @@ from quarkparsec.errors import QuarkparsecError
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.types import LockType, Recipient, Slot
-from quarkparsec.wire.borrowing import EntryCopy, Need
+from quarkparsec.wire.borrowing import EntryCopy, Need, is_code
 
 MISSING_MAX: Final = 256
-"""Entries of other shards that one run of a transaction finds missing. Then it stops."""
+"""Accounts and slots of other shards that one run of a transaction finds missing. Then it stops, unless it is in a
+turn."""
 
 STALE_CONTRACTS_MAX: Final = 4_096
 """Contracts of which a shard keeps stale copies. Each takes about 400 bytes."""
@@ -55,7 +56,11 @@ class Missing:
 
     def __init__(self) -> None:
         self.is_scouting = False
+        self.is_limited = True
+        """Whether a run stops at MISSING_MAX. Otherwise only its gas limits it."""
         self._needs: Final[dict[bytes, Need]] = {}
+        self._codes = 0
+        """How many of the needs are codes. Each belongs to an account, and doesn't count."""
 
     def __bool__(self) -> bool:
         return bool(self._needs)
@@ -65,12 +70,16 @@ class Missing:
         self.is_scouting = is_scouting
         if self._needs:
             self._needs.clear()
+            self._codes = 0
 
     def note(self, *needs: Need) -> None:
         """Something is missing. Raises KeysNeeded unless the transaction can run on."""
-        if not self.is_scouting or len(self._needs) >= MISSING_MAX:
+        known = self._needs
+        if not self.is_scouting or (self.is_limited and len(known) - self._codes >= MISSING_MAX):
             raise KeysNeeded(*needs)
-        self._needs.update({need.key: need for need in needs})
+        for need in needs:
+            self._codes += is_code(need.key) and need.key not in known
+            known[need.key] = need
 
     def needs(self, touches: Mapping[bytes, LockType]) -> tuple[Need, ...]:
         """Everything that is missing, with a lock for writing where the transaction has written."""
@@ -80,6 +89,11 @@ class Missing:
                 for key, need in sorted(self._needs.items())
             ]
         )
+
+
+def was_stopped(lacking: Iterable[Need]) -> bool:
+    """Whether a run that has lacked all this was stopped at MISSING_MAX."""
+    return sum(not is_code(need.key) for need in lacking) > MISSING_MAX
 
 
 class StaleCopies:

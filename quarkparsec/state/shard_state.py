@@ -19,6 +19,7 @@ blocks sweep them (`sweeping`).
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import islice
 from typing import Final, NamedTuple
 
 from quarkparsec.cache import Cache, share_of_room
@@ -57,6 +58,7 @@ from quarkparsec.state.tables import (
     code_key,
     encode_epoch,
     storage_key,
+    storage_prefix,
 )
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visibility import seen_in
@@ -203,6 +205,12 @@ class ShardState:
             if code is not None:
                 self._codes.put(code_hash, code)
         return code
+
+    def slots_after(self, recipient: Recipient, last: bytes, count: int) -> list[Slot]:
+        """Up to `count` slots of an account that follow `last`. After a split, they may be garbage."""
+        prefix = storage_prefix(recipient)
+        rows = self._store.scan(prefix + last + b"\0", prefix_stop(prefix))
+        return [Slot(key[len(prefix) :]) for key, _ in islice(rows, count)]
 
     # --- epochs
 

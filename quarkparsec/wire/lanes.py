@@ -63,6 +63,7 @@ class Submitted(Struct, frozen=True, array_like=True):
     misses: CountField = 0
     fields: DecodedFields | None = None
     """The decoded fields of the transaction; None from release 0.3.0."""
+    unpaid_ms: CountField = 0
 
 
 class Submit(Struct, frozen=True, tag=True, array_like=True):
@@ -104,6 +105,7 @@ class NotExecuted(Struct, frozen=True, array_like=True):
     misses: CountField = 0
     progress: CountField = 0
     """How many of the keys that were known before its turn it has used again in that turn."""
+    unpaid_ms: CountField = 0
 
 
 class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
@@ -165,7 +167,7 @@ class Fetch(Struct, frozen=True, tag=True, array_like=True):
 
 
 class Fetched(Struct, frozen=True, tag=True, array_like=True):
-    """The answer to a Fetch."""
+    """The answer to a Fetch. It may have further slots, and lack some codes."""
 
     ticket: CountField
     attempt: CountField

@@ -273,6 +273,7 @@ class Shards:
                 NO_DEADLINE_MS,
                 BlockTime(),
                 Hints(),
+                self.states[each].slots_after,
             )
             for each, draft in drafts.items()
         }

@@ -12,6 +12,7 @@ from quarkparsec.root.schedule import (
     CONFIRMATIONS,
     LONG_EPOCH_MS,
     SLOW_EPOCH_MS,
+    TURN_SHARE,
     Pace,
     SlowWork,
     participants,
@@ -219,6 +220,19 @@ def test_after_a_long_turn_epochs_take_either_a_turn_or_heavy_transactions() -> 
         chosen.append(slow_work(made, START_MS + 2 * LONG_EPOCH_MS))
     assert [each.turn for each in chosen] == [2, None, 2, None]
     assert [sorted(each.takes_heavy) for each in chosen] == [[], [0, 1], [], [2, 3]]
+
+
+def test_after_a_long_turn_waiting_transactions_get_most_of_the_time() -> None:
+    made = pace(50)
+    made.lanes_ended([report(has_run_turn=True)])
+    made.committed(START_MS + LONG_EPOCH_MS, 0)
+    made.lanes_ended([report(2, wants_turn=True), replace(report(3), demand=Demand.PUT_OFF)])
+    due_ms = START_MS + TURN_SHARE * LONG_EPOCH_MS
+    assert [slow_work(made, each).turn for each in (due_ms - 2, due_ms - 1, due_ms)] == [
+        None,
+        None,
+        2,
+    ]
 
 
 def test_an_awaited_block_is_due_even_without_work() -> None:

@@ -85,6 +85,11 @@ def sign(wallet: Wallet, nonce: int, to: Recipient | None, **fields: Any) -> Tra
     return wallet.sign(nonce, to, **(terms | fields))
 
 
+def no_slots(*_: object) -> list[Slot]:
+    """For a shard that sends no pages."""
+    return []
+
+
 def home_of(recipient: Recipient) -> ShardId:
     return shard_of(home_key(recipient), SHARD_COUNT)
 
@@ -281,6 +286,7 @@ class Neighbours:
                 ticket_lane_ms(self.hints[each].round_trips.longest_ms(0), deadline_ms),
                 BlockTime(),
                 self.hints[each],
+                self.states[each].slots_after,
             )
             for each in here
         }

@@ -8,6 +8,7 @@ from quarkparsec.chain.legs import Credit, CreditsFrom
 from quarkparsec.effects import Run, Tick
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.tickets.turn import Turn
 from quarkparsec.state.account import Account
 from quarkparsec.types import Epoch, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import epoch as wire
@@ -318,3 +319,17 @@ def test_a_call_that_needs_a_turn_waits_until_the_rules_have_turns() -> None:
     assert (waiting.candidate.needs_turn, waiting.candidate.needs) == (True, read(NEW))
     (answer,) = ended(driven.open(epoch=2))
     assert (answer.wants, answer.wants_turn) == ((), False)
+
+
+def test_an_abort_gives_a_turn_a_last_job_that_ends_its_run(monkeypatch) -> None:
+    driven, transaction = opened(), wallets(2, 3)[THERE][0].sign(0, NEW, gas_limit=50_000)
+    driven.open_lane(2)
+    submitted = lanes.Submitted(transaction.raw, BOB, 50_000, ShardKey(0), write(BOB))
+    hear(driven, lanes.Submit(1, (submitted,), is_turn=True))
+    ended_runs = []
+    monkeypatch.setattr(Turn, "end_run", lambda turn: ended_runs.append(turn))
+    driven.hold = Run
+    driven.abort()
+    assert not ended_runs
+    driven.do(driven.held.pop())
+    assert (len(ended_runs), driven.state_name()) == (1, "Idle")

@@ -96,9 +96,15 @@ class BlockTime:
         self._begun.add(kind)
         return False
 
-    def count_as_unpaid(self) -> None:
-        """The run that has just ended was abandoned, and its transaction had missed again and again before."""
-        self._unpaid_ms += self._watch.elapsed_ms() - self._since_ms
+    def abandon_run(self, *, is_repeated: bool = False) -> int:
+        """The run that has just ended is undone. Returns the time that it took, rounded up.
+
+        `is_repeated`: whether its transaction had missed again and again before.
+        """
+        took_ms = self._watch.elapsed_ms() - self._since_ms
+        if is_repeated:
+            self._unpaid_ms += took_ms
+        return int(took_ms) + 1
 
     def switch_to(self, kind: Kind) -> None:
         """Charge the time since the last call to the last transaction's kind. From now on, time belongs to `kind`."""

@@ -67,8 +67,8 @@ class BlockDraft:
         """Whether a transaction of this shard's pool still waits for a turn."""
         self.turn_gas = 0
         """The highest gas limit among the transactions that want a turn, as far as lane 1 has seen them."""
-        self.turn_sequences: Final[dict[Recipient, int]] = {}
-        """By sender, the pool's sequence number of its first transaction for the turn."""
+        self.ranks: Final[dict[Recipient, tuple[int, int]]] = {}
+        """By sender, the pool's rank and sequence number of its first transaction that wants a turn or is ranked."""
         self.kept_gas = kept_gas
         """What no other transaction gets until the turn of this epoch has begun here, or lane 2 is over."""
         self.has_run_turn = False
@@ -203,13 +203,10 @@ class BlockDraft:
         """Record that a transaction of this shard's pool waits for a turn. The master hears it after the lane."""
         self.wants_turn = True
 
-    def line_up_for_turn(self, transaction: Transaction, sequence: int) -> None:
-        """Enter a transaction for this epoch's turn, or ask for a later one. `sequence` is its number in the pool."""
+    def line_up_for_turn(self, transaction: Transaction) -> None:
+        """Enter a transaction for this epoch's turn, or ask for a later one."""
         self.turn_gas = max(self.turn_gas, transaction.gas_limit)
-        if self.has_turn:
-            self.turn_sequences.setdefault(transaction.sender, sequence)
-        else:
-            self.wants_turn = True
+        self.wants_turn |= not self.has_turn
 
     def note_turn(self) -> None:
         """Record that this shard locks all shards for a turn."""

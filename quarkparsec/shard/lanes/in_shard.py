@@ -130,8 +130,10 @@ class Taker:
             return PASSED_OVER
         if self._again and self._is_behind(transaction):
             return self._give_another_place(transaction, pooled.label)
-        if candidate.wants_turn and (ending := self._seek_turn(candidate, pooled)) is not None:
-            return ending
+        if candidate.wants_turn or candidate.is_ranked:
+            draft.ranks.setdefault(transaction.sender, (pooled.rank, pooled.sequence))
+            if candidate.wants_turn and (ending := self._seek_turn(candidate)) is not None:
+                return ending
         if transaction.gas_limit > draft.gas_left:
             return self._pass_over(transaction)
         to = transaction.to
@@ -144,13 +146,13 @@ class Taker:
                 return self._defer(candidate)
         return self._choose_lane(candidate, pooled.label)
 
-    def _seek_turn(self, candidate: Candidate, pooled: Pooled) -> NoEffect | None:
+    def _seek_turn(self, candidate: Candidate) -> NoEffect | None:
         """Ask for the turn of lane 2, or take it. None if the transaction tries the usual way meanwhile."""
         draft, transaction = self._draft, candidate.transaction
         # Turns begin with revision 1, when all processes know them.
         if draft.context.revision < ONLY_GAS_DECIDES or not self._lane_router.can_serve(candidate):
             return self._wait_for_shards(transaction) if candidate.needs_turn else None
-        draft.line_up_for_turn(transaction, pooled.sequence)
+        draft.line_up_for_turn(transaction)
         if draft.has_turn:
             return self._defer(candidate)
         return self._pass_over(transaction) if candidate.needs_turn else None
@@ -208,7 +210,7 @@ class Taker:
         elif draft.journal.spread_slots:
             # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
             self._hints.doubt_formulas(transaction)
-        candidate = candidate.abandoned(outcome.gas_used, outcome.needs)
+        candidate = candidate.abandoned(outcome.gas_used, outcome.needs, self._time.abandon_run())
         draft.learn(candidate)
         if not self._lane_router.can_reach(outcome.needs):
             return self._wait_for_shards(transaction)
@@ -238,7 +240,7 @@ class Taker:
         """Undo a run that touched keys outside its label, and try again with a larger label."""
         transaction = candidate.transaction
         self._draft.journal.rollback(0)
-        self._draft.learn(candidate.abandoned(gas_used))
+        self._draft.learn(candidate.abandoned(gas_used, took_ms=self._time.abandon_run()))
         if transaction.hash in self._missed:
             label = WHOLE_SHARD
         self._missed.add(transaction.hash)

@@ -18,6 +18,7 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.paging import SlotsAfter
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.shard_state import ShardState
@@ -62,6 +63,7 @@ class OpenRound(NamedTuple):
     tickets: Tickets
     time: BlockTime
     hints: Hints
+    slots_after: SlotsAfter
     early: list[LaneMessages]
     """Messages from other shards about a lane that isn't open here yet."""
 
@@ -107,6 +109,7 @@ def begin_round(
         event.tickets,
         BlockTime(takes_heavy=event.takes_heavy),
         hints,
+        state.slots_after,
         [],
         event.given is not None,
     )

@@ -75,6 +75,7 @@ def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | Tr
             ticket_lane_ms(open_round.hints.round_trips.longest_ms(now_ms)),
             open_round.time,
             open_round.hints,
+            open_round.slots_after,
         )
     if number == Lane.TRANSFERS:
         draft.release_kept_gas()
@@ -122,6 +123,17 @@ class LaneRun:
         """Start a job unless one is running."""
         if self._job_id is None:
             self._start_job(now_ms)
+
+    def end_turn(self) -> None:
+        """End the run of a turn, if one has begun here. Call this in the thread of the jobs."""
+        if isinstance(self._lane, TicketLane):
+            self._lane.end_turn()
+
+    def drop(self) -> None:
+        """The round is dropped. A turn may wait for copies in the thread of the jobs, so a last job ends it."""
+        draft = self._open_round.draft
+        if draft.kept_gas or draft.has_run_turn:  # in this order, because a job may be running
+            self._effects.run(lambda _: self.end_turn())
 
     def follow(self, now_ms: int, event: JobDone) -> LaneEnded | None:
         """A job is done: send its messages, and start the next one if messages have arrived meanwhile.

@@ -21,7 +21,7 @@ The pool exists only in memory. A crash may lose transactions, but none that was
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
 from heapq import heapify, heappop, heapreplace
 from typing import Final, NamedTuple
 
@@ -43,6 +43,7 @@ from quarkparsec.shard.txpool.account_queue import AccountQueue
 from quarkparsec.shard.txpool.eviction import EvictionOrder
 from quarkparsec.shard.txpool.labels import label_of
 from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.ranking import Ranking, ranked_with
 from quarkparsec.shard.txpool.refusals import Refusals
 from quarkparsec.shard.txpool.rules import (
     AdmissionRules,
@@ -60,7 +61,8 @@ HEAVY_CANDIDATES_MAX: Final = 64
 """Heavy transactions that a block is offered. A few use up their time, unless they do little."""
 
 TURN_CANDIDATES_MAX: Final = 256
-"""Transactions that a block is offered of senders whose next one needs a turn. No turn has time for more."""
+"""Transactions that a block is offered of those that are ranked, or wait behind one that needs a turn. No block has
+time for more."""
 
 MayHaveRun = Callable[[Transaction], bool]
 """Whether a stale transaction may be in the block that was committed, here or in another shard."""
@@ -76,6 +78,7 @@ def _always(_: Transaction) -> bool:
 
 _LAST: Final = 2**62
 """More than any number of arrivals."""
+_BEFORE_ALL_TIPS: Final = -(2**257)
 
 
 class Capacity(NamedTuple):
@@ -100,6 +103,7 @@ class Pool:
         self.refusals: Final = Refusals()
         self._bytes = 0
         self._sequence = 0
+        self._ranking: Final = Ranking()
         self._stuck: Set[Hash32] = frozenset()
         """Transactions that the last block would have included if all shards had been present."""
 
@@ -170,14 +174,10 @@ class Pool:
         order. Each kind has its own maximum, so many slow transactions can't keep payments out. Nor can a
         flood of calls keep out those of other contracts: once it has half a block, it comes last among equal tips.
 
-        A transaction that needs a turn may never pay its tip. So its tip doesn't count, but only how long it waits.
+        A ranked transaction may never pay (`ranking`). So neither its tip counts, nor those of its sender's later
+        ones. It is offered by its rank, and lane 2 decides how much time it gets.
         """
-        heads = [
-            head
-            for queue in self._accounts.values()
-            if queue.pending
-            and (head := _head(queue, 0, base_fee, queue.pending[0].candidate.needs_turn))
-        ]
+        heads = [head for queue in self._accounts.values() if (head := _head(queue, 0, base_fee))]
         heapify(heads)
         chosen: list[Pooled] = []
         left = [
@@ -189,22 +189,22 @@ class Pool:
         share, gas_by_target = count_max * TRANSACTION_GAS // 2, dict[Recipient | None, int]()
         payment = Kind.PAYMENT
         while heads and left[payment]:
-            tip, rank, queue, index, waits_for_turn = heads[0]
+            tip, sequence, queue, index, is_apart = heads[0]
             item = queue.pending[index]
             transaction = item.transaction
-            kind = Kind.IN_TURN if waits_for_turn else kind_by_gas(transaction.gas_limit)
+            kind = Kind.IN_TURN if is_apart else kind_by_gas(transaction.gas_limit)
             if not left[kind]:
                 heappop(heads)
                 continue
-            if kind is not payment:
+            if kind is not payment and not is_apart:
                 gas = gas_by_target.get(transaction.to, 0)
-                if gas >= share and rank < _LAST:
-                    heapreplace(heads, (tip, _LAST + rank, queue, index, waits_for_turn))
+                if gas >= share and sequence < _LAST:
+                    heapreplace(heads, (tip, _LAST + sequence, queue, index, is_apart))
                     continue
                 gas_by_target[transaction.to] = gas + transaction.gas_limit
             left[kind] -= 1
             chosen.append(item)
-            if head := _head(queue, index + 1, base_fee, waits_for_turn):
+            if head := _head(queue, index + 1, base_fee):
                 heapreplace(heads, head)
             else:
                 heappop(heads)
@@ -241,7 +241,8 @@ class Pool:
                 if account
                 else AccountQueue(0, 0)
             )
-        item = Pooled.of(candidate, self.rules, now_ms, self._sequence + 1, epoch)
+        rank = self._ranking.rank_of(candidate)
+        item = Pooled.of(candidate, self.rules, now_ms, self._sequence + 1, epoch, rank)
         if transaction.from_key is not None:
             check_key(transaction, account, item.cost)
         size_bytes = len(transaction.raw)
@@ -275,7 +276,7 @@ class Pool:
         self,
         accounts: Mapping[Recipient, Account | None],
         invalid: Iterable[Invalid],
-        learned: Iterable[Candidate] = (),
+        learned: Collection[Candidate] = (),
         stuck: Set[Hash32] = frozenset(),
         may_have_run: MayHaveRun = _always,
     ) -> None:
@@ -290,6 +291,10 @@ class Pool:
         for refused in invalid:
             self.drop(refused.transaction_hash)
         for candidate in learned:
+            self._learn(candidate)
+        waiting = (each for each in learned if each.transaction.hash in self._by_hash)
+        firsts = (each.pending[0].candidate for each in self._accounts.values() if each.pending)
+        for candidate in list(ranked_with(waiting, firsts)):
             self._learn(candidate)
         self._stuck = stuck
 
@@ -344,12 +349,16 @@ class Pool:
         item = self._by_hash.get(transaction.hash)
         if item is None:
             return
-        sequence = item.sequence
-        if candidate.misses > item.candidate.misses:
+        sequence, rank, before = item.sequence, item.rank, item.candidate
+        if (candidate.misses, candidate.delays) != (before.misses, before.delays):
+            self._ranking.note_left_out()
+        if candidate.keeps_missing and not candidate.is_ranked:
+            candidate = replace(candidate, is_ranked=True)
+        if candidate.misses > before.misses:
             self._sequence += 1
-            sequence = self._sequence
+            sequence, rank = self._sequence, self._ranking.rank_of(candidate)
         label = label_of(candidate, self.rules)
-        newer = replace(item, label=label, candidate=candidate, sequence=sequence)
+        newer = replace(item, label=label, candidate=candidate, sequence=sequence, rank=rank)
         self._accounts[transaction.sender].replace(item, newer)
         self._by_hash[transaction.hash] = newer
 
@@ -374,8 +383,15 @@ class Pool:
             raise Rejected("txpool is full")
         if kind_of(transaction) is not Kind.PAYMENT:
             # Otherwise each replacement would get its unpaid runs anew.
-            candidate = replace(item.candidate, misses=held.candidate.misses)
-            item = replace(item, candidate=candidate, label=label_of(candidate, self.rules))
+            known = held.candidate
+            candidate = replace(
+                item.candidate,
+                misses=known.misses,
+                unpaid_ms=known.unpaid_ms,
+                is_ranked=known.is_ranked,
+            )
+            label, rank = label_of(candidate, self.rules), self._ranking.rank_of(candidate)
+            item = replace(item, candidate=candidate, label=label, rank=rank)
         queue.replace(held, item)
         self.refusals.note(held, "replaced by another transaction with the same nonce")
         self._forget([held])
@@ -448,21 +464,25 @@ def _check_precedence(victim: AccountQueue, queue: AccountQueue, newcomer: Trans
 
 
 def _head(
-    queue: AccountQueue, index: int, base_fee: Wei, waits_for_turn: bool
+    queue: AccountQueue, index: int, base_fee: Wei
 ) -> tuple[int, int, AccountQueue, int, bool] | None:
     """A sender's next candidate as a heap entry; None if it has no more that pay the base fee.
 
-    `waits_for_turn`: its first one needs a turn, so that none of the later ones can run without one. Sequence numbers
-    are unique, so queues are never compared.
+    The last field says whether it counts among TURN_CANDIDATES_MAX. Sequence numbers are unique, so queues are never
+    compared.
     """
     if index == len(queue.pending):
         return None
-    item = queue.pending[index]
+    item, first = queue.pending[index], queue.pending[0].candidate
     tip_max = item.transaction.max_fee_per_gas - base_fee
     if tip_max < 0:
         return None
-    tip = 0 if waits_for_turn else min(item.transaction.max_priority_fee_per_gas, tip_max)
-    return -tip, item.sequence, queue, index, waits_for_turn
+    if not first.is_ranked:
+        tip = min(item.transaction.max_priority_fee_per_gas, tip_max)
+        return -tip, item.sequence, queue, index, False
+    if index:
+        return 0, item.sequence, queue, index, first.needs_turn
+    return _BEFORE_ALL_TIPS + item.rank, item.sequence, queue, index, True
 
 
 def _can_begin(queue: AccountQueue, base_fee: Wei) -> bool:

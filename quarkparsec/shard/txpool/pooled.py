@@ -26,6 +26,8 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
     """The first epoch that can include it."""
     replaced: tuple[Hash32, ...] = ()
     """Earlier transactions with its nonce that were replaced without a higher price."""
+    rank: int = 0
+    """The place in line for a turn, and once the tip doesn't count (`ranking`)."""
 
     @classmethod
     def of(
@@ -35,6 +37,7 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
         arrived_ms: int,
         sequence: int,
         epoch: Epoch,
+        rank: int = 0,
     ) -> Pooled:
         """Add to a candidate the label for its first run."""
         transaction = candidate.transaction
@@ -49,6 +52,8 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
             arrived_ms,
             sequence,
             epoch,
+            (),
+            rank,
         )
 
     @property

@@ -33,6 +33,7 @@ from quarkparsec.wire.borrowing import RowCredit
 from quarkparsec.wire.epoch import Round, Tickets
 from quarkparsec.wire.lanes import Outgoing
 from tests.runners.scene import Scene, recipient
+from tests.shard.neighbours import no_slots
 
 ROUND = Round(Epoch(5), 1, 0)
 HERE = ShardId(0)
@@ -69,6 +70,7 @@ def opened(*deferred: Candidate) -> OpenRound:
         Tickets(1, 1, 100),
         BlockTime(),
         Hints(),
+        no_slots,
         [],
     )
 

@@ -472,8 +472,9 @@ def test_the_tip_of_a_sender_that_waits_for_a_turn_keeps_nobody_out() -> None:
     pool = with_a_hog(HEAVY_CANDIDATES_MAX)
     add(pool, signed(BOB, gas_limit=HEAVY_GAS_MIN, price=5))
     assert chosen(pool, count_max=1_000) == [
+        (ALICE, 0),  # lane 1 only lines it up
         (BOB, 0),
-        *[(ALICE, nonce) for nonce in range(HEAVY_CANDIDATES_MAX)],
+        *[(ALICE, nonce) for nonce in range(1, HEAVY_CANDIDATES_MAX)],
     ]
 
 

@@ -21,8 +21,8 @@ runs, never its result:
 3. *Stale copies* (`state.missing`), during a run, also in lane 1. A run that lacks something goes on with what this
    shard has last seen of it, and so finds nearly everything at once. That is a *miss*: the run is undone, and the
    next batch locks what it has found.
-4. *A turn* (`turn`), in a later epoch, after too many misses or delays (`shard.candidate`). It locks all shards, and
-   the run fetches each key when it needs it.
+4. *A turn* (`turn`), in a later epoch, after too many misses or delays (`shard.candidate`). It locks all shards, so
+   nothing changes while `turn_run` fetches what is lacking: all at once, key by key, or in pages (`paging`).
 
 The parts share three records: the `Task` of a transaction, the block's `draft`, and the shard's `Hints`, which alone
 outlast the round. Everything else passes between them as arguments and results.

@@ -8,20 +8,22 @@ A transaction that lacks something, or meets an older ticket, is left to the nex
 sender. If a batch has executed nothing, the next one keeps its ticket, and so its place in the lenders' queues.
 
 If each transaction changes what the next one needs, as when they append to a list in another shard, only the first of
-a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller.
+a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller. If that
+goes on, they are left to a turn (`turn`), where each takes a round trip instead of a batch.
 
 The transactions of each shard have the lane's time, from the arrival of its first submission on.
 """
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker
 from quarkparsec.broker.lock_table import LockTable, Verdict
+from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
@@ -36,6 +38,9 @@ BATCH_MAX: Final = 256
 
 BATCH_MIN: Final = 4
 """Enough to show whether the next batch can be larger."""
+
+CHANGED_PATHS_MAX: Final = 4
+"""If this many calls of a contract have missed on a changed path, batches give up on its calls that have missed."""
 
 
 @dataclass(slots=True, eq=False)
@@ -105,6 +110,8 @@ class Batcher:
         self._size = hints.batch_size or BATCH_MAX
         self._is_first = True
         self._last_missed: Task | None = None
+        self._changed_paths: Final = Counter[Recipient | None]()
+        """By contract, how many more calls have missed on a changed path than were executed."""
 
     def wake_ms(self, now_ms: int) -> int | None:
         """When transactions that wait for other tickets have to be dismissed."""
@@ -121,6 +128,7 @@ class Batcher:
         tasks = [
             Task(*each, self._draft.context.chain_id) for each in enumerate(item.transactions)
         ]
+        self._decider.reroute(tasks)
         deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
         submission = _Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
@@ -194,7 +202,9 @@ class Batcher:
         loan = batch.loan = batch.loan or self._open_loan(agent)
         while batch.members and batch.missed_again <= batch.executed + 1:
             task, submission, sender = batch.members[0]
-            if sender not in batch.held_back:
+            if task.refusal is not None:
+                batch.held_back.add(sender)
+            elif sender not in batch.held_back:
                 has_missed = task.has_missed
                 is_first = not (batch.executed or batch.held_back)
                 decision = self._decider.decide(
@@ -205,20 +215,31 @@ class Batcher:
                     return False
                 if decision is Decision.EXECUTED:
                     batch.executed += 1
+                    if task.has_changed_path:
+                        self._changed_paths[task.transaction.to] -= 1
                     if agent not in submission.commits:
                         submission.commits.append(agent)
                 else:
                     batch.held_back.add(sender)
                     batch.is_cut_short |= self._decider.obstacle_to(task) is not None
+                    self._draft.tickets.retries += decision is not Decision.REFUSED
                     if decision is Decision.MISSED:
-                        if has_missed:
-                            batch.missed_again += 1
-                        self._last_missed = task
-                    if decision is not Decision.REFUSED:
-                        self._draft.tickets.retries += 1
+                        batch.missed_again += has_missed
+                        self._note_miss(task)
             batch.members.popleft()
         self._decider.end_call(loan)
         return True
+
+    def _note_miss(self, task: Task) -> None:
+        """Remember a run that has lacked something. If calls of its contract disturb each other, they need a turn."""
+        self._last_missed, to = task, task.transaction.to
+        self._changed_paths[to] += task.has_changed_path
+        has_turns = self._draft.context.revision >= ONLY_GAS_DECIDES
+        if has_turns and self._changed_paths[to] >= CHANGED_PATHS_MAX:
+            for other, _, _ in self._waiting:
+                is_open = other.refusal is None and not other.is_executed
+                if is_open and other.has_missed and other.transaction.to == to:
+                    other.refuse(Obstacle.NEEDS_TURN)
 
     def _open_loan(self, agent: Agent) -> Loan:
         self._locks.skip_to(agent.position)

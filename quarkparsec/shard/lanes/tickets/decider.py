@@ -20,7 +20,7 @@ In the lane's serial order, a transaction comes after everything that any of its
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from enum import Enum, auto
 from itertools import chain
 from typing import Final
@@ -51,7 +51,7 @@ class Decision(Enum):
     EXECUTED = auto()
     REFUSED = auto()
     MISSED = auto()
-    """The run has lacked something of other shards, and a later batch borrows that."""
+    """The run has lacked something of other shards, and a later batch borrows that, or its turn."""
     GAVE_WAY = auto()
     """Blocked by an older ticket; the transaction is left to a later batch."""
     WAITS = auto()
@@ -95,6 +95,13 @@ class Decider:
             return Obstacle.OUT_OF_TIME
         return None
 
+    def reroute(self, tasks: Iterable[Task]) -> None:
+        """Refuse the transactions whose contracts have other keys, before a batch locks anything for them."""
+        # The journal is in the middle of a transaction while a turn fetches.
+        if LockType.WRITE not in self._locks.holders(WHOLE_SHARD_KEY).values():
+            for task in tasks:
+                self._reroute(task)
+
     def decide(
         self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool = True
     ) -> Decision:
@@ -106,23 +113,33 @@ class Decider:
         # First of all, because the journal is in the middle of a transaction while a turn fetches.
         if (verdict := self._locks.foresee(ticket, task.accessed)) is not Verdict.PROCEED:
             return _HELD_BACK[verdict]
-        transaction, frame_key = task.transaction, task.submitted.frame_key
-        key = self._draft.true_key(transaction, frame_key)
-        if key != frame_key:
-            task.refuse(Obstacle.ELSEWHERE, key=key)
+        if self._reroute(task):
             return Decision.REFUSED
-        if (task.is_likely_unpaid and not self._time.has_unpaid_time) or self._time.is_up_for(
-            task.kind
-        ):
+        if self._is_out_of_time(task):
             task.refuse(Obstacle.OUT_OF_TIME)
             return Decision.REFUSED
-        can_share = can_share_call(self._draft, transaction)
+        can_share = can_share_call(self._draft, task.transaction)
         if not can_share:
             self.end_call(loan)
         decision = self._try(task, ticket, loan, wounds, is_first=is_first)
         if decision is not Decision.EXECUTED or not can_share or self._draft.journal.must_end_call:
             self.end_call(loan)
         return decision
+
+    def _reroute(self, task: Task) -> bool:
+        """Refuse a transaction whose contract has another key. Returns whether it has."""
+        key = self._draft.true_key(task.transaction, task.submitted.frame_key)
+        if key != task.submitted.frame_key:
+            task.refuse(Obstacle.ELSEWHERE, key=key)
+        return key != task.submitted.frame_key
+
+    def _is_out_of_time(self, task: Task) -> bool:
+        """Whether a transaction must wait for another block. If not, its time starts now."""
+        if task.kind is Kind.IN_TURN and task.has_missed:  # its turn decides how often it runs
+            self._time.switch_to(task.kind)
+            return False
+        is_unpaid = task.is_likely_unpaid and not self._time.has_unpaid_time
+        return is_unpaid or self._time.is_up_for(task.kind)
 
     def end_call(self, loan: Loan) -> None:
         """Record the leg of the transactions that were executed last, and give back what they have borrowed."""
@@ -155,13 +172,15 @@ class Decider:
         if isinstance(outcome, Done) and not lacking:
             return self._judge(task, ticket, loan, outcome, wounds)
         self._draft.journal.rollback(0)
-        if task.is_likely_unpaid:
-            self._time.count_as_unpaid()
+        task.unpaid_ms += self._time.abandon_run(is_repeated=task.is_likely_unpaid)
         # Callers of a popular contract change what the next one needs. That needs no turn: each will be first once.
+        misses = misses_of(outcome.gas_used, lacking, task.misses)
         if is_first or not task.has_missed:
-            task.count_misses(misses_of(outcome.gas_used))
-        task.miss(loan.used(self._accessed_by(task.transaction)) + lacking)
-        return self._after_miss(task, lacking)
+            task.count_misses(misses)
+        task.miss(loan.used(self._accessed_by(task.transaction)), lacking)
+        if task.kind is not Kind.IN_TURN:
+            self._after_miss(task, is_costly=misses > 1)
+        return Decision.MISSED if task.refusal is None else Decision.REFUSED
 
     def _run(self, task: Task, loan: Loan) -> Outcome:
         transaction, journal = task.transaction, self._draft.journal
@@ -198,12 +217,16 @@ class Decider:
             return ()
         return loan.unlocked(journal.returned())  # it may have written what was there
 
-    def _after_miss(self, task: Task, lacking: Needs) -> Decision:
-        if not self._lane_router.can_reach(lacking):
+    def _after_miss(self, task: Task, *, is_costly: bool) -> None:
+        """Refuse a transaction of a batch, unless the next batch should try it again."""
+        if not self._lane_router.can_reach(task.lacking):
             task.refuse(Obstacle.SHARD_AWAY)
-        elif task.misses >= MISSES_MAX or task.kind is Kind.IN_TURN:
+        elif task.misses >= MISSES_MAX:
             task.refuse(Obstacle.NEEDS_TURN)
-        return Decision.MISSED if task.refusal is None else Decision.REFUSED
+        elif (
+            is_costly
+        ):  # those that have had less unpaid time come first, and only its pool knows them
+            task.refuse(Obstacle.NO_ROOM)
 
     def _judge(
         self, task: Task, ticket: int, loan: Loan, done: Done, wounds: list[Outgoing]

@@ -9,7 +9,7 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.loan import Lent, Loan, lent_of
 from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.types import Recipient, ShardId, ShardKey, Slot, home_key
-from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code
+from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 from quarkparsec.wire.lanes import Needs
 
 BORROWED_CODE_BYTES_MAX: Final = 12 * 2**20
@@ -19,11 +19,11 @@ to carry that, and must fit in a frame."""
 Copies = Mapping[ShardId, Iterable[EntryCopy]]
 
 Fetcher = Callable[[Mapping[ShardId, Needs]], Copies | None]
-"""Gets copies from other shards, and returns when they have arrived. None if the turn has no time for that."""
+"""Gets copies from other shards, and returns when they have arrived. None if the run must use stand-ins."""
 
 
 class FetchingLoan(Loan):
-    """A loan that grows while its transactions run. When it can't fetch any more, it is like any other loan.
+    """A loan that grows while its transactions run. For a run that was refused a fetch, it is like any other.
 
     Each of its calls has one transaction. A replay has all of a call's copies from the start, so an earlier
     transaction would see a row there that only a later one has fetched.
@@ -35,29 +35,29 @@ class FetchingLoan(Loan):
         self._fetcher: Final = fetcher
         self._changed: Final[set[Recipient]] = set()
         """Accounts whose lenders have outdated values until the commit."""
-        self.used_in_time: Set[bytes] | None = None
-        """The keys that the running transaction had used when a fetch was first refused; None until then. What it
-        used afterwards may follow from stand-ins."""
+        self._code_bytes = 0
+        """The code that the running transaction has taken before it got any stand-in."""
+        self._is_refused = False
+        """Whether the running transaction has got a stand-in."""
+
+    @property
+    def taken(self) -> Set[bytes]:
+        """The keys that the running transaction has used, in that order."""
+        return self._taken.keys()
 
     @property
     def has_too_much_code(self) -> bool:
         """Whether the running transaction has borrowed more code than a block can carry."""
-        sizes = [len(lent.code) for key, lent in self._taken.items() if is_code(key)]
-        return sum(sizes) > BORROWED_CODE_BYTES_MAX
+        return self._code_bytes > BORROWED_CODE_BYTES_MAX
 
-    def fetch(self, needs: Mapping[ShardId, Needs]) -> bool:
-        """Add copies of these keys to the loan. Returns False if the turn can't fetch any more."""
-        if self.used_in_time is not None:
-            return False
-        copies = None if self.has_too_much_code else self._fetcher(needs)
-        if copies is None:
-            self.used_in_time = set(self._taken)
-            return False
-        asked = {need.recipient: need.shard_key for some in needs.values() for need in some}
-        for lender, some in copies.items():
-            for copy in some:
-                self._add(lent_of(lender, asked[copy.recipient], copy))
-        return True
+    def begin(self, places: Mapping[Recipient, ShardKey]) -> None:
+        super().begin(places)
+        self._code_bytes, self._is_refused = 0, False
+
+    def extend(self, needs: Mapping[ShardId, Needs], copies: Copies) -> None:
+        """Add copies of these keys between two runs."""
+        self._taken.clear()
+        self._add_all(needs, copies)
 
     # --- what the journal asks for
 
@@ -96,9 +96,14 @@ class FetchingLoan(Loan):
         return super().word(recipient, slot)
 
     def code(self, recipient: Recipient) -> bytes:
+        if self.has_too_much_code:
+            return b""
         if recipient in self._taken and not (lent := self._lent[recipient]).code:
             self._fetch_at(lent.shard_key, [code_key_of(recipient)])
-        return super().code(recipient)
+        code = super().code(recipient)
+        if not self._is_refused:
+            self._code_bytes += len(code)
+        return code
 
     # --- after a run
 
@@ -123,8 +128,22 @@ class FetchingLoan(Loan):
 
     def _fetch_at(self, shard_key: ShardKey, keys: Iterable[bytes]) -> bool:
         router = self._lane_router
+        if self._is_refused:
+            return False
         needs = router.elsewhere([Need(key, shard_key) for key in keys])
-        return bool(needs) and self.fetch({router.shard_of_key(shard_key): needs})
+        asked = {router.shard_of_key(shard_key): needs}
+        copies = self._fetcher(asked) if needs else None
+        if copies is None:
+            self._is_refused = bool(needs)
+            return False
+        self._add_all(asked, copies)
+        return True
+
+    def _add_all(self, needs: Mapping[ShardId, Needs], copies: Copies) -> None:
+        asked = {need.recipient: need.shard_key for some in needs.values() for need in some}
+        for lender, some in copies.items():
+            for copy in some:
+                self._add(lent_of(lender, asked[copy.recipient], copy))
 
     def _add(self, fetched: Lent) -> None:
         """Keep what has arrived. What the loan has of the same account is at least as new."""

@@ -20,6 +20,7 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.batcher import Batcher
 from quarkparsec.shard.lanes.tickets.decider import Decider
 from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.paging import SlotsAfter
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.submitter import Submitter
 from quarkparsec.shard.lanes.tickets.turn import Turn
@@ -44,11 +45,12 @@ class TicketLane:
         lane_ms: int,
         time: BlockTime,
         hints: Hints,
+        slots_after: SlotsAfter,
     ) -> None:
         """`lane_ms` says for how long batches may begin, and wait for their locks."""
         self._here: Final = lane_router.shard_id
         broker = self._broker = Broker(tickets, draft.tickets, hints.round_trips)
-        participant = self._participant = Participant(draft)
+        participant = self._participant = Participant(draft, slots_after)
         decider = Decider(draft, participant, lane_router, time, hints, broker.youngest_number)
         self._batcher: Final = Batcher(
             draft, lane_router, broker, participant.locks, decider, hints, lane_ms
@@ -91,6 +93,10 @@ class TicketLane:
                 self._route(self._batcher.advance(now_ms), inbox, outbox)
             if not inbox:
                 return outbox
+
+    def end_turn(self) -> None:
+        """End the run of a turn, because the round is dropped."""
+        self._turn.end_run()
 
     def _route(
         self, said: list[Outgoing], inbox: deque[tuple[ShardId, LaneItem]], outbox: list[Outgoing]

@@ -21,6 +21,8 @@ from quarkparsec.broker.ticket_states import CommandRefused, Granted, Reply
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import apply_write_set
+from quarkparsec.shard.lanes.tickets.paging import Pager, SlotsAfter
+from quarkparsec.state.account import delegate_of
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import RECIPIENT_BYTES, Address, LockType, ShardId, ShardKey, Slot
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, EntryCopy, Need, code_key_of, is_slot
@@ -37,15 +39,19 @@ from quarkparsec.wire.lanes import (
     TryLock,
 )
 
+FETCHED_CODE_BYTES_MAX: Final = 4 * 2**20
+"""Code in the answer to one fetch, which must fit in a frame. The turn asks again for what is left out."""
+
 _INTENTION: Final = Need(WHOLE_SHARD_KEY, ShardKey(0), LockType.READ)
 
 
 class Participant:
     """The locks of one shard in one lane, and the commits under them."""
 
-    def __init__(self, draft: BlockDraft) -> None:
+    def __init__(self, draft: BlockDraft, slots_after: SlotsAfter) -> None:
         self.locks: Final = LockTable()
         self._draft: Final = draft
+        self._pager: Final = Pager(slots_after)
         self._agents: Final[dict[int, ShardId]] = {}
         """The shard of each ticket's agent."""
         self._committed: Final[set[int]] = set()
@@ -64,8 +70,12 @@ class Participant:
         """Send copies to the ticket that has locked the whole shard. Any other Fetch is late."""
         if self.locks.holders(WHOLE_SHARD_KEY).get(item.ticket) is not LockType.WRITE:
             return []
-        found = tuple(copies(self._draft.journal, item.needs))
-        return [(source, Fetched(item.ticket, item.attempt, item.number, found))]
+        found, code_bytes = [], 0
+        for copy in copies(self._draft.journal, self._pager.with_page(item.needs)):
+            is_left_out = code_bytes > FETCHED_CODE_BYTES_MAX and delegate_of(copy.code) is None
+            found.append(replace(copy, code=b"") if is_left_out else copy)
+            code_bytes += len(copy.code)
+        return [(source, Fetched(item.ticket, item.attempt, item.number, tuple(found)))]
 
     def answers(self, replies: Iterable[Reply]) -> list[Outgoing]:
         """Address the lock table's replies to their agents. Refused commands were outdated and get no answer."""

@@ -6,8 +6,10 @@ nonces stay in order. Transfers to other shards are only submitted if a call fol
 3, which needs no locks. If a transaction isn't executed, it and the later ones of its sender wait for another epoch.
 
 If the shard has the epoch's turn (`turn`), one more submission follows all others. It has the transactions that want
-a turn and share their destination with the one that has waited longest. Neither tips nor the shuffle count for
-that, or some would never be first.
+a turn and share their destination with the first of them.
+
+Neither tips nor the shuffle count for a transaction that wants a turn or may never pay, or some would never be first.
+The pool has ranked those by the unpaid time that they have had (`txpool.ranking`).
 """
 
 from __future__ import annotations
@@ -15,8 +17,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import count
-from math import inf
+from itertools import count, zip_longest
 from typing import Final
 
 from msgspec.structs import replace
@@ -80,10 +81,7 @@ class Submitter:
         self._served: Final[set[tuple[ShardId, Kind]]] = set()
         """The kinds of which a destination has executed a transaction of this shard. The others aren't starving."""
         self._for_turn: Final = deque[Recipient]()
-        senders, sequences = list(draft.deferred), draft.turn_sequences
-        if sequences:
-            senders.sort(key=lambda each: sequences.get(each, inf))
-        for sender in senders:
+        for sender in _in_line(draft):
             if draft.has_turn and self._joins_turn(draft.deferred[sender]):
                 self._for_turn.append(sender)
             else:
@@ -222,6 +220,7 @@ class Submitter:
             self._lane_router.needs_of(candidate),
             misses=candidate.misses,
             fields=fields_of(transaction),
+            unpaid_ms=candidate.unpaid_ms,
         )
 
     def _put_off(self, source: ShardId, sent: _Sent, refusal: NotExecuted) -> None:
@@ -236,6 +235,7 @@ class Submitter:
             candidate,
             needs=refusal.needs or candidate.needs,
             misses=max(candidate.misses, refusal.misses),
+            unpaid_ms=max(candidate.unpaid_ms, refusal.unpaid_ms),
         )
         if obstacle is Obstacle.NEEDS_TURN:
             known = replace(known, misses=max(known.misses, MISSES_MAX))
@@ -256,6 +256,16 @@ class Submitter:
             draft.refuse(transaction, refusal.reason or ALWAYS_NEW)
         elif known != candidate:
             draft.learn(known)
+
+
+def _in_line(draft: BlockDraft) -> list[Recipient]:
+    """The senders of lane 2. Those with a rank are in its order, and get every second place."""
+    ranks = draft.ranks
+    if not ranks:
+        return list(draft.deferred)
+    ranked = sorted(ranks.keys() & draft.deferred.keys(), key=lambda each: (ranks[each], each))
+    others = [each for each in draft.deferred if each not in ranks]
+    return [each for pair in zip_longest(ranked, others) for each in pair if each is not None]
 
 
 def _after_turn(candidate: Candidate, progress: int) -> Candidate:

@@ -5,12 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from msgspec.structs import replace
-
 from quarkparsec.chain.decoded_fields import transaction_of
-from quarkparsec.shard.candidate import Kind, kind_by_gas
+from quarkparsec.shard.candidate import REPEATED_MISSES, Kind, kind_by_gas
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
-from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
 from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Submitted
 
 _NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
@@ -37,10 +35,16 @@ class Task:
         """What its last run accessed here, if another ticket held some of that."""
         self.misses = submitted.misses
         """Counts its abandoned runs, those of earlier epochs included."""
-        self.is_likely_unpaid = self.misses > 1 and not is_in_turn
+        self.is_likely_unpaid = self.misses >= REPEATED_MISSES and not is_in_turn
         """Whether it has missed again and again, and runs in the time of ordinary transactions."""
         self.has_missed = False
         """Whether a run was abandoned in this epoch."""
+        self.lacking: Needs = ()
+        """What that run has lacked."""
+        self.has_changed_path = False
+        """Whether that run has used none of the slots that the one before had lacked."""
+        self.unpaid_ms = submitted.unpaid_ms
+        """The time that its abandoned runs and its turns have taken, those of earlier epochs included."""
         self.is_executed = False
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
@@ -48,20 +52,21 @@ class Task:
     def count_misses(self, count: int) -> None:
         """Count an abandoned run as this many misses."""
         self.misses += count
-        self.is_likely_unpaid = self.misses > 1 and self.kind is not Kind.IN_TURN
+        self.is_likely_unpaid = self.misses >= REPEATED_MISSES and self.kind is not Kind.IN_TURN
 
-    def miss(self, needs: Iterable[Need]) -> None:
+    def miss(self, used: Needs, lacking: Needs) -> None:
         """Record what an abandoned run has needed. The sender's account stays under the key that has signed."""
-        self.has_missed = True
-        self.need(needs)
+        slots = {need.key for need in self.lacking if is_slot(need.key)}
+        self.has_changed_path = bool(slots) and slots.isdisjoint([need.key for need in used])
+        self.has_missed, self.lacking = True, lacking
+        self.need(used + lacking)
         if self.transaction.sender in self.places:
             self.places[self.transaction.sender] = self.transaction.origin_key
 
-    def forget_needs(self) -> set[bytes]:
-        """Forget what the transaction is known to need, and return those keys."""
-        known = set(self.needs)
-        self.needs.clear()
-        return known
+    def keep_needs(self, keys: Iterable[bytes]) -> None:
+        """Forget what the transaction is known to need, apart from these keys."""
+        for key in self.needs.keys() - keys:
+            del self.needs[key]
 
     def need(self, needs: Iterable[Need]) -> None:
         """Add to what it needs. Each key keeps its strongest lock."""
@@ -76,14 +81,20 @@ class Task:
             [Need(key, places[Recipient(key[:RECIPIENT_BYTES])], it) for key, it in locks]
         )
 
-    def refuse(self, obstacle: Obstacle, reason: str = "", key: ShardKey | None = None) -> None:
-        """Leave the transaction out of this block. Its pool keeps what its runs have found."""
-        needs = self.known_needs() if self.has_missed else ()
-        self.refusal = NotExecuted(
-            self.index, obstacle, needs=needs, reason=reason, shard_key=key, misses=self.misses
-        )
+    def refuse(
+        self, obstacle: Obstacle, reason: str = "", key: ShardKey | None = None, progress: int = 0
+    ) -> None:
+        """Leave the transaction out of this block. Its pool keeps what its runs have found.
 
-    def report_progress(self, progress: int) -> None:
-        """Add to the refusal, if there is one, how many of the keys that were known before its turn has used."""
-        if self.refusal is not None:
-            self.refusal = replace(self.refusal, progress=progress)
+        `progress`: how many of the keys that were known before its turn it has used again.
+        """
+        self.refusal = NotExecuted(
+            self.index,
+            obstacle,
+            needs=self.known_needs() if self.has_missed else (),
+            reason=reason,
+            shard_key=key,
+            misses=self.misses,
+            progress=progress,
+            unpaid_ms=self.unpaid_ms,
+        )

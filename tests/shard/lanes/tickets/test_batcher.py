@@ -217,11 +217,11 @@ def test_senders_who_append_to_one_list_are_all_executed_in_a_few_runs_each(
     runs: Counter[bytes], executing: Sequence[int], each: int, seed: int
 ) -> None:
     shards, sent = appending(executing, each)
-    settled = shards.run(*sent, random=Random(seed))
-    assert [settled.done(call).receipt.status for call in sent] == [1] * len(sent)
+    assert statuses(shards, sent, random=Random(seed)) == [1] * len(sent)
+    assert shards.epoch <= 2 + 2 * len(executing)
     listed = [shards.slot(TOKEN, number) for number in range(1, len(sent) + 1)]
     assert sorted(listed) == sorted([number_of(call.sender) for call in sent])
-    assert runs.total() <= 9 * len(sent)
+    assert runs.total() <= 6 * len(sent)
 
 
 def test_appends_to_one_list_are_all_executed_although_the_tickets_of_one_shard_stay_older() -> (

@@ -9,6 +9,7 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Transaction
@@ -29,6 +30,7 @@ from quarkparsec.shard.lanes.tickets import decider as deciders
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.state.account import Account
+from quarkparsec.state.missing import MISSING_MAX
 from quarkparsec.types import Demand, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
@@ -37,7 +39,16 @@ from quarkparsec.wire.lanes import NotExecuted, Obstacle, Outgoing
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
 from tests.runners.scene import Scene, recipient
-from tests.shard.neighbours import ETHER, PEOPLE, PRICE, SHARD_COUNT, contract_at, home_of, sign
+from tests.shard.neighbours import (
+    ETHER,
+    PEOPLE,
+    PRICE,
+    SHARD_COUNT,
+    contract_at,
+    home_of,
+    no_slots,
+    sign,
+)
 from tests.shard.programs import COUNTER, creating, paying, storing, watching
 
 GUEST = PEOPLE[1][0]
@@ -90,7 +101,9 @@ class Shard:
         self.draft = BlockDraft(self.scene.journal, self.scene.block)
         self.time, self.hints = BlockTime(), Hints()
         router, numbers = LaneRouter(HERE, SHARD_COUNT, present), Tickets(TICKET, 4, tickets)
-        self.lane = TicketLane(self.draft, router, numbers, DEADLINE_MS, self.time, self.hints)
+        self.lane = TicketLane(
+            self.draft, router, numbers, DEADLINE_MS, self.time, self.hints, no_slots
+        )
         self.now_ms = self.position = self.number = 0
         self.unanswered: tuple[type, ...] = ()
         """The commands to which the lenders don't answer."""
@@ -352,11 +365,30 @@ def test_a_transaction_is_postponed_if_no_number_is_left_for_it(tickets: int) ->
 # --- what is missing
 
 
-def test_a_run_that_has_used_much_gas_counts_as_several_misses() -> None:
+@pytest.mark.parametrize(("before", "costly_misses"), [(0, 1), (1, HEAVY_RUN_MISSES)])
+def test_a_run_that_has_used_much_gas_counts_as_several_misses_unless_it_is_the_first(
+    before: int, costly_misses: int
+) -> None:
     shard, costly = Shard(ALL_SHARDS - {home_of(AWAY)}), contract_at(0, 9)
     shard.scene.contract(costly, assemble("0 500000 MSTORE") + paying(AWAY, 5), balance=9)
-    found = [shard.execute(to)[0][0].misses for to in (GENEROUS, costly)]
-    assert found == [1, HEAVY_RUN_MISSES]
+    found = [shard.execute(to, misses=before)[0][0].misses for to in (GENEROUS, costly)]
+    assert found == [before + 1, before + costly_misses]
+
+
+def test_a_run_that_is_stopped_for_lacking_too_much_is_not_repeated_in_its_block() -> None:
+    shard, greedy = Shard(), contract_at(0, 9)
+    reads = [f"{4 * number + 1001} BALANCE POP" for number in range(MISSING_MAX + 1)]
+    shard.scene.contract(greedy, assemble(" ".join(reads)))
+    ((refusal,),) = shard.execute(greedy)
+    assert (refusal.obstacle, refusal.misses) == (Obstacle.NO_ROOM, HEAVY_RUN_MISSES)
+    assert (refusal.unpaid_ms, len(shard.sent(lanes.TryLock))) == (1, 1)
+
+
+def test_nothing_is_locked_for_a_call_whose_contract_has_another_key() -> None:
+    shard = Shard()
+    ((refusal,),) = shard.submit(replace(submitted(COUNTING), frame_key=ShardKey(4)))
+    assert (refusal.obstacle, refusal.shard_key) == (Obstacle.ELSEWHERE, home_key(COUNTING))
+    assert shard.sent(lanes.TryLock) == []
 
 
 def test_a_transaction_that_has_missed_too_often_needs_a_turn() -> None:

@@ -13,6 +13,7 @@ from quarkparsec.wire.lanes import Outgoing
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
 from tests.runners.scene import Scene, recipient
+from tests.shard.neighbours import no_slots
 
 ONE, TWO = ShardId(1), ShardId(2)
 """The shards of the agents whose tickets lock keys here."""
@@ -35,7 +36,7 @@ class Home:
         self.scene.contract(CONTRACT, CODE, balance=5, storage={0: 6, 1: 7})
         self.scene.contract(MOVED, CODE, shard_key=KEY)
         self.draft = BlockDraft(self.scene.journal, self.scene.block)
-        self.participant = Participant(self.draft)
+        self.participant = Participant(self.draft, no_slots)
 
     def lock(self, ticket: int, *keys: bytes, source: ShardId = ONE) -> list[Outgoing]:
         return self.participant.hear(source, lanes.TryLock(ticket, 1, write(*keys)))

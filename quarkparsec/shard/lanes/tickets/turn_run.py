@@ -1,0 +1,198 @@
+"""Executes the transactions of a turn (`turn`), and chooses how each gets what it lacks of other shards.
+
+A run that lacks a key has two ways. It can *wait* for that key, which takes a round trip. Or it can *scout*: go on
+with stand-ins (`state.missing`), fetch all that it has lacked in one round trip, and run again. Nothing changes
+during a turn, so scouting finds all reads that don't depend on each other, however many they are. Waiting is better
+for a chain of reads, where scouting finds only the next link.
+
+So a transaction scouts first, and again for as long as the next run confirms what that has found. Otherwise it waits
+for some keys before it scouts again, and for more each time. The lenders add pages of storage to a long row of
+fetches (`paging`).
+
+All shards wait for a turn, so it is short. Only its first transaction gets more than that time: a fixed number of
+fetches and of scouting runs, which are the same on any host.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence, Set
+from typing import Final
+
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
+from quarkparsec.shard.lanes.tickets.fetching_loan import Copies, FetchingLoan
+from quarkparsec.shard.lanes.tickets.loan import Wanted
+from quarkparsec.shard.lanes.tickets.task import Task
+from quarkparsec.state.missing import Missing
+from quarkparsec.types import Recipient, ShardId
+from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
+
+FETCHES: Final = 128
+"""The fetches that a turn's first transaction gets even if the time is up."""
+
+SCOUTING_RUNS: Final = 3
+"""The scouting runs that it gets then, and one more for its last fetch. It gets none once they have lacked
+SCOUTED_KEYS."""
+
+SCOUTED_KEYS: Final = 8_192
+"""More than one run can lack with 2²⁴ gas. So a first run that goes astray leaves room for a second one."""
+
+WAITS_MIN: Final = 8
+"""After scouting in vain, a run waits for this many keys. Each further time, that number is multiplied by this."""
+
+KEPT_KEYS_MAX: Final = 1_024
+"""Further keys that a transaction without a result keeps for its next turn. They wait in its pool's memory."""
+
+TURN_MS_MAX: Final = 20_000
+"""No turn fetches for longer, however slow the network is. The master trusts a working shard three times as long."""
+
+TOO_MUCH_CODE: Final = "dropped unpaid: it needs more code of other shards than a block can carry"
+
+
+class Scouting:
+    """When the runs of one transaction scout."""
+
+    def __init__(self) -> None:
+        self.runs = 0
+        self.keys = 0
+        """How many these runs have lacked."""
+        self._found: Set[bytes] = frozenset()
+        """What the last of them has lacked."""
+        self._waits_max = 0
+        self._waits = 0
+        """The keys for which the present run has waited."""
+
+    def is_due(self, used: Set[bytes]) -> bool:
+        """Whether a run that has used these keys, and lacks another one, should scout."""
+        if self._found:
+            # In a chain whose links have several keys each, scouting looks useful, too. But not for long.
+            is_confirmed = len(self._found & used) > self.runs
+            self._waits_max = 0 if is_confirmed else WAITS_MIN * (self._waits_max or 1)
+            self._found = frozenset()
+        self._waits += 1
+        return self._waits > self._waits_max
+
+    def ended(self, lacking: Needs) -> None:
+        """A run has scouted, and lacked this."""
+        self._found, self._waits = {need.key for need in lacking}, 0
+        self.runs += 1
+        self.keys += len(lacking)
+
+
+class TurnRun:
+    """The transactions of one turn on its loan."""
+
+    def __init__(
+        self,
+        decider: Decider,
+        lane_router: LaneRouter,
+        missing: Missing,
+        fetcher: Callable[[Mapping[ShardId, Needs]], Copies],
+        turn_ms: int,
+    ) -> None:
+        """`missing` is the journal's. `fetcher` returns when the copies have arrived. `turn_ms`: for how long any
+        transaction may fetch."""
+        self._decider: Final = decider
+        self._lane_router: Final = lane_router
+        self._missing: Final = missing
+        self._fetcher: Final = fetcher
+        self._turn_ms: Final = turn_ms
+        self.loan: Final = FetchingLoan(lane_router, self._wait_for)
+        self.wounds: Final[list[Outgoing]] = []
+        """Messages to the tickets that the runs have wounded."""
+        self.took_ms = 0
+        """The time from the turn's beginning to the last answer of a lender."""
+        self._fetches = 0
+        self._is_first = True
+        """Whether the turn's first transaction is running."""
+        self._is_over = False
+        self._scouting = Scouting()
+        self._used: Sequence[bytes] | None = None
+        """The keys that the present run had used when it got its first stand-in; None until then."""
+
+    def run(self, tasks: Sequence[Task], ticket: int) -> None:
+        """Execute the transactions in their order, for as long as the turn can fetch."""
+        wanted = Wanted(self._lane_router)
+        for task in tasks:
+            if not wanted.is_full:
+                wanted.add(task.needs, task.places)
+        self._fetch_all(wanted)
+        held_back: set[Recipient] = set()
+        for task in tasks:
+            sender = task.submitted.sender
+            if sender not in held_back and self._decider.obstacle_to(task) is None:
+                self._run_one(task, ticket)
+                self._is_first = False
+            if self._is_over:
+                return
+            if not task.is_executed:
+                held_back.add(sender)
+
+    def _run_one(self, task: Task, ticket: int) -> None:
+        known, began_ms, self._scouting = set(task.needs), self.took_ms, Scouting()
+        while True:
+            task.needs.clear()  # guesses that this run doesn't confirm would pile up
+            self._used, self._missing.is_limited = None, True
+            decision = self._decider.decide(task, ticket, self.loan, self.wounds)
+            self._decider.end_call(self.loan)
+            if decision is not Decision.MISSED or self._missing.is_limited:
+                break
+            self._scouting.ended(task.lacking)
+            wanted = Wanted(self._lane_router)
+            wanted.suggest(task.lacking)
+            self._fetch_all(wanted)
+        self._missing.is_limited = True
+        if decision is Decision.MISSED:
+            task.unpaid_ms += self.took_ms - began_ms
+            self._put_off(task, known)
+
+    def _put_off(self, task: Task, known: Set[bytes]) -> None:
+        """Refuse a transaction whose last run has lacked something."""
+        if self.loan.has_too_much_code:
+            task.refuse(Obstacle.INVALID, TOO_MUCH_CODE)
+        elif not self._lane_router.can_reach(task.lacking):
+            task.refuse(Obstacle.SHARD_AWAY)
+        else:
+            used = self._used or ()
+            if self._used is not None:
+                task.keep_needs(used[: len(known) + KEPT_KEYS_MAX])
+            task.refuse(Obstacle.NEEDS_TURN, progress=len(known & set(used)))
+
+    # --- fetching
+
+    def _fetch_all(self, wanted: Wanted) -> None:
+        """Fetch between two runs."""
+        if needs := wanted.by_shard():
+            self._fetches += 1
+            self.loan.extend(needs, self._fetcher(needs))
+
+    def _wait_for(self, needs: Mapping[ShardId, Needs]) -> Copies | None:
+        """Fetch what the present run lacks. None if it must go on with stand-ins."""
+        if self._missing:  # what it asks for may follow from a stand-in
+            return None
+        fetches_left = self._fetches_left()
+        if fetches_left <= 0:
+            self._is_over = True
+        elif self._scouts(is_last_fetch=fetches_left == 1):
+            self._missing.is_limited = False
+        else:
+            self._fetches += 1
+            return self._fetcher(needs)
+        self._used = list(self.loan.taken)
+        return None
+
+    def _fetches_left(self) -> int:
+        if self.took_ms < self._turn_ms:
+            return FETCHES
+        # One fetch brings what was known. Without a second one, the turn would find out nothing.
+        owed = 1 + (FETCHES if self.took_ms < TURN_MS_MAX else 1)
+        return owed - self._fetches if self._is_first else 0
+
+    def _scouts(self, *, is_last_fetch: bool) -> bool:
+        """Whether the present run goes on with stand-ins, instead of waiting for the key that it lacks."""
+        scouting = self._scouting
+        is_due = scouting.is_due(self.loan.taken)
+        if self.took_ms < self._turn_ms:
+            return is_due
+        is_owed = is_last_fetch or (is_due and scouting.runs < SCOUTING_RUNS)
+        return is_owed and scouting.keys < SCOUTED_KEYS

@@ -1,0 +1,45 @@
+"""Least-attained-service scheduling for transactions that may never pay, and so can offer any tip.
+
+Such a transaction is *ranked*: it keeps missing, or it is heavy, and a heavy call of the same contract keeps missing.
+The lowest rank comes first. For each millisecond that a transaction has had unpaid, one more of the others goes
+before it. So a call that needs one further run doesn't wait for those that never finish. And since new ranks grow
+with each transaction that a block leaves out, none waits for ever.
+
+Ranked transactions get every second place in lane 2 (`lanes.tickets.submitter`). So nobody can stop the users of a
+contract by getting them ranked.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from msgspec.structs import replace
+
+from quarkparsec.shard.candidate import Candidate, Kind, kind_of
+
+
+class Ranking:
+    """Gives the ranks of one pool."""
+
+    def __init__(self) -> None:
+        self._left_out = 0
+
+    def note_left_out(self) -> None:
+        """A block has tried a transaction, and left it in the pool."""
+        self._left_out += 1
+
+    def rank_of(self, candidate: Candidate) -> int:
+        """The rank of a transaction that arrives now, or has just had an abandoned run."""
+        return self._left_out + candidate.unpaid_ms
+
+
+def ranked_with(learned: Iterable[Candidate], firsts: Iterable[Candidate]) -> Iterator[Candidate]:
+    """The first transactions of senders that become ranked because of what a block has learned about others."""
+    contracts = {each.transaction.to for each in learned if each.keeps_missing and _is_heavy(each)}
+    for each in firsts if contracts else ():
+        if not each.is_ranked and each.transaction.to in contracts and _is_heavy(each):
+            yield replace(each, is_ranked=True)
+
+
+def _is_heavy(candidate: Candidate) -> bool:
+    return kind_of(candidate.transaction) is Kind.HEAVY
