@@ -21,7 +21,7 @@ the hosts are slow changes nothing. Shards get turns in the order in which they 
 
 For a minute after a long epoch with slow work, the pace is *cautious*. The shards of one slave share one interpreter,
 so their times would add up: only one of them takes heavy transactions in each epoch. An epoch with a turn takes none.
-Nobody may pay for a turn, so while other transactions wait, turns get only a small share of that time.
+Nobody may pay for a turn, so the next one gives way for a while if other transactions wait.
 
 The shards' brokers need tickets for every attempt at an epoch. The master makes a supply of them durable before it
 grants any.
@@ -50,8 +50,12 @@ from quarkparsec.wire.epoch import LaneEnded, Round, Tickets, Work
 CAUTION_MS: Final = 60_000
 """For this long after a slow epoch, only one shard of each slave executes heavy transactions at a time."""
 
-TURN_SHARE: Final = 10
-"""While the pace is cautious and other transactions wait, turns take one part in this many of the time."""
+TURN_PAUSE_GAS: Final = 2_000_000
+"""For each so much gas of a long turn, transactions that wait get its time once more before the next one. It is gas
+that counts, because on a slow host all turns are long."""
+
+TURN_PAUSES_MAX: Final = 8
+"""So turns still get a tenth of the time."""
 
 LONG_EPOCH_MS: Final = 500
 """An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long."""
@@ -118,6 +122,8 @@ class Pace:
         """The shards in which the last epoch had no time for some transactions, or put them off."""
         self._had_turn = False
         """Whether the last epoch that wasn't light was planned with a turn."""
+        self._turn_gas = 0
+        """The gas that the last turn has asked for."""
         self._turn_due_ms = 0
         """Until when the cautious pace prefers other waiting transactions to the next turn."""
         self._wanting: Final[dict[ShardId, int]] = {}
@@ -137,7 +143,8 @@ class Pace:
         self._had_turn = turn is not None
         if turn is not None:
             takes_heavy = frozenset(() if is_cautious else present)
-            return SlowWork(takes_heavy, turn, self._wanting.pop(turn))
+            self._turn_gas = self._wanting.pop(turn)
+            return SlowWork(takes_heavy, turn, self._turn_gas)
         if not is_cautious:
             return SlowWork(frozenset(present))
         together: dict[str, list[ShardId]] = {}
@@ -182,7 +189,8 @@ class Pace:
         if is_long or had_turn:
             self._light_until_ms = now_ms + took_ms
         if had_turn:
-            self._turn_due_ms = self.opened_ms + TURN_SHARE * took_ms
+            pauses = min(TURN_PAUSES_MAX, self._turn_gas // TURN_PAUSE_GAS)
+            self._turn_due_ms = self._light_until_ms + took_ms * pauses
         if is_long:
             self._cautious_until_ms = now_ms + CAUTION_MS
 

@@ -12,7 +12,6 @@ from quarkparsec.root.schedule import (
     CONFIRMATIONS,
     LONG_EPOCH_MS,
     SLOW_EPOCH_MS,
-    TURN_SHARE,
     Pace,
     SlowWork,
     participants,
@@ -222,17 +221,16 @@ def test_after_a_long_turn_epochs_take_either_a_turn_or_heavy_transactions() -> 
     assert [sorted(each.takes_heavy) for each in chosen] == [[], [0, 1], [], [2, 3]]
 
 
-def test_after_a_long_turn_waiting_transactions_get_most_of_the_time() -> None:
+@pytest.mark.parametrize(("gas", "pauses"), [(10**6, 0), (5 * 10**6, 2), (30 * 10**6, 8)])
+def test_after_a_long_turn_the_next_one_gives_way_to_waiting_transactions_by_its_gas(gas, pauses):
     made = pace(50)
-    made.lanes_ended([report(has_run_turn=True)])
+    made.lanes_ended([report(2, wants_turn=True, turn_gas=gas)])
+    assert slow_work(made, START_MS).turn == 2
+    made.lanes_ended([report(2, has_run_turn=True, wants_turn=True, demand=Demand.PUT_OFF)])
     made.committed(START_MS + LONG_EPOCH_MS, 0)
-    made.lanes_ended([report(2, wants_turn=True), replace(report(3), demand=Demand.PUT_OFF)])
-    due_ms = START_MS + TURN_SHARE * LONG_EPOCH_MS
-    assert [slow_work(made, each).turn for each in (due_ms - 2, due_ms - 1, due_ms)] == [
-        None,
-        None,
-        2,
-    ]
+    due_ms = START_MS + (2 + pauses) * LONG_EPOCH_MS
+    assert [slow_work(made, due_ms - 1).turn for _ in range(2)] == [None, None]
+    assert 2 in [slow_work(made, due_ms).turn for _ in range(2)]
 
 
 def test_an_awaited_block_is_due_even_without_work() -> None:

@@ -21,7 +21,7 @@ The pool exists only in memory. A crash may lose transactions, but none that was
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from heapq import heapify, heappop, heapreplace
 from typing import Final, NamedTuple
 
@@ -276,7 +276,7 @@ class Pool:
         self,
         accounts: Mapping[Recipient, Account | None],
         invalid: Iterable[Invalid],
-        learned: Collection[Candidate] = (),
+        learned: Iterable[Candidate] = (),
         stuck: Set[Hash32] = frozenset(),
         may_have_run: MayHaveRun = _always,
     ) -> None:
@@ -290,12 +290,12 @@ class Pool:
                 self.update(recipient, account.nonce, account.balance, may_have_run)
         for refused in invalid:
             self.drop(refused.transaction_hash)
-        for candidate in learned:
-            self._learn(candidate)
-        waiting = (each for each in learned if each.transaction.hash in self._by_hash)
-        firsts = (each.pending[0].candidate for each in self._accounts.values() if each.pending)
-        for candidate in list(ranked_with(waiting, firsts)):
-            self._learn(candidate)
+        if waiting := {
+            each.transaction.hash: each
+            for each in learned
+            if each.transaction.hash in self._by_hash
+        }:
+            self._learn_all(waiting)
         self._stuck = stuck
 
     def change_rules(self, rules: AdmissionRules) -> None:
@@ -342,6 +342,18 @@ class Pool:
         return tuple(item.candidate for item in other_half)
 
     # --- bookkeeping
+
+    def _learn_all(self, learned: Mapping[Hash32, Candidate]) -> None:
+        """Keep what a block has learned about these waiting transactions, and what follows for others."""
+        firsts = [
+            learned.get(queue.pending[0].hash, queue.pending[0].candidate)
+            for queue in self._accounts.values()
+            if queue.pending
+        ]
+        self._ranking.note_line(firsts)
+        ranked = {each.transaction.hash: each for each in ranked_with(learned.values(), firsts)}
+        for candidate in {**learned, **ranked}.values():
+            self._learn(candidate)
 
     def _learn(self, candidate: Candidate) -> None:
         """Update what is known about a transaction. After an abandoned run, it goes behind those that pay as much."""

@@ -32,21 +32,35 @@ def ranked(pool: Pool) -> list[Recipient]:
     return [each.sender for each in pool.candidates(Wei(1), 1_000) if each.candidate.is_ranked]
 
 
-def test_the_one_that_has_had_the_least_unpaid_time_comes_first_whatever_the_others_offer():
+def with_hogs(count: int) -> tuple[Pool, list]:
+    """A pool in which so many calls with high tips have had three runs each, one after the other."""
     pool = Pool(RULES)
-    for sender, price, took_ms in ((ALICE, 900, 40), (BOB, 500, 300), (CAROL, 2, 10)):
-        miss(pool, call(pool, sender, price=price), took_ms)
-    assert ranked(pool) == [CAROL, ALICE, BOB]
+    names = [
+        call(pool, Recipient(b"\x77" * 19 + bytes((each,))), price=900) for each in range(count)
+    ]
+    for name in names * 3:
+        miss(pool, name, 300)
+    return pool, names
 
 
-def test_one_that_has_had_much_unpaid_time_is_first_after_as_many_runs_of_others():
+def test_a_call_with_little_unpaid_time_overtakes_those_that_have_had_much_whatever_they_offer():
+    pool, _ = with_hogs(30)
+    miss(pool, call(pool, CAROL, OTHER, price=2), 10)
+    assert CAROL in ranked(pool)[:3]
+
+
+def test_a_stream_of_new_calls_overtakes_one_with_much_unpaid_time_only_for_a_while():
     pool = Pool(RULES)
-    miss(pool, call(pool, ALICE), 20)
-    other, firsts = call(pool, BOB), []
-    for _ in range(30):
-        miss(pool, other, 0)
+    others = [call(pool, each) for each in (BOB, CAROL)]
+    for each in others:
+        miss(pool, each, 1)
+    miss(pool, call(pool, ALICE), 10_000)
+    firsts = []
+    for each in others * 3:
+        miss(pool, each, 1)
         firsts.append(ranked(pool)[0])
-    assert firsts == [BOB] * 19 + [ALICE] * 11
+    assert firsts[0] != ALICE
+    assert firsts[-3:] == [ALICE] * 3
 
 
 def test_a_crowd_at_a_contract_whose_calls_keep_missing_keeps_no_other_heavy_call_out():
@@ -61,9 +75,8 @@ def test_a_crowd_at_a_contract_whose_calls_keep_missing_keeps_no_other_heavy_cal
     assert [each.sender for each in pool.candidates(Wei(1), 1_000)][-2:] == [ALICE, BOB]
 
 
-def test_a_replacement_keeps_the_unpaid_time():
+def test_a_replacement_stays_ranked_and_keeps_the_unpaid_time():
     pool = Pool(RULES)
     miss(pool, call(pool, ALICE), 300)
-    miss(pool, call(pool, BOB), 10)
-    call(pool, ALICE, price=900)
-    assert ranked(pool) == [BOB, ALICE]
+    replacement = pool.find(call(pool, ALICE, price=900)).candidate
+    assert (replacement.is_ranked, replacement.unpaid_ms) == (True, 300)

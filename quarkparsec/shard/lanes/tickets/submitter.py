@@ -15,7 +15,7 @@ The pool has ranked those by the unpaid time that they have had (`txpool.ranking
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import count, zip_longest
 from typing import Final
@@ -81,10 +81,15 @@ class Submitter:
         self._served: Final[set[tuple[ShardId, Kind]]] = set()
         """The kinds of which a destination has executed a transaction of this shard. The others aren't starving."""
         self._for_turn: Final = deque[Recipient]()
-        for sender in _in_line(draft):
-            if draft.has_turn and self._joins_turn(draft.deferred[sender]):
+        ranks, rows = draft.ranks, draft.deferred
+        by_rank = sorted(ranks.keys() & rows.keys(), key=lambda each: (ranks[each], each))
+        for sender in by_rank if draft.has_turn else ():
+            if self._joins_turn(rows[sender]):
                 self._for_turn.append(sender)
-            else:
+        ranked = [each for each in by_rank if rows[each][0].is_ranked]
+        in_turn = set(self._for_turn)
+        for sender in _alternating(ranked, rows) if ranked else rows:
+            if sender not in in_turn:
                 self._line_up(sender)
 
     @property
@@ -258,13 +263,10 @@ class Submitter:
             draft.learn(known)
 
 
-def _in_line(draft: BlockDraft) -> list[Recipient]:
-    """The senders of lane 2. Those with a rank are in its order, and get every second place."""
-    ranks = draft.ranks
-    if not ranks:
-        return list(draft.deferred)
-    ranked = sorted(ranks.keys() & draft.deferred.keys(), key=lambda each: (ranks[each], each))
-    others = [each for each in draft.deferred if each not in ranks]
+def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> list[Recipient]:
+    """All senders in their order, except that the ranked ones get every second place."""
+    apart = set(ranked)
+    others = [each for each in senders if each not in apart]
     return [each for pair in zip_longest(ranked, others) for each in pair if each is not None]
 
 
