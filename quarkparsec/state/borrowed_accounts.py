@@ -6,22 +6,44 @@ accounts of this shard that only a transaction with an explicit shard key can se
 The transaction sees a borrowed account instead of this shard's own entry of the same recipient, which stands aside.
 Borrowed accounts leave when another transaction begins. There is one exception: if the last one has created a
 contract at an address that it borrowed, that contract lives here from now on.
+
+A transaction sees only the `Facts` of a copy, and a follower checks them all at the lender (`shard.checks.loans`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Final
+from typing import Final, NamedTuple
 
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.state.account import Account
+from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.entry import Entry
-from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Wei, home_key
+from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Slot, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 
 CodeOf = Callable[[Entry], bytes]
+
+
+class Facts(NamedTuple):
+    """All that a run can learn from a copy. Code isn't among it, because a run finds code only by its hash."""
+
+    recipient: Recipient
+    account: Account | None
+    """The account, with one bit in place of its storage root, which is outdated in the middle of an epoch.
+
+    The root is UNSEALED_ROOT if only storage keeps the address taken (`Entry.is_taken`), and otherwise the empty one.
+    """
+    is_reference: bool
+    words: tuple[tuple[Slot, bytes], ...]
+
+    def entry(self) -> Entry:
+        """A working copy."""
+        entry = Entry(self.recipient, self.account, home_key(self.recipient))
+        for slot, word in self.words:
+            entry.storage[slot] = entry.loaded[slot] = int.from_bytes(word, "big")
+        return entry
 
 
 class BorrowedAccounts:
@@ -29,7 +51,7 @@ class BorrowedAccounts:
 
     def __init__(self, entries: dict[Recipient, Entry]) -> None:
         self.borrowed: Final[dict[Recipient, EntryCopy]] = {}
-        """The copies from other shards, as they came."""
+        """The copies from other shards, as they came. They go back in that form."""
         self.references: Final[dict[Recipient, Entry]] = {}
         """References that the transaction has borrowed."""
         self.codes: Final[dict[Hash32, bytes]] = {}
@@ -60,16 +82,13 @@ class BorrowedAccounts:
 
     def borrow(self, copy: EntryCopy) -> None:
         """Show an entry of another shard."""
+        self.admit(facts_of(copy).entry())
         self.borrowed[copy.recipient] = copy
-        entry = entry_of(copy)
-        for slot, word in copy.slots:
-            entry.storage[slot] = entry.loaded[slot] = int.from_bytes(word, "big")
-        self.admit(entry)
 
     def stand_in(self, entry: Entry) -> None:
         """Show an entry instead of one that is missing."""
-        self.stand_ins.add(entry.recipient)
         self.admit(entry)
+        self.stand_ins.add(entry.recipient)
 
     def is_foreign(self, recipient: Recipient) -> bool:
         """Whether an account's storage is in another shard."""
@@ -78,12 +97,12 @@ class BorrowedAccounts:
     def contract(self, recipient: Recipient) -> Account | None:
         """A contract as it came, if it is borrowed, wholly or as a reference."""
         copy, reference = self.borrowed.get(recipient), self.references.get(recipient)
-        account = account_of(copy) if copy else reference.before if reference else None
+        account = _seen(copy.account) if copy else reference.before if reference else None
         return account if account and account.has_code else None
 
     def refer(self, copy: EntryCopy) -> None:
         """Remember what another shard knows about an account that doesn't live there either."""
-        self.references[copy.recipient] = entry_of(copy)
+        self.references[copy.recipient] = facts_of(copy).entry()
 
     def bring_code(self, code: bytes) -> None:
         """Keep the code of a copy for this transaction."""
@@ -148,11 +167,13 @@ class BorrowedAccounts:
             (slot, word) for slot, word in entry.storage.items() if word != entry.loaded[slot]
         ]
         now = entry.to_account() if entry.exists else None
-        if now == account_of(copy):
+        if now == _seen(copy.account):
             account = copy.account
             if not changed:
                 return None
         else:
+            if now and (came := account_of(copy)):  # blocks have this root, which nobody reads
+                now = now._replace(storage_root=came.storage_root)
             account = now.encode() if now else b""
         is_recoded = entry.before is None or entry.before.code_hash != entry.code_hash
         slots = tuple([(slot, scalar_bytes(word)) for slot, word in sorted(changed)])
@@ -160,9 +181,20 @@ class BorrowedAccounts:
         return EntryCopy(recipient, account, False, slots, code)
 
 
-def entry_of(copy: EntryCopy) -> Entry:
-    """A working copy of a borrowed account, without its slots."""
-    return Entry(copy.recipient, account_of(copy), home_key(copy.recipient))
+def facts_of(copy: EntryCopy) -> Facts:
+    """What a run can learn from a copy. Raises InvalidInput."""
+    return Facts(copy.recipient, _seen(copy.account), copy.is_reference, copy.slots)
+
+
+@lru_cache(1_024)
+def _seen(encoded: bytes) -> Account | None:
+    if not encoded:
+        return None
+    account = _decoded(encoded)
+    if account.storage_root == EMPTY_TRIE_ROOT:
+        return account
+    is_taken_anyway = account.nonce or account.has_code
+    return account._replace(storage_root=EMPTY_TRIE_ROOT if is_taken_anyway else UNSEALED_ROOT)
 
 
 def account_of(copy: EntryCopy) -> Account | None:

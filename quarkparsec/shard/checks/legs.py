@@ -18,6 +18,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.legs import Call, Credit, Legs, WriteSet
 from quarkparsec.errors import ReportFinding
+from quarkparsec.shard.checks.loans import lent_at
 from quarkparsec.state.borrowed_accounts import account_of
 from quarkparsec.types import Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy, RowCredit
@@ -117,7 +118,7 @@ class LegAgreement:
         lent = executed.lent
         for copy in leg.returned:
             before = lent.get(copy.recipient)
-            if before is None or not self._lives_in(shard_id, before):
+            if before is None or self._shard_of(lent_at(before).shard_key) != shard_id:
                 report(f"{_name(leg, copy)} wasn't borrowed from shard {shard_id}")
             elif not (self._lives_in(shard_id, copy) or self._refers(shard_id, copy, executed)):
                 report(f"{_name(leg, copy)} doesn't live in shard {shard_id}")

@@ -7,9 +7,13 @@ lending shard runs again, the shard must have at each place exactly what it lent
 
 Likewise, only the shard of a call can tell what the call returned. The other shards' write sets must be exactly that.
 
-Three things aren't compared. Code is known by its hash. The storage root of a copy only says whether the account had
-storage then; others may write a first word without touching the rest of the account. And a shard that was asked for
-an account of others, after a round that moved it there had failed, lends a copy that says nothing.
+What is compared are the `Facts` of a copy, which are all that a run sees of it. A shard that was asked for an account
+of others, after a round that moved it there had failed, lends a copy that says nothing.
+
+One fact may be outdated: whether an account has storage, if it got its first words in this epoch. Others write and
+clear words without locking the whole account. That fact decides whether a contract can be created at the address, and
+whether the account is deleted if it is touched. But only rows and parts get words without a nonce or code, and no
+contract can be created there. So it must be exact only if the call deletes the account, which locks all of it.
 """
 
 from __future__ import annotations
@@ -23,9 +27,10 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.legs import Call, Legs, TicketLeg, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import ReportFinding
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.account import UNSEALED_ROOT
+from quarkparsec.state.borrowed_accounts import Facts, account_of, facts_of
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import Address, ShardId, home_key, shard_of
+from quarkparsec.types import Address, Recipient, ShardId, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
 
 
@@ -37,11 +42,8 @@ class _Loan(NamedTuple):
 
     @property
     def address(self) -> Address:
-        """Where it was borrowed: references and accounts that don't exist, at home."""
-        account = account_of(self.copy)
-        is_there = account is not None and not self.copy.is_reference
-        key = account.shard_key if account and is_there else home_key(self.copy.recipient)
-        return Address(self.copy.recipient, key)
+        """Where it was borrowed."""
+        return lent_at(self.copy)
 
 
 class Loans:
@@ -88,6 +90,9 @@ class ShardLoans:
         self._taken_back: Final = taken_back
         self._report: Final = report
         self._legs_seen = 0
+        loans = [loan for some in due.values() for loan in some]
+        self._awaiting_words = {each.copy.recipient for each in loans if _has_new_words(each.copy)}
+        """Accounts that were lent with the first words of this epoch, and haven't had any here so far."""
 
     def watch(self, journal: Journal, leg: TicketLeg | None) -> None:
         """Look at the state after a leg, and first of all after lane 1."""
@@ -95,6 +100,9 @@ class ShardLoans:
             self._legs_seen += 1
         if isinstance(leg, Call):
             self._check_returned(journal, leg.ticket)
+        self._awaiting_words -= {
+            each for each in self._awaiting_words if _has_words(journal, each)
+        }
         for loan in self._due.get(self._legs_seen, ()):
             self._check_lent(journal, loan)
 
@@ -108,9 +116,26 @@ class ShardLoans:
     def _check_lent(self, journal: Journal, loan: _Loan) -> None:
         slots = [slot for slot, _ in loan.copy.slots]
         here = journal.lend(loan.address, slots, with_code=False)
-        if _facts(here) != _facts(loan.copy):
+        if facts_of(here) != facts_of(loan.copy) and not self._is_only_outdated(loan, here):
             recipient, ticket = loan.copy.recipient.hex(), loan.call.ticket
             self._report(f"ticket {ticket} borrowed account {recipient} as it never was here")
+
+    def _is_only_outdated(self, loan: _Loan, here: EntryCopy) -> bool:
+        """Whether a copy differs only by first words that others have written or cleared since it was lent."""
+        copy, recipient = loan.copy, loan.copy.recipient
+        if _without_storage(facts_of(copy)) != _without_storage(facts_of(here)):
+            return False
+        if _has_new_words(copy):
+            return recipient not in self._awaiting_words
+        returned = self._taken_back.get(loan.call.ticket, ())
+        is_deleted = any(each.recipient == recipient and not each.account for each in returned)
+        return _has_new_words(here) and not is_deleted
+
+
+def lent_at(copy: EntryCopy) -> Address:
+    """Where a copy was borrowed: references and accounts that don't exist, at home."""
+    account = None if copy.is_reference else account_of(copy)
+    return Address(copy.recipient, account.shard_key if account else home_key(copy.recipient))
 
 
 def _says_something(copy: EntryCopy) -> bool:
@@ -121,8 +146,18 @@ def _place(leg: TicketLeg) -> tuple[int, int]:
     return leg.position, leg.ticket
 
 
-def _facts(copy: EntryCopy) -> EntryCopy:
-    """A copy without code and storage root."""
+def _has_new_words(copy: EntryCopy) -> bool:
+    """Whether a copy says that only words of this epoch keep its address taken."""
     account = account_of(copy)
-    bare = account._replace(storage_root=EMPTY_TRIE_ROOT).encode() if account else b""
-    return EntryCopy(copy.recipient, bare, copy.is_reference, copy.slots)
+    is_new = account is not None and account.storage_root == UNSEALED_ROOT
+    return is_new and facts_of(copy).account == account
+
+
+def _has_words(journal: Journal, recipient: Recipient) -> bool:
+    entry = journal.entries.get(recipient)
+    return entry is not None and any(entry.storage.values())
+
+
+def _without_storage(facts: Facts) -> Facts:
+    account = facts.account and facts.account._replace(storage_root=EMPTY_TRIE_ROOT)
+    return facts._replace(account=account)
