@@ -32,6 +32,9 @@ T = TypeVar("T")
 _STRETCH: Final = struct.Struct(">BIQIIQ")
 """A part of an outline: lane, position, ticket, transactions, logs, gas."""
 
+POSITION_MAX: Final = 2**32 - 1
+"""The last position of lane 2 that fits in an outline."""
+
 
 class Offsets(NamedTuple):
     """Numbers of transactions and logs, and an amount of gas."""

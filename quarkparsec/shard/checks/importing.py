@@ -5,7 +5,7 @@ and that its lane can take. The legs must agree with those of the other shards, 
 end, the header must be the one in the signed root block.
 
 Only a check that names the lie makes a block invalid. Any other error is this node's own. A false copy in a leg is
-found by the shard that has lent or executed the account, so the other shard must survive it: its form is checked.
+found by the shard that has lent or executed the account, and that counts even if the other shard fails on it.
 
 Before revision 1 of the rules, a producer may give a transaction up (`runners.trial`), and only the producer has seen
 the clock. There, that is refused only for a payment to an account that has never had code.
@@ -20,10 +20,12 @@ from typing import Final, NoReturn
 from msgspec.structs import replace
 
 from quarkparsec.chain.block import BodyEntry, ShardBlock
+from quarkparsec.chain.block_order import POSITION_MAX
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header, differences
 from quarkparsec.chain.legs import Call, Credit, Intervention, Legs, TicketLeg, WriteSet
+from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.errors import InvalidBlock, InvalidInput, Rejected
@@ -110,7 +112,7 @@ class _Import:
             _refuse("it sets accounts, as only a development chain may")
         for leg in block.legs.tickets:
             if not isinstance(leg, Intervention):
-                _check_words(leg)
+                _check_form(leg)
         sweep(draft, state)
         watch = partial(self._watch, loans.of_shard(state.shard_id, _refuse))
         for due in run_lanes(draft, block, watch, recovers=not self._is_development):
@@ -139,12 +141,28 @@ class _Import:
             self._check_transfer(due)
         elif not self._state.place.owns(frame_key):
             _blame(due, "ran under a key of another shard")
+        elif not self._may_choose_key(due):
+            _blame(due, "ran under another key than its contract's")
         if due.lane == Lane.TICKETS:
             self._check_places(due)
         if reason := abandonment_fault(trial.abandoned_gas, self._opening.rules):
             _blame(due, reason)
         if is_given_up(transaction, trial.abandoned_gas) and self._is_payment(due):
             _blame(due, "was given up, but runs no code")
+
+    def _may_choose_key(self, due: Due) -> bool:
+        """The key of the frames decides where new contracts live, and under the contract rule what can be called."""
+        (transaction, frame_key, _), draft = due.signed, self._draft
+        if self._is_development or draft.context.revision < ONLY_GAS_DECIDES:
+            return True
+        if transaction.to is None:
+            return transaction.to_key in (None, frame_key)
+        contract = draft.journal.contract(transaction.to)
+        if contract is None or not contract.has_code:
+            return True
+        # A reference to portable code may have come after the producer chose the key.
+        is_open = draft.context.any_key and not draft.journal.owns(contract.shard_key)
+        return is_open or draft.true_key(transaction, frame_key) == frame_key
 
     def _check_transfer(self, due: Due) -> None:
         transaction, frame_key, _ = due.signed
@@ -206,8 +224,14 @@ def _read_legs(
     return legs, Loans(legs, shard_count)
 
 
-def _check_words(leg: TicketLeg) -> None:
-    for copy in leg.borrowed if isinstance(leg, Call) else leg.returned:
+def _check_form(leg: TicketLeg) -> None:
+    """Refuse what can be encoded, but not executed."""
+    copies, size = (leg.borrowed, leg.size) if isinstance(leg, Call) else (leg.returned, 1)
+    if leg.position + size - 1 > POSITION_MAX:
+        _refuse(f"ticket {leg.ticket} has a position beyond {POSITION_MAX}")
+    if len({copy.recipient for copy in copies}) < len(copies):
+        _refuse(f"ticket {leg.ticket} has two copies of one account")
+    for copy in copies:
         if any(len(slot) != SLOT_BYTES or len(word) > SLOT_BYTES for slot, word in copy.slots):
             _refuse(f"account {copy.recipient.hex()} has a slot or a word of a wrong size")
 
