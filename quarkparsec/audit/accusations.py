@@ -111,10 +111,7 @@ class Accusations:
             epoch = EpochImport(self._genesis, self._chain, given.root, parent, given.bodies)
         except InvalidInput as error:
             return str(error)
-        states = self._states_after(parent)
-        for shard_id in given.root.participants:
-            epoch.execute(states[shard_id])
-        return epoch.fault()
+        return epoch.verdict(self._states_after(parent))
 
     def _states_after(self, block: RootBlock) -> Mapping[ShardId, ShardState]:
         """The shards' states after a block: from the history of the shards if they show that block, and otherwise by

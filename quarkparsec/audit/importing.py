@@ -10,13 +10,14 @@ first two apply to it.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock
-from quarkparsec.root.following.importer import given_plan, lane_fault, result_fault
+from quarkparsec.errors import ExecutionFault
+from quarkparsec.root.following.importer import given_plan, lane_fault, named_fault, result_fault
 from quarkparsec.root.orders import open_order
 from quarkparsec.root.states import AwaitingLane, awaiting_seals
 from quarkparsec.root.store import RootStore
@@ -66,6 +67,20 @@ class EpochImport:
         if isinstance(outcome, BuiltBlock):
             self._built[shard_id] = outcome
         return outcome
+
+    def verdict(self, states: Mapping[ShardId, ShardState]) -> str:
+        """Execute all participants' blocks, and return `fault`. Raises ExecutionFault, unless a shard finds a lie."""
+        failure: ExecutionFault | None = None
+        for shard_id in self._root.participants:
+            try:
+                self.execute(states[shard_id])
+            except ExecutionFault as error:
+                failure = error
+        if failure is None:
+            return self.fault()
+        if fault := named_fault(self._lane):
+            return fault
+        raise failure
 
     def fault(self) -> str:
         """Why the epoch is invalid; "" if it isn't. All participants have executed, and the root block is right."""

@@ -207,7 +207,13 @@ class ClusterReplay:
     def follow(self, root: RootBlock, parent: RootBlock) -> int:
         """Run the blocks of all shards in the epoch of `root`. Returns how many there were."""
         summaries, checks = undivided(root, parent), self._checks(root, parent)
-        run = sum(self._follow(root.number, summaries[each], checks) for each in root.participants)
+        replayed = [each for each in root.participants if self._replays[each]]
+        failures = [self._follow(root.number, summaries[each], checks) for each in replayed]
+        if (
+            not self._findings.count
+        ):  # otherwise a failure may stem from those, and must not hide them
+            for failure in filter(None, failures):
+                raise failure
         if checks is not None and all(self._replays[each] for each in root.participants):
             with self._findings.at(root.number, None, "replay") as report:
                 # The check of the root chain reports a root block that is wrong by itself.
@@ -216,7 +222,7 @@ class ClusterReplay:
         if root.shard_count != parent.shard_count:
             for shard_id in map(ShardId, range(parent.shard_count)):
                 self._split(root.number, shard_id, ShardId(shard_id + parent.shard_count))
-        return run
+        return len(replayed)
 
     def _checks(self, root: RootBlock, parent: RootBlock) -> EpochImport | None:
         """A follower's checks of an epoch; None if it has no blocks, or one that can't be read, which its own replay
@@ -230,21 +236,19 @@ class ClusterReplay:
         except (Corrupt, InvalidInput):
             return None
 
-    def _follow(self, epoch: Epoch, summary: ShardSummary, checks: EpochImport | None) -> bool:
-        replay = self._replays[summary.shard_id]
-        if replay is None:
-            return False
-        self._replays[summary.shard_id] = None
+    def _follow(
+        self, epoch: Epoch, summary: ShardSummary, checks: EpochImport | None
+    ) -> ExecutionFault | None:
+        """Run a shard's block. Returns the error if this node fails to."""
+        replay, self._replays[summary.shard_id] = self._replays[summary.shard_id], None
         try:
             with self._findings.at(epoch, summary.shard_id, "replay") as report:
-                replay.follow(epoch, summary, checks, report)
+                if replay is not None:
+                    replay.follow(epoch, summary, checks, report)
                 self._replays[summary.shard_id] = replay
-        except ExecutionFault:
-            if (
-                not self._findings.count
-            ):  # otherwise it may stem from those, and must not hide them
-                raise
-        return True
+        except ExecutionFault as failure:
+            return failure
+        return None
 
     def _split(self, born: Epoch, shard_id: ShardId, half: ShardId) -> None:
         replay = self._replays[shard_id]

@@ -83,6 +83,11 @@ class EpochPlan(NamedTuple):
         """The shards that can be reached in this epoch, in ascending order."""
         return tuple(sorted(self.tickets))
 
+    @property
+    def lacks_participants(self) -> bool:
+        """Whether a shard of the given block has dropped out, so that the others can only refute it."""
+        return self.given is not None and not {*self.given.participants} <= {*self.participants}
+
     def splits(self, parent: RootBlock) -> bool:
         """Whether the given block splits the shards."""
         return self.given is not None and self.given.shard_count != parent.shard_count

@@ -19,7 +19,8 @@ at the end lists the events that each state handles. Rules, which `invariants` c
 A request of an operator (more shards, other slaves, a shard on another slave) is refused with Rejected before
 anything changes, or is under way when the call returns: see `rearrangement`, and `rule_changes` for new rules.
 
-A follower's epochs execute the blocks of another cluster: see `network`.
+A follower's epochs execute the blocks of another cluster: see `following`. If a shard stops on such a block,
+the others still end their lane, because one of them may refute it.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ from quarkparsec.root.blocks import build_root_block, read_summary
 from quarkparsec.root.clock.chain_clock import ChainClock
 from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
-from quarkparsec.root.following.importer import Importer, lane_fault, result_fault
+from quarkparsec.root.following.importer import Importer, lane_fault, named_fault, result_fault
 from quarkparsec.root.following.role import ALONE, NetworkSettings, Role
 from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.orders import (
@@ -75,6 +76,7 @@ from quarkparsec.root.states import (
     awaiting_seals,
     is_undecided,
     takes_part,
+    without_participant,
 )
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Move, SlavePlace, Topology
@@ -327,8 +329,13 @@ class RootMachine:
         return self._exclude(now, self._members[event.shard_id], "its connection broke")
 
     def _shard_down(self, now: State, event: Down) -> State:
-        if takes_part(now, event.shard_id):
+        is_needed = takes_part(now, event.shard_id)
+        if is_needed:
             self.importer.fail(event)
+        if isinstance(now, AwaitingLane) and now.plan.given and is_needed:
+            # A false copy may have stopped it, and then only its lender can tell. So the others go on.
+            self._members.exclude(self._members[event.shard_id], event.reason)
+            return self._go_on(without_participant(now, event.shard_id))
         return self._exclude(now, self._members[event.shard_id], event.reason)
 
     def _join(self, now: State, event: Join) -> State:
@@ -423,6 +430,9 @@ class RootMachine:
         """Once all participants have ended the lane: enlist missing ones, open the next lane, or seal."""
         if len(now.ended) < len(now.plan.participants):
             return now
+        if now.plan.lacks_participants:
+            fault = named_fault(now)
+            return self._refute(now, fault) if fault else self._abort(now)
         ended = tuple(now.ended.values())
         missing = missing_participants(now.plan, ended) if now.lane == Lane.IN_SHARD else ()
         if missing:

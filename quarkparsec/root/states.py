@@ -104,6 +104,13 @@ def takes_part(now: State, shard_id: ShardId) -> TypeGuard[InRound]:
     return isinstance(now, InRound) and shard_id in now.plan.participants
 
 
+def without_participant(now: AwaitingLane, shard_id: ShardId) -> AwaitingLane:
+    """The lane, but waiting only for the other shards."""
+    others = tuple([each for each in now.plan.participants if each != shard_id])
+    ended = {each: report for each, report in now.ended.items() if each != shard_id}
+    return AwaitingLane(now.plan._replace(participants=others), now.lane, ended)
+
+
 def is_undecided(now: State, sealed: Sealed) -> bool:
     """Whether a sealed block may still be committed, or may be committed already."""
     if isinstance(now, WritingRootBlock):

@@ -4,7 +4,7 @@ So the master builds the root block itself, from what its own shards have execut
 signed one. Summaries, fees, the supply, the order and every root are right by construction.
 
 An invalid block is *refuted*: the master drops it and all after it, and stays where it is. A block that a shard
-fails to execute may be valid, so it waits until the shard is back.
+fails to execute may be valid, so it waits until the shard is back, unless another shard finds a lie in it.
 
 A block from the future of the follower's clock isn't invalid either. It waits until its time has come.
 
@@ -185,11 +185,18 @@ def given_plan(given: SignedBlock, parent: RootBlock, round_: Round) -> EpochPla
     return plan_of(root, parent)._replace(round=round_, tickets=tickets, given=root, blocks=blocks)
 
 
-def lane_fault(now: AwaitingLane, due: AwaitingSeals) -> str:
-    """Why the shards' blocks are invalid; "" if each is what its header says."""
+def named_fault(now: AwaitingLane) -> str:
+    """The first lie that a shard has found; "" if none has. It counts even if other shards couldn't answer."""
     for shard_id, ended in sorted(now.ended.items()):
         if ended.fault:
             return f"shard {shard_id}: {ended.fault}"
+    return ""
+
+
+def lane_fault(now: AwaitingLane, due: AwaitingSeals) -> str:
+    """Why the shards' blocks are invalid; "" if each is what its header says."""
+    if fault := named_fault(now):
+        return fault
     for shard_id, ended in sorted(now.ended.items()):
         credited, wanted = from_amount(ended.credited), due.fees.get(shard_id, 0)
         if credited != wanted:
