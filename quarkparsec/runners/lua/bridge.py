@@ -32,7 +32,7 @@ class Bridge:
     results: tuple[LuaValue, ...]
     """What it has returned."""
     error: BaseException | None
-    """Why the program has to end."""
+    """Why the program has to end. The first reason counts, because later ones may follow from it."""
 
     def __init__(self) -> None:
         self.clear()
@@ -57,7 +57,7 @@ class Bridge:
             try:
                 return function(*arguments)
             except BaseException as error:  # noqa: BLE001 - raised again outside of Lua
-                self.error = error
+                self.error = self.error or error
                 return None
 
         return call
@@ -78,7 +78,7 @@ class Bridge:
                     return running.allow(), *result
                 return running.allow(), result
             except BaseException as error:  # noqa: BLE001 - raised again outside of Lua
-                self.error = error
+                self.error = self.error or error
                 return None
 
         return call

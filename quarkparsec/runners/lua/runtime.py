@@ -62,6 +62,8 @@ class Runtime:
             left, has_returned, *results = bridge.results
             if not has_returned:
                 raise self._failure(running, left, results[0])
+            if bridge.error is not None:  # the program has gone on with a wrong value
+                raise bridge.error
             running.settle(left)
             return results
         finally:

@@ -8,8 +8,9 @@ import weakref
 import pytest
 
 from quarkparsec.runners.evm.faults import VMError
-from quarkparsec.runners.lua import PREFIX, run
+from quarkparsec.runners.lua import PREFIX, arithmetic, run
 from quarkparsec.runners.lua.interface import signature_of
+from quarkparsec.runners.lua.runtime import Runtime
 from tests.runners.lua.small_world import ALICE, BOB, GAS, SmallHost, SmallWorld
 
 
@@ -51,3 +52,28 @@ def test_a_program_begins_anew_with_each_call() -> None:
     function f() n = n + 1 t[#t + 1] = n return n + #t end"""
     assert world.deploy(source).error is None
     assert [world.request("f() returns (uint256)") for _ in range(3)] == [2, 2, 2]
+
+
+@pytest.mark.parametrize("body", ["local text = tostring(big)", "table.concat({}, big)"])
+def test_a_fault_in_python_is_no_result_of_the_program(monkeypatch, body: str) -> None:
+    source = f"contract {{ 'function f()' }} function f() local big = 1 << 100 {body} end"
+    data = signature_of("f()").selector
+
+    def call() -> None:
+        run(SmallHost(SmallWorld(), PREFIX + source.encode(), data, BOB, ALICE, 0, GAS, True))
+
+    def fail(*_: object) -> None:
+        raise MemoryError
+
+    call()
+    monkeypatch.setattr(arithmetic, "str", fail, raising=False)
+    with pytest.raises(MemoryError):
+        call()
+
+
+def test_a_program_that_lua_has_no_memory_to_load_is_not_wrong() -> None:
+    runtime, program = Runtime(), b"local a = 0 " + b"a = a + 1 " * 50_000
+    assert runtime._compile(b"not a program") is None
+    runtime._lua._runtime.set_max_memory(runtime.bytes_used + len(program) + 50_000)
+    with pytest.raises(MemoryError):
+        runtime._compile(program)

@@ -3,7 +3,7 @@
 local host, parts = ...
 local gas, values, tables, functions = parts.gas, parts.values, parts.tables, parts.library.functions
 local sent = parts.library.sent
-local load, xpcall, information = load, xpcall, debug.getinfo
+local load, xpcall, error, information = load, xpcall, error, debug.getinfo
 
 local known -- the facts that the program has asked for
 
@@ -64,9 +64,11 @@ local runner = setmetatable({}, {__tostring = function()
   return ""
 end})
 
--- A translated program as a function, or nil if Lua can't take it.
+-- A translated program as a function, or nil if Lua can't take it. A lack of memory says nothing about the program.
 local function compile(text)
-  return (load(text, "=contract", "t", {}))
+  local program, reason = load(text, "=contract", "t", {})
+  if reason == "not enough memory" then error(reason, 0) end
+  return program
 end
 
 return {runner = runner, compile = compile}
