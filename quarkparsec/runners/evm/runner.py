@@ -8,10 +8,13 @@ A transaction that touches something of another shard ends in NeedKeys, with all
 it runs again with copies of that (`state.journal`, `state.missing`).
 
 An unexpected error, such as a lack of memory, is a fault of this node, and never a result of the transaction. The run
-is undone, the journal notes the fault, and the plain interpreter tries again.
+is undone, the journal notes the fault, and the plain interpreter tries again. But if the error has interrupted the
+journal itself, its undo log may be wrong. Then the error is raised on, and the whole draft of the block is dropped.
 """
 
 from __future__ import annotations
+
+from traceback import walk_tb
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault, InvariantBroken, QuarkparsecError
@@ -47,7 +50,8 @@ def run_in_evm(
 ) -> Outcome:
     """Run any checked transaction in the EVM, in the journal's open transaction.
 
-    Raises ExecutionFault if the plain interpreter fails, too. The transaction has changed nothing then.
+    Raises ExecutionFault if the plain interpreter fails, too. The transaction has changed nothing then. After any
+    other error, the journal can't be used any more.
     """
     rules = rules_in(block)
     for _ in range(2):
@@ -55,15 +59,27 @@ def run_in_evm(
             return _run_once(rules, journal, transaction, block, terms, trial)
         except (QuarkparsecError, InvariantBroken, OutOfTime):
             raise
-        except Exception as error:  # noqa: BLE001 - one transaction must not stop the shard
+        except Exception as error:
+            if _has_interrupted_journal(error):
+                raise
+            journal.faults.append(Fault(transaction.hash, error))
+            if journal.missing:  # another run would take the stand-ins for the true values
+                return _missing(journal, transaction)
             journal.rollback(0)
             journal.accessed.clear()
-            journal.faults.append(Fault(transaction.hash, error))
             rules = rules._replace(run=interpreter.run)
     cause = journal.faults[-1].error
     raise ExecutionFault(
         f"this node has failed to run transaction 0x{transaction.hash.hex()}: {cause!r}"
     ) from cause
+
+
+def _has_interrupted_journal(error: Exception) -> bool:
+    """Whether an error has come out of one of the journal's operations, which may be half done."""
+    package = Journal.__module__.rpartition(".")[0]
+    return any(
+        frame.f_globals.get("__package__") == package for frame, _ in walk_tb(error.__traceback__)
+    )
 
 
 def run_again(
@@ -98,7 +114,7 @@ def _run_once(
         end(world)
     except KeysNeeded as stop:
         return _missing(journal, transaction, stop)
-    except Exception:
+    except (QuarkparsecError, InvariantBroken):
         if not journal.missing:
             raise
         return _missing(journal, transaction)  # the run went astray because something was missing
