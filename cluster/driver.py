@@ -54,6 +54,12 @@ def clock_ahead_ms() -> int:
     return time.time_ns() // 1_000_000 - now_ms()
 
 
+def is_fault(error: BaseException) -> bool:
+    """Whether an error comes from a bug or a lack of memory, and not from a disk or another process."""
+    is_expected = isinstance(error, Unavailable | Corrupt | OSError)
+    return not is_expected or isinstance(error, ExecutionFault)
+
+
 def _start_stopwatch() -> Stopwatch:
     """A stopwatch for the job that this thread is starting."""
     began_s, worked_s = time.monotonic(), time.thread_time()
@@ -137,8 +143,7 @@ class Driver:
         """Stop the machine because of `error`. Code that reads its store also calls this when it finds damage."""
         if self.failed.done():
             return
-        is_expected = isinstance(error, Unavailable | Corrupt | OSError)
-        if is_expected and not isinstance(error, ExecutionFault):  # its caller says what to do
+        if not is_fault(error):  # its caller says what to do
             trace = None if isinstance(error, Unavailable) else error
             log.info("%s has stopped: %s", self._name, error, exc_info=trace)
         else:

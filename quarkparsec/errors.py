@@ -18,7 +18,7 @@
     InvariantBroken          a bug of ours; none of the errors above may hide it
 
 Code that parses bytes raises InvalidInput and nothing else, whatever the bytes. A shard that meets Corrupt or
-InvariantBroken stops, because it can't know what is true.
+InvariantBroken stops, because it can't know what is true. If only its draft of a block is in doubt, it drops that.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ from cluster.metrics.slave_meter import SlaveMeter
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sealed
-from quarkparsec.shard.events import BlockCommitted
+from quarkparsec.shard.events import BlockCommitted, RunsUndone
 from quarkparsec.versions import RELEASE
 from quarkparsec.wire.member_status import (
     Measurements,
@@ -51,9 +51,8 @@ class Status:
         """Count a committed block."""
         for shard_id, built in sealed.shards.items():
             meter = self._meter(self._chain.databases.topology.holder(shard_id))
-            meter.count(
-                shard_id, BlockCommitted(built.block, (), (), TicketCounts(), built.faults), 0
-            )
+            meter.count(shard_id, BlockCommitted(built.block, (), (), TicketCounts()), 0)
+            meter.count_faults(shard_id, RunsUndone(built.faults))
 
     def measure(self, name: str) -> Measurements:
         """The metrics of a slave's shards. The master has those of the process."""

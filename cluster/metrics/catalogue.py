@@ -71,7 +71,7 @@ class Metric(Enum):
     TRANSACTIONS_TOTAL = "counter", "process lane", "Committed transactions."
     TICKETS_TOTAL = "counter", "process ending", "Transactions that lane 2 has tried."
     TICKET_RETRIES_TOTAL = "counter", "process", "Runs and attempts that lane 2 has repeated."
-    EXECUTION_FAULTS_TOTAL = "counter", "process", "Runs that an error of the node has ended."
+    EXECUTION_FAULTS_TOTAL = "counter", "process", "Bugs and memory errors that shards have met."
     POOL_TRANSACTIONS = "gauge", "process shard state", "Waiting transactions: pending or queued."
     POOL_FULL_RATIO = "gauge", "process shard", "How full a pool is, by number or by size."
     POOL_WAIT_SECONDS = "gauge", "process shard", "Longest wait of a transaction that could run."

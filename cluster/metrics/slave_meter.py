@@ -1,4 +1,4 @@
-"""What a slave counts, once for each committed block of a shard that it leads.
+"""What a slave counts, once for each committed block of a shard that it leads, and for each fault.
 
 Backup replicas count nothing, and aborted epochs have no committed blocks. A block that had to be replayed isn't
 counted either, because the process that built it may have done so. The counts stay here when a shard moves away.
@@ -16,12 +16,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from cluster.driver import is_fault
 from cluster.engine import start_engine
 from cluster.logs import REPORT_BUG
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.measuring import measure_disk, measure_process
 from quarkparsec.broker.broker import TicketEnding
-from quarkparsec.shard.events import BlockCommitted
+from quarkparsec.shard.events import BlockCommitted, RoundFailed, RunsUndone
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire.member_status import Measurement
@@ -31,6 +32,11 @@ log = logging.getLogger("shard")
 _FAULT: Final = (
     "shard %d has undone a run of transaction 0x%s after an error of this node (%r), which costs the sender "
     "nothing. Unless memory is short, %s"
+)
+
+_FAILED: Final = (
+    "shard %d has dropped its draft of a block with %s after an error of this node (%r), and begins again. "
+    "Unless memory is short, %s"
 )
 
 
@@ -53,12 +59,9 @@ class SlaveMeter:
         self._shards: Final = defaultdict[ShardId, _ShardCounts](_ShardCounts)
 
     def count(self, shard_id: ShardId, committed: BlockCommitted, worked_ms: float) -> None:
-        """Count a block, and log its faults. `worked_ms`: the CPU time of the shard's jobs since its last one."""
+        """Count a block. `worked_ms`: the CPU time of the shard's jobs since its last one."""
         block, tickets, shard = committed.block, committed.tickets, self._shards[shard_id]
         shard.worked_ms += worked_ms
-        self._faults += len(committed.faults)
-        for transaction_hash, error in committed.faults:
-            log.error(_FAULT, shard_id, transaction_hash.hex(), error, REPORT_BUG, exc_info=error)
         if tickets is None:
             return
         shard.transactions += len(block.entries)
@@ -68,6 +71,22 @@ class SlaveMeter:
         self._lanes[Lane.TRANSFERS] += block.legs.transfer_count
         self._endings.update(tickets.endings)
         self._retries += tickets.retries
+
+    def count_faults(self, shard_id: ShardId, told: RunsUndone | RoundFailed) -> None:
+        """Count and log errors that a shard has survived."""
+        if isinstance(told, RunsUndone):
+            self._faults += len(told.faults)
+            for each, error in told.faults:
+                log.error(_FAULT, shard_id, each.hex(), error, REPORT_BUG, exc_info=error)
+            return
+        self._faults += 1
+        names = [f"transaction 0x{each.hex()}" for each in told.suspects]
+        tried = names[0] if len(names) == 1 else f"{len(names)} transactions"
+        log.error(_FAILED, shard_id, tried, told.error, REPORT_BUG, exc_info=told.error)
+
+    def count_stop(self, error: BaseException) -> None:
+        """Count the error that has stopped a shard, if it is a fault. The shard's driver has logged it."""
+        self._faults += is_fault(error)
 
     def measure(
         self,

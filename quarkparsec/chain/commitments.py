@@ -147,7 +147,7 @@ def whole_lists(block: ShardBlock) -> bytes:
 def list_roots(count: int, parts_of_shards: Iterable[bytes]) -> ListRoots:
     """Join the parts of all shards, which have `count` transactions. Raises InvalidInput."""
     with malformed_as(InvalidInput, "the parts of a block's roots are malformed"):
-        pairs = [_PARTS.decode(each) for each in parts_of_shards if each]
+        pairs = list(map(_PARTS.decode, filter(None, parts_of_shards)))
     return ListRoots(
         join_parts(count, [part for parts, _ in pairs for part in parts]),
         join_parts(count, [part for _, parts in pairs for part in parts]),

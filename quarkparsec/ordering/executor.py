@@ -4,8 +4,8 @@ It waits for all eager reads and runs the program. If the program needs lazy rea
 runs it again with their values. Later transactions of the strand see what the earlier ones wrote. Nothing is reported
 before all of them have ended (R14). A program that touches a key outside its own label has no effect (R16).
 
-A program that raises an exception is *poison*: like one that fails, it has no effect, and its issuer is told. Errors
-that are not about the transaction but about the shard (corrupt data, a broken invariant) are raised on.
+A program that fails says so with `NoEffect`. An exception is a fault of this node, and is raised on: the program may
+have changed something already, and another replica might have run it to its end.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ from typing import Final
 
 from msgspec import Struct, field
 
-from quarkparsec.errors import InvariantBroken, QuarkparsecError
 from quarkparsec.ordering.messages import (
     Ended,
     KVSReadRequest,
@@ -77,12 +76,7 @@ class Executor(Struct):
         """Continue as far as the known values allow. Returns how all transactions ended, or the next reads."""
         endings, run = self.endings, program if self.is_blind else partial(self._look, program)
         for candidate in self.strand.candidates[len(endings) :]:
-            try:
-                outcome = run(candidate, NO_VALUES)
-            except (QuarkparsecError, InvariantBroken):
-                raise
-            except Exception as poison:  # noqa: BLE001 - it must never stall later ones
-                outcome = NoEffect(f"execution failed: {type(poison).__name__}: {poison}")
+            outcome = run(candidate, NO_VALUES)
             if isinstance(outcome, Wants):
                 asked = frozenset(outcome.keys)
                 self.asked |= asked

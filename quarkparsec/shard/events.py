@@ -11,7 +11,7 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.effects import JobDone, Persisted, Tick
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.state.journal import Fault
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.epoch import Abort, Commit, Invite, Open, OpenLane, Seal, Welcome
 from quarkparsec.wire.lanes import LaneMessages
@@ -26,8 +26,20 @@ class BlockCommitted(NamedTuple):
     """Transactions that the pool dropped because the block couldn't include them."""
     tickets: TicketCounts | None
     """What lane 2 has done. None if the block was replayed: only the process that built it knows."""
-    faults: tuple[Fault, ...] = ()
-    """What has gone wrong in this node while it made the block."""
+
+
+class RunsUndone(NamedTuple):
+    """Errors of this node have ended runs of transactions. They were undone, and the block goes on."""
+
+    faults: tuple[Fault, ...]
+
+
+class RoundFailed(NamedTuple):
+    """An error of this node has ended a round. Nothing of it is kept, and the shard joins again."""
+
+    error: Exception
+    suspects: frozenset[Hash32]
+    """The transactions that the round had tried."""
 
 
 class SplitDatabase(NamedTuple):
@@ -72,7 +84,7 @@ Event = Union[
     DatabaseSplit,
     Tick,
 ]
-Told = Union[BlockCommitted, SplitDatabase, HandOver]
+Told = Union[BlockCommitted, RunsUndone, RoundFailed, SplitDatabase, HandOver]
 Effect = Union[
     effect.Send[wire.FromShard | LaneMessages],
     effect.Persist,

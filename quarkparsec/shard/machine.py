@@ -19,6 +19,9 @@ Rules that hold everywhere, and that `invariants` checks:
    half ignores the other's entries.
 6. If the master repeats a message while a job or a write is under way, or while tickets make progress, the answer is
    `Working`.
+7. A round in which a job fails is never sealed. The shard drops it and joins again, so the master aborts it. The next
+   rounds look for a transaction that is to blame (`lanes.quarantine`). A follower can't leave any out, so its shard
+   stops, like one whose rounds fail without transactions.
 
 Between steps, the driver may read the pool and the state's head. Jobs read only their own input.
 """
@@ -46,11 +49,15 @@ from quarkparsec.shard.events import (
     Effect,
     Event,
     HandOver,
+    RoundFailed,
+    RunsUndone,
     SplitDatabase,
     Told,
 )
 from quarkparsec.shard.join_attempts import JoinAttempts
+from quarkparsec.shard.lanes.faults import FaultyResult, guarded
 from quarkparsec.shard.lanes.open_round import SHORT_JOB_PAYMENTS_MAX, OpenRound
+from quarkparsec.shard.lanes.quarantine import Quarantine
 from quarkparsec.shard.lanes.run import LaneRun, lane_ended, run_first
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
 from quarkparsec.shard.states import (
@@ -114,6 +121,7 @@ class ShardMachine:
             shard_id, genesis.hash, self._chain, self._effects, self.incarnation
         )
         self._report: Final = WorkReport(self._chain, self.pool, self._effects)
+        self._quarantine: Final = Quarantine()
 
     # --- interface
 
@@ -139,7 +147,9 @@ class ShardMachine:
         self._now_ms = now_ms
         transition = TRANSITIONS[type(event)].get(type(self._state))
         before, waiting = self._state, len(self.pool)
-        if transition is not None:
+        if isinstance(event, JobDone) and isinstance(event.result, FaultyResult):
+            self._state = self._take_faults(before, event.job_id, event.result, transition)
+        elif transition is not None:
             self._state = transition(self, before, event)
         effects = self._effects.take()
         invariants.check_place(self._state, self._chain, self._term)
@@ -222,7 +232,10 @@ class ShardMachine:
     def _finish_replay(self, replaying: Replaying, event: JobDone) -> State:
         if event.job_id != replaying.job_id:
             return replaying
-        return self._commit(replaying.head, replaying.root_hashes, event.result)
+        built: BuiltBlock = event.result
+        if built.faults:
+            self._effects.announce(RunsUndone(built.faults))
+        return self._commit(replaying.head, replaying.root_hashes, built)
 
     # --- a round
 
@@ -238,11 +251,32 @@ class ShardMachine:
         if (given := event.given) is not None:
             work = partial(import_round, self._genesis, self.shard_state, open_round, given)
             return Executing(open_round, self._run(open_round, lambda _: work()))
+        open_round.draft.probation = self._quarantine.probation()
         job = partial(run_first, self.shard_state, open_round)
         return Executing(open_round, self._run(open_round, job))
 
     def _run(self, open_round: OpenRound, job: Job) -> int:
-        return self._effects.run(job, is_short=open_round.is_small and not self.shard_state.sweep)
+        is_short = open_round.is_small and not self.shard_state.sweep
+        return self._effects.run(guarded(open_round, job), is_short=is_short)
+
+    def _take_faults(
+        self, now: State, job_id: int, faulty: FaultyResult, transition: _Transition | None
+    ) -> State:
+        """Announce what has gone wrong in a job, even if its round is over; rule 7."""
+        if faulty.undone:
+            self._effects.announce(RunsUndone(faulty.undone))
+        if faulty.error is None:
+            event = JobDone(job_id, faulty.result)
+            return now if transition is None else transition(self, now, event)
+        if not (isinstance(now, Executing | Crossing | Building) and now.job_id == job_id):
+            self._effects.announce(RoundFailed(faulty.error, frozenset()))
+            return now
+        tried = frozenset(now.open_round.draft.probation.tried)
+        self._quarantine.suspect(tried)
+        if now.open_round.is_given or self._quarantine.is_hopeless:
+            raise faulty.error
+        self._effects.announce(RoundFailed(faulty.error, tried))
+        return self._join_attempts.begin(self._now_ms, None, None)
 
     def _repeat_answer(self, now: InRound) -> State:
         match now:
@@ -362,6 +396,7 @@ class ShardMachine:
             return now
         head = self._chain.head_of(event)
         if isinstance(now, InDoubt) and event.block_hash == now.built.hash:
+            self._quarantine.clear(now.open_round.draft.probation.tried)
             return self._commit(head, (head.root_hash,), now.built)
         if event.block_hash != self._chain.block_hash:
             raise Corrupt("the root chain has a block of this shard that is missing here")
@@ -389,9 +424,7 @@ class ShardMachine:
             )
             self.pool.refusals.note_invalid(built.block.number, built.invalid)
             self._effects.announce(
-                BlockCommitted(
-                    built.block, built.receipts, built.invalid, built.tickets, built.faults
-                )
+                BlockCommitted(built.block, built.receipts, built.invalid, built.tickets)
             )
         return self._split() if self._chain.must_split else self._be_at_the_head()
 

@@ -24,8 +24,8 @@ Idle.
 - *Dividing*: that root block has split the shard, and the database of its other half is being made. *Settling*: that
   database exists, and the shard records durably that it is only one half now.
 
-From Executing to InDoubt, the shard is *in a round*. An `Abort`, a later `Open`, or a `Commit` without its block
-drops everything that it did in the round.
+From Executing to InDoubt, the shard is *in a round*. An `Abort`, a later `Open`, a `Commit` without its block, or a
+job that fails drops everything that it did in the round.
 """
 
 from __future__ import annotations
@@ -83,6 +83,11 @@ class Crossing(NamedTuple):
     run: LaneRun
     ended: wire.LaneEnded | None
     """The report to the master, once this shard's part has ended."""
+
+    @property
+    def job_id(self) -> int | None:
+        """The job that is running."""
+        return self.run.job_id
 
 
 class Building(NamedTuple):

@@ -59,8 +59,6 @@ class Touching(NamedTuple):
         state = digest(self.name, [(key, known[key]) for key in sorted({*self.eager, *wanted})])
         if state % 5 == 0:
             return NoEffect("it fails")
-        if state % 31 == 0:
-            raise ZeroDivisionError("poison")
         writes = {key: digest(state, key) for key in self.will}
         writes |= {
             key: digest(state, key) for n, key in enumerate(self.may) if (state >> (3 + n)) & 1
@@ -122,10 +120,7 @@ def serial_run(ordered: Iterable[Issued]) -> SerialRun:
 def _run(program: Touching, label: Label, state: Mapping[Key, Any]) -> Outcome:
     known = {key: state.get(key, EMPTY) for key in label.eager}
     while True:
-        try:
-            outcome = program.run(known)
-        except ZeroDivisionError:
-            return NoEffect("poison")
+        outcome = program.run(known)
         if isinstance(outcome, Wants):
             outside = tuple(key for key in outcome.keys if not label.may_read(key))
             if outside:

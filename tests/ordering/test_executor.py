@@ -81,19 +81,10 @@ def test_the_whole_shards_label_allows_every_key() -> None:
     assert made.run(at(0), lambda *_: Success({B: 2})) == Ended(at(0), (Success({B: 2}),), {})
 
 
-@pytest.mark.parametrize("poison", [ZeroDivisionError("x"), RecursionError(), ValueError("y")])
-def test_an_exception_in_a_program_only_fails_its_transaction(poison: Exception) -> None:
-    def program(*_: Any) -> Outcome:
-        raise poison
-
-    ended = executor(Label(will={A})).run(at(0), program)
-    assert isinstance(ended, Ended)
-    (ending,) = ended.endings
-    assert isinstance(ending, NoEffect)
-    assert type(poison).__name__ in ending.reason
-
-
-@pytest.mark.parametrize("fault", [Corrupt("the disk lies"), InvariantBroken("our fault")])
+@pytest.mark.parametrize(
+    "fault",
+    [Corrupt("the disk lies"), InvariantBroken("our fault"), MemoryError(), ZeroDivisionError()],
+)
 def test_a_fault_of_the_replica_does_not_fail_the_transaction(fault: Exception) -> None:
     def program(*_: Any) -> Outcome:
         raise fault

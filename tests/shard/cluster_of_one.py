@@ -15,7 +15,7 @@ from quarkparsec.effects import STOPPED, JobDone, Persist, Persisted, Run, Send
 from quarkparsec.errors import Rejected
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import BlockCommitted, HandOver, SplitDatabase
+from quarkparsec.shard.events import BlockCommitted, HandOver, RoundFailed, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, ShardId, ShardKey
@@ -92,6 +92,8 @@ class Driven:
             self.divides.append(effect)
         elif isinstance(effect, HandOver):
             self.handed_over.append(effect)
+        elif isinstance(effect, RoundFailed):
+            raise effect.error
 
     def admit(self, wallet: Wallet, nonce: int, value: int = 1) -> Hash32:
         transaction = wallet.sign(nonce, CAROL.recipient, value)

@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from quarkparsec.effects import JobDone, Persist, Persisted, Run, Send, Tick, WakeAt
+from quarkparsec.shard.events import RoundFailed
 from quarkparsec.shard.states import Settling
 from quarkparsec.types import Hash32
 from tests.simulation.disk import Disk
@@ -93,6 +94,8 @@ class Process:
                 self.in_turn(partial(self._run, effect))
             elif isinstance(effect, WakeAt):
                 self._wake_at(effect.at_ms)
+            elif isinstance(effect, RoundFailed):
+                raise effect.error  # nothing is injected here, so it is a bug that the shard would survive
             else:
                 self._world.announced(self, effect)
         self._world.stepped(self)

@@ -28,10 +28,10 @@ NESTING_NODES: Final = (ast.If, ast.For, ast.While, ast.With, ast.Try, ast.Async
 
 BROAD_EXCEPT_FILES: Final = {
     "quarkparsec/jsonrpc/service.py",  # a request must never stop the server
-    "quarkparsec/ordering/executor.py",  # a transaction must never block the ones behind it
     "quarkparsec/runners/evm/runner.py",  # a transaction must never stop the shard
     "quarkparsec/runners/lua/bridge.py",  # no exception passes through Lua: it goes around
     "quarkparsec/shard/blocks/replay.py",  # a bug of ours must never make a block look invalid
+    "quarkparsec/shard/lanes/faults.py",  # a round that fails is dropped, and the shard goes on
     "cluster/driver.py",  # a broken machine stops alone
     "cluster/slave/shard_registry.py",  # a shard that can't be opened doesn't stop the others
     "cluster/development/service.py",  # a chain whose memory and disk may disagree stops

@@ -24,6 +24,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.shard.lanes.quarantine import Probation
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.sweeping import Piece
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, Recipient, ShardId, ShardKey
@@ -47,6 +48,8 @@ class BlockDraft:
         self.journal = journal
         self.context = context
         journal.history = context.history_contract()
+        self.probation = Probation()
+        """Which transactions the lanes may try, and have tried."""
         self.swept: Piece | None = None
         """The entries that lane 0 has swept; None if there was nothing to sweep."""
         self.entries: list[BodyEntry] = []

@@ -16,7 +16,8 @@ which keys are resolved. When it is taken, a transaction is
   label. The later ones of its sender follow it. If it misses again, its label becomes the whole shard.
 
 A run that is rolled back counts as abandoned, and the pool remembers what it has found out. If this node fails to
-run a transaction, that is passed over, and tries again in a turn of lane 2.
+run a transaction, that is passed over, and tries again in a turn of lane 2. After a round that has failed as a whole,
+`quarantine` decides which of its transactions wait.
 
 The lane ends when all candidates have been taken. The block's body has the included transactions in order, so
 a replay needs neither numbers nor labels.
@@ -53,6 +54,7 @@ from quarkparsec.shard.candidate import MISSES_MAX, Candidate, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -133,6 +135,10 @@ class Taker:
         if candidate.wants_turn and (ending := self._seek_turn(candidate, pooled)) is not None:
             return ending
         if transaction.gas_limit > draft.gas_left:
+            return self._pass_over(transaction)
+        if (ruling := draft.probation.rule(transaction.hash)) is not Ruling.TRY:
+            if ruling is Ruling.REFUSE:
+                draft.refuse(transaction, ALWAYS_FAILS)
             return self._pass_over(transaction)
         to = transaction.to
         may_be_call = candidate.runs_code or self._is_here(candidate)

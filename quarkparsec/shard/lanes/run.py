@@ -19,6 +19,7 @@ from quarkparsec.effects import Effects, JobDone, Stopwatch
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.faults import guarded
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import sweep
@@ -106,6 +107,11 @@ class LaneRun:
         """The number of the lane: 2 or 3."""
         return self._lane.number
 
+    @property
+    def job_id(self) -> int | None:
+        """The job that is running."""
+        return self._job_id
+
     def is_working(self) -> bool:
         """Whether a job is running, or other shards have answered since this was last asked."""
         if self._job_id is not None:
@@ -151,7 +157,7 @@ class LaneRun:
             with time.job(watch):
                 return lane.step(now_ms, items)
 
-        self._job_id = self._effects.run(step)
+        self._job_id = self._effects.run(guarded(self._open_round, step))
 
 
 def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
