@@ -36,6 +36,7 @@ from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import can_share_call, end_call, include_in_call, run_in_call
+from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.participant import Participant
@@ -140,6 +141,12 @@ class Decider:
         self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool
     ) -> Decision:
         """Run a transaction, and keep it or undo it."""
+        if (ruling := self._draft.probation.rule(task.transaction.hash)) is not Ruling.TRY:
+            if ruling is Ruling.REFUSE:
+                task.refuse(Obstacle.INVALID, ALWAYS_FAILS)
+            else:
+                task.refuse(Obstacle.NO_ROOM)
+            return Decision.REFUSED
         try:
             outcome = self._run(task, loan)
         except ExecutionFault as fault:
