@@ -29,6 +29,8 @@ from quarkparsec.shard.events import (
     BlockCommitted,
     DatabaseSplit,
     HandOver,
+    RoundFailed,
+    RunsUndone,
     SplitDatabase,
 )
 from quarkparsec.shard.machine import ShardMachine
@@ -177,6 +179,8 @@ class LeaderShard(OpenShard):
         if isinstance(effect, BlockCommitted):
             before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
             self._meter.count(self.shard_id, effect, self._counted_ms - before_ms)
+        elif isinstance(effect, RunsUndone | RoundFailed):
+            self._meter.count_faults(self.shard_id, effect)
         elif isinstance(effect, SplitDatabase):
             self._split(effect)
         elif isinstance(effect, HandOver):

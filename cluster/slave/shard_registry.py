@@ -408,6 +408,7 @@ class ShardRegistry:
         self._start_retiring(shard.shard_id, shard.retire(self._down_error(shard.shard_id)))
 
     def _set_back(self, shard_id: ShardId, error: BaseException) -> None:
+        self._meter.count_stop(error)
         groups = self._known.groups
         has_others = (
             len(groups[shard_id % len(groups)].replicas) > 1

@@ -10,17 +10,19 @@ import msgspec
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
+from cluster.metrics.catalogue import Metric
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave import open_shard
 from cluster.slave.leader_shard import LeaderShard
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import Corrupt, Unavailable
+from quarkparsec.errors import Corrupt, ExecutionFault, Unavailable
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import alone
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import HandOver
+from quarkparsec.shard.events import HandOver, RoundFailed, RunsUndone
+from quarkparsec.state.journal import Fault
 from quarkparsec.types import ShardId, home_key
 from quarkparsec.wire.epoch import FromShard, Join
 from quarkparsec.wire.lanes import LaneMessages
@@ -153,3 +155,21 @@ def test_waiting_for_a_block_that_does_not_come_times_out(
         shard.close()
 
     asyncio.run(scene())
+
+
+def test_every_fault_is_logged_and_counted(tmp_path: Path, caplog) -> None:
+    async def scene() -> None:
+        shard, _ = open_leader_shard(tmp_path)
+        shard.driver.run(lambda: [RunsUndone((Fault(b"\1" * 32, errors[0]),))])
+        shard.driver.run(lambda: [RoundFailed(errors[1], frozenset([b"\2" * 32]))])
+        shard.driver.fail(errors[2])
+        for stop in (errors[2], Corrupt("not a fault"), Unavailable("nor this")):
+            shard._meter.count_stop(stop)
+        counted = Metric.EXECUTION_FAULTS_TOTAL.at(3, tmp_path.name)
+        assert counted in shard._meter.measure_shards({}, {})
+        shard.close()
+
+    errors = MemoryError(), KeyError(7), ExecutionFault("no arena")
+    asyncio.run(scene())
+    assert tuple(each.exc_info[1] for each in caplog.records if each.exc_info) == errors
+    assert f"transaction 0x{'02' * 32}" in caplog.text
