@@ -68,6 +68,8 @@ PROMISES = {
     ),
     "anybody can check it": (
         "tests/simulation/test_clusters.py::test_followers_show_the_producers_blocks",
+        "tests/simulation/lockstep/test_forger.py::test_a_sample",
+        "tests/simulation/lockstep/test_injection.py::test_a_sample",
     ),
     "data of releases opens": (
         "tests/releases/test_reopen.py::test_a_chain_of_a_release_goes_on[b273210]",
