@@ -402,8 +402,8 @@ def two_transactions_in_the_wrong_order(epoch):
         entries, old = list(block.entries), block.entries[index]
         later = [place for place, each in enumerate(entries) if each.sender == old.sender][-1]
         if later > index:
-            with_entry(epoch, 0, index, raw=entries[later].raw)
-            with_entry(epoch, 0, later, raw=old.raw)
+            with_entry(epoch, 0, index, raw=entries[later].raw, frame_key=entries[later].frame_key)
+            with_entry(epoch, 0, later, raw=old.raw, frame_key=old.frame_key)
             return epoch.root()
     return None
 
