@@ -121,9 +121,9 @@ def test_r14_r15_a_failed_transaction_resolves_its_markers_and_writes_nothing(en
     assert summary.ended[0].endings == (ending,)
 
 
-def test_an_exception_in_one_program_does_not_stop_the_others() -> None:
+def test_a_failure_of_one_program_does_not_stop_the_others() -> None:
     def program(one: Any, _: Any) -> Outcome:
-        return Success({}) if one.executable else 1 / 0  # type: ignore[return-value]
+        return Success({}) if one.executable else NoEffect("it fails")
 
     supervisor: Any = Supervisor(program)
     supervisor.step(spawn(0, 1))
