@@ -78,6 +78,8 @@ class Runtime:
 
     def _failure(self, running: Running, left: int, line: LuaValue) -> BaseException:
         """What has ended the program at `line`, or after it. The program pays for what it has used."""
+        if isinstance(line, BaseException):
+            return line
         if type(line) is not int:
             return MemoryError(f"Lua: {line}")
         error = self._bridge.error or Mistake("only functions can be called")

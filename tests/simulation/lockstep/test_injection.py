@@ -70,6 +70,15 @@ def test_the_plays_reach_every_stage(play, role, functions):
     assert functions <= {each.co_qualname for each in calls_in(role, play)}
 
 
+@pytest.mark.parametrize("role", [produce, follow])
+def test_every_call_from_lua_may_fail(role):
+    calls = enumerate(calls_in(role, "rows"), 1)
+    numbers = [number for number, code in calls if code.co_qualname.startswith("Bridge.")]
+    assert numbers
+    for number in numbers:
+        role("rows", Injector(number))
+
+
 # --- planted bugs
 
 

@@ -3,7 +3,7 @@
 local host, parts = ...
 local gas, values, tables, functions = parts.gas, parts.values, parts.tables, parts.library.functions
 local sent = parts.library.sent
-local load, xpcall, error, information = load, xpcall, error, debug.getinfo
+local load, xpcall, error, type, information = load, xpcall, error, type, debug.getinfo
 
 local known -- the facts that the program has asked for
 
@@ -34,8 +34,10 @@ local function begin(program, name, words, ...)
   return sent(own[name](...))
 end
 
--- The line of the program where an error has happened. 0 if it hadn't begun, or has returned.
-local function locate()
+-- The line of the program where an error has happened. 0 if it hadn't begun, or has returned. An exception that
+-- Python has raised before the bridge could catch it isn't the program's, and is passed on.
+local function locate(reason)
+  if type(reason) == "userdata" then return reason end
   local level, at = 2, information(2, "Sl")
   while at do
     if at.source == "=contract" then return at.currentline end
