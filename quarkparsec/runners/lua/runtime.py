@@ -62,6 +62,8 @@ class Runtime:
             left, has_returned, *results = bridge.results
             if not has_returned:
                 raise self._failure(running, left, results[0])
+            if bridge.error is not None:  # the program has gone on with a wrong value
+                raise bridge.error
             running.settle(left)
             return results
         finally:
@@ -76,6 +78,8 @@ class Runtime:
 
     def _failure(self, running: Running, left: int, line: LuaValue) -> BaseException:
         """What has ended the program at `line`, or after it. The program pays for what it has used."""
+        if isinstance(line, BaseException):
+            return line
         if type(line) is not int:
             return MemoryError(f"Lua: {line}")
         error = self._bridge.error or Mistake("only functions can be called")
