@@ -9,6 +9,8 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
+from quarkparsec.libraries import OptionalLibrary
+
 ROOT: Final = Path(__file__).parent.parent
 """Where the project is: processes that are started from here import it from there. They run with `python -P`, or
 else a package named `cluster` in the working directory would come first."""
@@ -28,8 +30,10 @@ def _make_mcl_loadable() -> bool:
     for folder in filter(_may_hold_libraries, others):
         tempfile.tempdir = folder
         try:
-            with suppress(OSError):
+            with OptionalLibrary("mclbn256") as library, suppress(OSError):
                 return bool(import_module("mclbn256"))
+            if library.failure:  # the folder isn't to blame
+                return True
         finally:
             tempfile.tempdir = usual
     return False
@@ -41,5 +45,5 @@ def _may_hold_libraries(folder: str) -> bool:
 
 
 IS_MCL_REFUSED: Final = find_spec("mclbn256") is not None and not _make_mcl_loadable()
-"""Whether the library for alt_bn128 is installed, but can't be loaded. This is found out here, because it must
+"""Whether the library for alt_bn128 is installed, but no folder may hold it. This is found out here, because it must
 precede the import of the precompiles in every process and command."""

@@ -21,6 +21,7 @@ from typing import Final, NamedTuple
 from cluster import IS_MCL_REFUSED
 from cluster.disk.durable import make_folder, write_file
 from quarkparsec.errors import InvalidInput
+from quarkparsec.libraries import FAILURES, OptionalLibrary, first_line
 
 VARIABLE: Final = "QUARKPARSEC_ENGINE"
 CACHED_MAX: Final = 16
@@ -50,6 +51,8 @@ class _Library(NamedTuple):
 
     package: str
     module: str
+    user: str
+    """The module of `quarkparsec` that loads it."""
     work: str
     seconds: int
     """What the slowest 2²⁴ gas take without it, by `scripts/bench gas`."""
@@ -57,15 +60,12 @@ class _Library(NamedTuple):
 
 _PLAIN_S: Final = 7
 _LIBRARIES: Final = (
-    _Library("blake2b-py", "blake2b", "BLAKE2F", 190),
+    _Library("blake2b-py", "blake2b", "runners.evm.precompiles.blake2f", "BLAKE2F", 190),
     _Library(
-        "mclbn256",
-        "quarkparsec.runners.evm.precompiles.alt_bn128_mcl",
-        "arithmetic on alt_bn128",
-        160,
+        "mclbn256", "mclbn256", "runners.evm.precompiles.alt_bn128", "arithmetic on alt_bn128", 160
     ),
-    _Library("coincurve", "coincurve", "checking signatures", 60),
-    _Library("safe-pysha3", "sha3", "hashing in Lua contracts", 3),
+    _Library("coincurve", "coincurve", "crypto.secp256k1", "checking signatures", 60),
+    _Library("safe-pysha3", "sha3", "crypto.keccak", "hashing in Lua contracts", 3),
 )
 
 
@@ -76,7 +76,7 @@ def start_engine() -> Engine:
 
     if wanted_engine() == "plain":
         return Engine("plain")
-    try:
+    with OptionalLibrary("llvmlite") as library:
         from quarkparsec.runners.evm.native import compiler
         from quarkparsec.runners.evm.native.host import NativeInterpreter
 
@@ -84,13 +84,7 @@ def start_engine() -> Engine:
         name = _digest(compiler.target().encode(), *map(Path.read_bytes, sources)).hex()
         machine = compiler.load(cached(cache_folder(), name, compiler.compile_machine))
         use_interpreter(NativeInterpreter(machine).run)
-    except (
-        ImportError,
-        OSError,
-        RuntimeError,
-    ) as error:  # llvmlite reports LLVM's errors as RuntimeError
-        return Engine("plain", str(error).strip().partition("\n")[0] or type(error).__name__)
-    return Engine("native")
+    return Engine("plain", first_line(library.failure)) if library.failure else Engine("native")
 
 
 def warn_of_fallbacks() -> None:
@@ -100,15 +94,19 @@ def warn_of_fallbacks() -> None:
         reason = engine.obstacle or f"{VARIABLE} says so"
         log.warning(_DANGER, f"contracts run in the plain interpreter ({reason})", _PLAIN_S)
     for library in _LIBRARIES:
-        try:
-            import_module(library.module)
-        except (ImportError, OSError):
-            lack = f"{library.package} is missing"
-            if library.package == "mclbn256" and IS_MCL_REFUSED:
-                lack = (
-                    "mclbn256 can't be loaded until TMPDIR is a folder that isn't mounted noexec"
-                )
+        import_module(f"quarkparsec.{library.user}")
+        if failure := FAILURES.get(library.module):
+            lack = f"{library.package} {_lack(library.module, failure)}"
             log.warning(_DANGER, f"{library.work} is slow, because {lack}", library.seconds)
+
+
+def _lack(module: str, failure: BaseException) -> str:
+    """What is wrong with a library, to follow its name."""
+    if isinstance(failure, ModuleNotFoundError) and str(failure.name).partition(".")[0] == module:
+        return "is missing"
+    if module == "mclbn256" and IS_MCL_REFUSED:
+        return "can't be loaded until TMPDIR is a folder that isn't mounted noexec"
+    return f"can't be loaded ({first_line(failure)})"
 
 
 def wanted_engine() -> str:

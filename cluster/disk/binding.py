@@ -1,8 +1,15 @@
 """LevelDB's Python binding: plyvel, or its fork plyvel-next where plyvel has no wheel."""
 
-try:
+from importlib.util import find_spec
+
+from quarkparsec.libraries import OptionalLibrary
+
+with OptionalLibrary("plyvel") as _library:
     import plyvel
-except ImportError:
+
+if _library.failure:
+    if find_spec("plyvel_next") is None:  # then its absence isn't the cause
+        raise _library.failure
     import plyvel_next as plyvel
 
 __all__ = ["plyvel"]

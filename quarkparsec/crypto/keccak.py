@@ -1,14 +1,18 @@
-"""Keccak-256, Ethereum's hash, from safe-pysha3 where that is installed, else from the slower pycryptodome."""
+"""Keccak-256, Ethereum's hash, from safe-pysha3 where that can be loaded, else from the slower pycryptodome."""
 
 from __future__ import annotations
 
 from typing import Any, Final
 
+from quarkparsec.libraries import OptionalLibrary
 from quarkparsec.types import Hash32
 
-try:
+with OptionalLibrary("sha3") as _library:
     from sha3 import keccak_256
-except ImportError:
+
+    keccak_256(b"").digest()
+
+if _library.failure:
     from Crypto.Hash.keccak import new
 
     def keccak_256(data: bytes) -> Any:

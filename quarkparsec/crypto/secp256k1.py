@@ -1,4 +1,4 @@
-"""The curve secp256k1, by libsecp256k1 (coincurve) where that is installed, else by eth-keys' Python code.
+"""The curve secp256k1, by libsecp256k1 (coincurve) where that can be loaded, else by eth-keys' Python code.
 
 Both give the same bytes. A public key is x ‖ y, and a signature is r ‖ s ‖ parity. Callers check that private keys, r
 and s are above 0 and below the curve's order, and that the parity is 0 or 1.
@@ -9,38 +9,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+from quarkparsec.libraries import OptionalLibrary
+
 Signer = Callable[[bytes], bytes]
 """Signs a 32-byte hash (RFC 6979, low s)."""
 
-try:
+with OptionalLibrary("coincurve") as _library:
     from coincurve import GLOBAL_CONTEXT, PrivateKey
     from coincurve._libsecp256k1 import ffi, lib
-except ImportError:
-    from eth_keys.backends.native import ecdsa
-    from eth_keys.exceptions import BadSignature
 
-    def public_key_of(private_key: bytes) -> bytes:
-        """The public key of a private one."""
-        return bytes(ecdsa.private_key_to_public_key(private_key))
-
-    def signer_of(private_key: bytes) -> Signer:
-        """What signs with this key."""
-
-        def sign(message_hash: bytes) -> bytes:
-            parity, r, s = ecdsa.ecdsa_raw_sign(message_hash, private_key)
-            return bytes(r.to_bytes(32, "big") + s.to_bytes(32, "big") + bytes((parity,)))
-
-        return sign
-
-    def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
-        """The key that made a signature, or None if no key can have made it."""
-        r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
-        try:
-            return bytes(ecdsa.ecdsa_raw_recover(message_hash, (signature[64], r, s)))
-        except BadSignature:
-            return None
-
-else:
     _SIGNATURE, _POINT, _KEY = map(
         ffi.typeof,
         ("secp256k1_ecdsa_recoverable_signature *", "secp256k1_pubkey *", "unsigned char[65]"),
@@ -72,3 +49,31 @@ else:
         lib.secp256k1_ec_pubkey_serialize(context, key, [65], point, lib.SECP256K1_EC_UNCOMPRESSED)
         coordinates: bytes = ffi.buffer(key)[1:]
         return coordinates
+
+    # The binding is private, so a name may be gone.
+    recover_public_key(bytes(32), signer_of(b"\x01" * 32)(bytes(32)))
+
+if _library.failure:
+    from eth_keys.backends.native import ecdsa
+    from eth_keys.exceptions import BadSignature
+
+    def public_key_of(private_key: bytes) -> bytes:
+        """The public key of a private one."""
+        return bytes(ecdsa.private_key_to_public_key(private_key))
+
+    def signer_of(private_key: bytes) -> Signer:
+        """What signs with this key."""
+
+        def sign(message_hash: bytes) -> bytes:
+            parity, r, s = ecdsa.ecdsa_raw_sign(message_hash, private_key)
+            return bytes(r.to_bytes(32, "big") + s.to_bytes(32, "big") + bytes((parity,)))
+
+        return sign
+
+    def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
+        """The key that made a signature, or None if no key can have made it."""
+        r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
+        try:
+            return bytes(ecdsa.ecdsa_raw_recover(message_hash, (signature[64], r, s)))
+        except BadSignature:
+            return None

@@ -160,9 +160,75 @@ def test_a_node_on_a_fallback_says_what_a_stranger_could_do(module, words, secon
 
 def test_a_node_with_all_libraries_says_nothing(caplog, monkeypatch):
     monkeypatch.setattr(engine, "start_engine", lambda: engine.Engine("native"))
-    monkeypatch.setattr(engine, "import_module", lambda _: None)
+    monkeypatch.setattr(engine, "FAILURES", {})
     engine.warn_of_fallbacks()
     assert not caplog.records
     monkeypatch.setattr(engine, "start_engine", lambda: engine.Engine("plain"))
     engine.warn_of_fallbacks()
     assert "QUARKPARSEC_ENGINE says so" in caplog.text
+
+
+OPTIONAL = ("llvmlite", "blake2b", "mclbn256", "coincurve", "sha3")
+USE_ALL = """
+from cluster import engine
+from quarkparsec.crypto import keccak, secp256k1
+from quarkparsec.runners.evm.precompiles import alt_bn128, blake2f
+engine.warn_of_fallbacks()
+key = keccak.keccak(b"key")
+signer = secp256k1.recover_public_key(key, secp256k1.signer_of(key)(key))
+product = alt_bn128.multiply((1).to_bytes(32) + (2).to_bytes(32) + key)
+print((key + signer + product + blake2f.run(bytes(213))).hex())
+"""
+HOLLOW = """
+class Hollow:
+    def __call__(self, *_): raise AttributeError("undefined symbol")
+    def __getattr__(self, _): return self
+def __getattr__(name):
+    if name.startswith("__"): raise AttributeError(name)
+    return Hollow()
+"""
+"""A library that can be imported, but does nothing."""
+
+
+def use_all(*folders):
+    paths = os.pathsep.join(map(str, (*folders, ROOT)))
+    variables = {**os.environ, engine.VARIABLE: "", "ETH_HASH_BACKEND": "", "PYTHONPATH": paths}
+    command = [sys.executable, "-c", USE_ALL]
+    done = subprocess.run(command, env=variables, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "raise AttributeError('undefined symbol')",
+        "raise BaseException('undefined symbol')",
+        HOLLOW,
+    ],
+    ids=["error", "panic", "hollow"],
+)
+def test_any_failure_of_a_library_leads_to_its_fallback_and_is_named(tmp_path, source):
+    for module in OPTIONAL:
+        (tmp_path / module).mkdir()
+        for name in ("__init__", "binding", "ir", "mclbn256", "_libsecp256k1"):
+            (tmp_path / module / f"{name}.py").write_text(source)
+    broken = use_all(tmp_path)
+    assert broken.stdout == use_all().stdout
+    warnings = broken.stderr.splitlines()
+    assert len(warnings) == len(OPTIONAL)
+    assert all("can't be loaded (" in line for line in warnings[1:])
+    assert source is HOLLOW or all("(undefined symbol)" in line for line in warnings)
+
+
+@pytest.mark.parametrize(
+    ("has_fork", "said"), [(True, "plyvel_next"), (False, "OSError: no room")]
+)
+def test_a_broken_leveldb_gives_way_to_its_fork_or_is_named(tmp_path, has_fork, said):
+    (tmp_path / "plyvel.py").write_text("raise OSError('no room')")
+    (tmp_path / "plyvel_next.py").touch()
+    program = "import sys\n" + ("" if has_fork else "sys.modules['plyvel_next'] = None\n")
+    program += "from cluster.disk.binding import plyvel; sys.exit(plyvel.__name__)"
+    variables = {**os.environ, "PYTHONPATH": f"{tmp_path}{os.pathsep}{ROOT}"}
+    done = subprocess.run([sys.executable, "-c", program], env=variables, capture_output=True)
+    assert done.stderr.decode().splitlines()[-1] == said

@@ -13,6 +13,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from quarkparsec import libraries
 from quarkparsec.crypto import keccak, secp256k1
 from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.errors import InvalidInput
@@ -39,6 +40,7 @@ def without(library: str, module: ModuleType) -> Any:
             patch.setitem(sys.modules, name, None)
         patch.delitem(sys.modules, f"{precompiles.__name__}.alt_bn128_mcl", raising=False)
         patch.delattr(precompiles, "alt_bn128_mcl", raising=False)
+        patch.setattr(libraries, "FAILURES", {})
         spec.loader.exec_module(copy)
     return copy
 
@@ -60,7 +62,7 @@ def slow_keccak() -> Any:
 @pytest.fixture(scope="module")
 def slow_secp256k1() -> Any:
     copy = without("coincurve", secp256k1)
-    assert not hasattr(copy, "PublicKey")
+    assert not hasattr(copy, "PrivateKey")
     return copy
 
 

@@ -15,12 +15,14 @@ from typing import Final
 from gmpy2 import mpz
 
 from quarkparsec.errors import InvalidInput
+from quarkparsec.libraries import OptionalLibrary
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.precompiles import affine
 
-try:
+with OptionalLibrary("mclbn256") as _library:
     from quarkparsec.runners.evm.precompiles import alt_bn128_mcl as arithmetic
-except (ImportError, OSError):  # it isn't installed, or the system refuses its library
+
+if _library.failure:
     from quarkparsec.runners.evm.precompiles import (  # type: ignore[no-redef]
         alt_bn128_py_ecc as arithmetic,
     )

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from ctypes import (
-    CDLL,
-    PyDLL,
+    CFUNCTYPE,
+    PYFUNCTYPE,
     addressof,
     c_char_p,
     c_int,
@@ -44,16 +44,16 @@ _G1 = c_uint64 * 12
 _G2 = c_uint64 * 24
 _Product = c_uint64 * 48
 
-_ALONE: Final = PyDLL(None, handle=lib._handle)
-"""A second handle of mcl, whose calls keep the interpreter lock. Most of them take microseconds, and a thread that
-releases the lock may wait 5 ms to get it back."""
-
 
 def _function(
-    name: str, result: Any, *arguments: Any, library: CDLL = _ALONE
+    name: str, result: Any, *arguments: Any, kind: Any = PYFUNCTYPE
 ) -> Callable[..., Any]:
-    function = library[name]
-    function.restype, function.argtypes = result, arguments
+    """A function of mcl, which keeps the interpreter lock unless `kind` is CFUNCTYPE.
+
+    Most calls take microseconds, and a thread that releases the lock may wait 5 ms to get it back. A PyDLL on the
+    same handle won't do: Python 3.13.10 to 3.13.12 and 3.14.1 to 3.14.3 ignore its `handle`.
+    """
+    function: Callable[..., Any] = kind(result, *arguments)((name, lib))
     return function
 
 
@@ -65,12 +65,13 @@ _read_scalar: Final = _function("mclBnFr_setLittleEndianMod", c_int, c_void_p, c
 _multiply: Final = _function("mclBnG1_mul", None, c_void_p, c_void_p, c_void_p)
 _PAIR_ARGUMENTS: Final = (c_void_p, c_void_p, c_void_p, c_size_t)
 _pair: Final = _function("mclBn_millerLoopVec", None, *_PAIR_ARGUMENTS)
-_pair_aside: Final = _function("mclBn_millerLoopVec", None, *_PAIR_ARGUMENTS, library=lib)
+_pair_aside: Final = _function("mclBn_millerLoopVec", None, *_PAIR_ARGUMENTS, kind=CFUNCTYPE)
 _finish: Final = _function("mclBn_finalExp", None, c_void_p, c_void_p)
 _is_one: Final = _function("mclBnGT_isOne", c_int, c_void_p)
+_start: Final = _function("mclBn_init", c_int, c_int, c_int)
 
-invariant(_ALONE.mclBn_init(_ALT_BN128, MCLBN_COMPILED_TIME_VAR) == 0, "mcl knows alt_bn128")
-_ALONE.mclBn_verifyOrderG2(1)
+invariant(_start(_ALT_BN128, MCLBN_COMPILED_TIME_VAR) == 0, "mcl knows alt_bn128")
+_function("mclBn_verifyOrderG2", None, c_int)(1)
 
 _GENERATOR: Final = _G1()
 """The point (1, 2)."""

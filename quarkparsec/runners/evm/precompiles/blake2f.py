@@ -6,13 +6,17 @@ from struct import unpack
 from typing import Final
 
 from quarkparsec.errors import InvalidInput
+from quarkparsec.libraries import OptionalLibrary
 from quarkparsec.runners.evm.call_data import CallData
 
 _INPUT_BYTES: Final = 213
 
-try:
+with OptionalLibrary("blake2b") as _library:
     from blake2b import decode_and_compress as compress
-except ImportError:
+
+    compress(bytes(_INPUT_BYTES))
+
+if _library.failure:
     from eth._utils.blake2.compression import blake2b_compress
 
     def compress(data: bytes) -> bytes:

@@ -1,0 +1,39 @@
+"""Optional native libraries: whatever keeps one from loading leads to its fallback.
+
+A library can fail in more ways than by being absent. The system may refuse its code, a release of Python may break
+its binding, or a symbol may be missing.
+"""
+
+from __future__ import annotations
+
+import sys
+from typing import Final, Self
+
+FAILURES: Final[dict[str, BaseException]] = {}
+"""Why libraries couldn't be loaded, by their modules' names."""
+
+
+class OptionalLibrary:
+    """A context in which a library is imported, and used once. It keeps any error instead of raising it."""
+
+    def __init__(self, module: str) -> None:
+        self._module: Final = module
+        self.failure: BaseException | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        # Not only an Exception: the panic of a library in Rust is none.
+        if error is None or isinstance(error, KeyboardInterrupt):
+            return False
+        self.failure = error
+        FAILURES.setdefault(self._module, error)
+        # The fallbacks' own packages look for the same library, and expect only an ImportError. This gives them one.
+        sys.modules.setdefault(self._module, None)  # type: ignore[arg-type]
+        return True
+
+
+def first_line(failure: BaseException) -> str:
+    """An error in a few words."""
+    return str(failure).strip().partition("\n")[0] or type(failure).__name__
