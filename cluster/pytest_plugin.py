@@ -1,31 +1,5 @@
-"""The fixtures that pytest finds once the package is installed.
+"""The fixtures of `quarkparsec_pytest`, for projects that load them with `-p cluster.pytest_plugin`."""
 
-pytest imports this module in every run, so it loads nothing of the node until a test asks for a chain. That is why it
-lies outside of `cluster.testing`.
-"""
+from quarkparsec_pytest import quarkparsec_chain, quarkparsec_node
 
-from __future__ import annotations
-
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
-
-import pytest
-
-if TYPE_CHECKING:
-    from cluster.testing import Chain
-
-
-@pytest.fixture(scope="session")
-def quarkparsec_node() -> Iterator[Chain]:
-    """One development chain for all tests. Override this fixture to choose its shards or its genesis file."""
-    from cluster.testing import start_chain
-
-    with start_chain() as chain:
-        yield chain
-
-
-@pytest.fixture
-def quarkparsec_chain(quarkparsec_node: Chain) -> Iterator[Chain]:
-    """The session's development chain. What a test does to it is taken back afterwards."""
-    with quarkparsec_node.isolated() as chain:
-        yield chain
+__all__ = ["quarkparsec_chain", "quarkparsec_node"]

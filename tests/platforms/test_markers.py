@@ -10,6 +10,7 @@ from typing import Final
 import pytest
 from environment import CONSTRAINTS, PYTHONS, ROOT, pinned, requirements_of, versions_in
 from packaging.requirements import Requirement
+from packaging.specifiers import SpecifierSet
 from packaging.utils import canonicalize_name
 
 from tests.platforms.environments import lower_bounds
@@ -66,3 +67,11 @@ def test_the_classifiers_name_the_pythons_that_the_scripts_accept() -> None:
     parser = configparser.ConfigParser(interpolation=None)
     parser.read(ROOT / "setup.cfg")
     assert re.findall(r"Python :: (3\.\d+)", parser["metadata"]["classifiers"]) == sorted(PYTHONS)
+
+
+def test_pip_accepts_only_the_pythons_that_the_scripts_accept() -> None:
+    parser = configparser.ConfigParser(interpolation=None)
+    parser.read(ROOT / "setup.cfg")
+    accepted = SpecifierSet(parser["options"]["python_requires"])
+    versions = [f"3.{minor}" for minor in range(8, 30)]
+    assert [each for each in versions if f"{each}.1" in accepted] == sorted(PYTHONS)

@@ -157,3 +157,34 @@ def test_only_a_command_line_without_a_command_reaches_the_launcher(
     monkeypatch.chdir(tmp_path)
     (tmp_path / "data" / "photos").mkdir(parents=True)
     assert words in CliRunner().invoke(main, arguments).output
+
+
+@pytest.mark.parametrize(
+    "start", [("-m", "pytest"), ("-P", "-m", "pytest")], ids=["cwd", "rootdir"]
+)
+def test_a_users_own_module_named_cluster_breaks_only_our_fixtures_which_say_why(
+    command: Path, tmp_path: Path, start: tuple[str, ...]
+) -> None:
+    (tmp_path / "cluster.py").write_text("OWN = True")
+    (tmp_path / "test_it.py").write_text(
+        "import cluster\ndef test_own(): assert cluster.OWN\ndef test_ours(quarkparsec_chain): ..."
+    )
+    said = run(tmp_path, command.with_name("python"), *start, "--assert=plain", status=1)
+    assert "1 passed, 1 error" in said
+    assert f"but {tmp_path / 'cluster.py'} has that name and comes first" in said
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_the_command_names_a_package_that_has_overwritten_ours(
+    command: Path, tmp_path: Path, is_removed: bool
+) -> None:
+    """pip merges two packages of one name, and later removes the file that they share."""
+    ours = library(command.parent.parent) / "cluster" / "__init__.py"
+    kept = ours.rename(tmp_path / "kept")
+    try:
+        if not is_removed:
+            ours.write_text("OWN = True")
+        said = run(tmp_path, command, "--version", status=2)
+    finally:
+        kept.replace(ours)
+    assert said.startswith("Error: another package named `cluster` has overwritten")

@@ -35,9 +35,9 @@ def test_a_run_without_the_fixtures_loads_nothing_of_the_node(tmp_path):
         "import sys\n"
         "def test_it():\n"
         "    ours = {each for each in sys.modules if each.startswith(('cluster', 'quarkparsec'))}\n"
-        "    assert ours == {'cluster', 'cluster.pytest_plugin'}\n"
+        "    assert ours == {'quarkparsec_entry', 'quarkparsec_pytest'}\n"
     )
-    assert "1 passed" in pytest_with_the_plugin(tmp_path)
+    assert "1 passed" in pytest_with_the_plugin(tmp_path, "quarkparsec_pytest")
 
 
 def example_under(heading):
@@ -46,10 +46,10 @@ def example_under(heading):
     return re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0]
 
 
-def pytest_with_the_plugin(folder):
+def pytest_with_the_plugin(folder, plugin="cluster.pytest_plugin"):
     settings = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     return subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "cluster.pytest_plugin", "--assert=plain"],
+        [sys.executable, "-m", "pytest", "-p", plugin, "--assert=plain"],
         cwd=folder,
         env=os.environ | settings,
         stdout=subprocess.PIPE,

@@ -1,0 +1,42 @@
+"""The way into an installed copy, which first makes sure that the name `cluster` leads to our package.
+
+Other projects have a module of that name, too. Ours can't be renamed, because `cluster.testing` and
+`python -m cluster` are promised. So this module lies outside of it.
+"""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+from importlib.util import find_spec
+from pathlib import Path
+
+_NOT_TRIED = 2
+"""The exit status, as in cluster/exit_status.py."""
+
+
+def name_clash() -> str:
+    """Why `import cluster` wouldn't give our package, and what to do. Empty if it would."""
+    spec = find_spec("cluster")  # it runs nothing of a stranger's module
+    found = Path(spec.origin) if spec and spec.origin else None
+    if found and not (found.parent.parent / Path(__file__).name).exists():
+        return (
+            f"QuarkParsec needs its own package `cluster`, but {found} has that name and comes first. "
+            f"Rename that, or run the node as a command in an environment of its own"
+        )
+    if not (found and hasattr(import_module("cluster"), "GENESIS_FILES")):
+        return (
+            "another package named `cluster` has overwritten or removed files of QuarkParsec's own. "
+            "Install QuarkParsec again, in an environment without that package"
+        )
+    return ""
+
+
+def main() -> None:
+    """The `quarkparsec` command."""
+    if clash := name_clash():
+        sys.stderr.write(f"Error: {clash}\n")
+        sys.exit(_NOT_TRIED)
+    from cluster.commands.entry import main as command
+
+    command()
