@@ -51,3 +51,10 @@ def test_the_node_knows_the_commands_for_three_hosts() -> None:
 def test_the_launcher_has_time_to_stop_its_processes(path: Path) -> None:
     (seconds,) = re.findall(r"(?:stop_grace_period: |TimeoutStopSec=)(\d+)", path.read_text())
     assert int(seconds) * 1000 > STOP_TIMEOUT_MS
+
+
+def test_the_manual_enables_the_service_without_which_the_units_dont_wait_for_the_clock() -> None:
+    for unit in DEPLOY.glob("*.service"):
+        assert re.search(r"^After=.*time-sync\.target", unit.read_text(), re.MULTILINE)
+    manual = (ROOT / "docs/how-to/deploying.md").read_text()
+    assert "\nsystemctl enable systemd-time-wait-sync\n" in manual
