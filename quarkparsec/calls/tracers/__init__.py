@@ -8,7 +8,7 @@ tracer          what all tracers have in common
 state           the state that a tracer reads
 call_tree       the calls of an execution. Several tracers only differ in how they show them:
   call_tracer     callTracer
-  erc7562         erc7562Tracer: callTracer with what bundlers check
+  erc7562         erc7562Tracer: callTracer with what bundlers check; memory_overflow
   flat_calls      flatCallTracer, and the answers of trace_*
   selectors       4byteTracer
   otterscan       the answers of ots_*

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from quarkparsec.calls.tracers.call_tracer import CallTracer
 from quarkparsec.calls.tracers.call_tree import CallNode
+from quarkparsec.calls.tracers.memory_overflow import GAS_OVERFLOW, overflows
 from quarkparsec.calls.tracers.opcode_names import NAMES
 from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.tracer import Traced
@@ -36,9 +37,10 @@ def _opcodes(names: str) -> list[int]:
     return [NAMES.index(name) for name in names.split()]
 
 
-_GAS, _ISZERO, _KECCAK256, _INVALID = _opcodes("GAS ISZERO KECCAK256 INVALID")
+_STOP, _GAS, _ISZERO, _KECCAK256, _INVALID = _opcodes("STOP GAS ISZERO KECCAK256 INVALID")
 _SLOAD, _EXTCODESIZE = _opcodes("SLOAD EXTCODESIZE")
 _RETURNS: Final = _opcodes("RETURN REVERT")
+_HALTS: Final = _opcodes("STOP RETURN SELFDESTRUCT")
 _CODE_READS: Final = _opcodes("EXTCODESIZE EXTCODECOPY EXTCODEHASH")
 _COUNTED_SLOTS: Final = dict(
     zip(
@@ -78,6 +80,10 @@ class _Usage:
     code_sizes: dict[Recipient, tuple[int, int]] = field(default_factory=dict)
     """For each account whose code it has called or read: its size, and the first such instruction."""
     has_steps: bool = False
+    is_unfinished: bool = False
+    """Whether its last instruction was an ordinary one, after which it goes on."""
+    has_overflow: bool = False
+    """Whether its last instruction names memory whose size doesn't fit into 64 bits."""
 
     @property
     def size_bytes(self) -> int:
@@ -129,6 +135,10 @@ class Erc7562(CallTracer):
 
     def end(self, result: CallEnded, world: World) -> None:
         call, usage = self.running, self._usages.pop()
+        if usage.is_unfinished:  # the end of the code counts as STOP
+            self._count(usage, _STOP, 0)
+        if usage.has_overflow and result.error == faults.OUT_OF_GAS:
+            result = result._replace(error=GAS_OVERFLOW)
         has_run = result.gas_used and result.error != faults.ADDRESS_COLLISION
         if has_run and not (usage.has_steps or call.is_precompile):
             usage.opcodes[_INVALID] += 1
@@ -141,13 +151,17 @@ class Erc7562(CallTracer):
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
         usage, stack = self._usages[-1], frame.stack
         usage.has_steps |= frame.pc > 0
-        if self._last is not None and opcode not in _RETURNS:
-            _judge(usage, *self._last, opcode)
-        self._last = (opcode, stack[-1] if stack else 0) if opcode in _CONDITIONAL else None
-        if opcode not in self._ignored:
-            usage.opcodes[opcode] += 1
+        usage.has_overflow = gas <= frame.gas and overflows(opcode, stack)
+        self._count(usage, opcode, stack[-1] if stack else 0)
         if opcode in _WITH_OPERANDS:
             self._note_operands(usage, frame, opcode)
+
+    def _count(self, usage: _Usage, opcode: int, top: int) -> None:
+        if self._last is not None and opcode not in _RETURNS:
+            _judge(usage, *self._last, opcode)
+        self._last = (opcode, top) if opcode in _CONDITIONAL else None
+        if opcode not in self._ignored:
+            usage.opcodes[opcode] += 1
 
     def _note_operands(self, usage: _Usage, frame: Frame, opcode: int) -> None:
         stack = frame.stack
@@ -163,6 +177,7 @@ class Erc7562(CallTracer):
             self._hashing = stack[-1], stack[-2]
 
     def after(self, frame: Frame, opcode: int, fault: VMError | None) -> None:
+        self._usages[-1].is_unfinished = frame.pc > 0 and fault is None and opcode not in _HALTS
         # Only now is it known that the memory has been paid for.
         if opcode == _KECCAK256 and fault is None:
             start, size = self._hashing

@@ -77,3 +77,37 @@ def test_a_contract_of_another_machine_counts_as_an_invalid_instruction():
     other, precompiled = top["calls"]
     assert "error" not in other
     assert (other["usedOpcodes"]["0xfe"], precompiled["usedOpcodes"]) == (1, {})
+
+
+@pytest.mark.parametrize(
+    ("program", "used"),
+    [
+        ("GAS", {"0x5a": 1, "0x0": 1}),
+        ("0 0 RETURN", {"0xf3": 1}),
+        ("0 0 REVERT", {"0xfd": 1}),
+        ("0xc2 SELFDESTRUCT", {"0xff": 1}),
+        ("0 0 0 0 4 GAS STATICCALL", {"0xfa": 1, "0x0": 1}),
+    ],
+)
+def test_the_end_of_the_code_counts_as_a_stop_of_its_own_call(program, used):
+    top = trace("0 0 0 0 0 0xc1 GAS CALL STOP", program)
+    assert top["calls"][0]["usedOpcodes"] == used
+    assert top["usedOpcodes"] == {"0xf1": 1, "0x0": 1}
+
+
+@pytest.mark.parametrize(
+    ("program", "error"),
+    [
+        (f"{2**64} MLOAD", "gas uint64 overflow"),
+        (f"{2**64 - 63} MLOAD", "gas uint64 overflow"),
+        (f"{2**64 - 64} MLOAD", "out of gas"),
+        (f"{2**64} 0 SHA3", "gas uint64 overflow"),
+        (f"1 {2**64} 0 MCOPY", "gas uint64 overflow"),
+        (f"1 {2**64} 0 CALLDATACOPY", None),
+        (f"1 {2**64} 0 0 0 4 0 CALL", "gas uint64 overflow"),
+        (f"0 {2**64} RETURN", None),
+    ],
+)
+def test_memory_beyond_64_bits_is_an_overflow_and_no_lack_of_gas(program, error):
+    (inner,) = trace("0 0 0 0 0 0xc1 50000 CALL", program)["calls"]
+    assert (inner.get("error"), inner["outOfGas"]) == (error, error == "out of gas")
