@@ -39,6 +39,8 @@ class ProcessExit(NamedTuple):
     """The exit status as subprocess reports it: a signal is negative."""
     reason: str
     """What the process said, or nothing."""
+    error: str = ""
+    """The exception that has ended it, if it said nothing."""
 
     @property
     def is_own_fault(self) -> bool:
@@ -52,7 +54,7 @@ class ProcessExit(NamedTuple):
         if self.status == 0:
             return "was stopped"
         if self.status > 0:
-            return f"exited with status {self.status}"
+            return f"exited with status {self.status}" + (f": {self.error}" if self.error else "")
         if self.is_own_fault:
             return f"crashed with signal {-self.status}"
         if self.status == -signal.SIGKILL:

@@ -3,6 +3,8 @@
 The admin port accepts only the token of this data directory, and the master opens it last. So an answer there proves
 that this is the cluster that was started, not another one on the same ports. Then each shard is asked for a balance
 at the latest block, which it knows once it takes part.
+
+Nobody waits for a process that keeps dying: its cause is told instead.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
+from cluster.exit_status import ProcessExit
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
@@ -20,6 +23,42 @@ from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 _POLL_S: Final = 0.05
+
+
+class StartFailures:
+    """The processes that have failed twice in a row. Once may be bad luck."""
+
+    def __init__(self, kinds: Mapping[str, str]) -> None:
+        """`kinds`: the kind of each process, by its name."""
+        self._kinds: Final = kinds
+        self._failed: Final[set[str]] = set()
+        self.stuck: Final[dict[str, ProcessExit]] = {}
+
+    def take(self, name: str, ended: ProcessExit) -> None:
+        """A process has ended, and will be restarted."""
+        if not ended.is_own_fault:
+            self._failed.discard(name)
+            self.stuck.pop(name, None)
+        elif name in self._failed:
+            self.stuck[name] = ended
+        else:
+            self._failed.add(name)
+
+    def cause(self, name: str) -> str:
+        """Why a stuck process has ended, after its name."""
+        return f"{name} {self.stuck[name].describe()}"
+
+    def check(self) -> None:
+        """Raise Unavailable if all processes of a kind are stuck.
+
+        But a slave or a gateway that names a reason, such as a full disk, may come later to a cluster that runs.
+        """
+        for name, ended in self.stuck.items():
+            kind = self._kinds[name]
+            if ended.reason and kind in ("slave", "gateway"):
+                continue
+            if all(each in self.stuck for each, its in self._kinds.items() if its == kind):
+                raise Unavailable(f"the cluster can't start, because {self.cause(name)}")
 
 
 class Readiness:
@@ -36,15 +75,26 @@ class Readiness:
         """The latest answer of `admin_status`; None before the first one."""
 
     async def wait(
-        self, timeout_s: float, advanced_s: Callable[[], float] = lambda: -math.inf
+        self,
+        timeout_s: float,
+        advanced_s: Callable[[], float] = lambda: -math.inf,
+        failures: StartFailures | None = None,
     ) -> str:
         """Wait until everything answers. Returns what does not after `timeout_s` without progress, or "".
 
-        `advanced_s` returns the time of the latest progress.
+        `advanced_s` returns the time of the latest progress. Slaves that are stuck by `failures` aren't waited for.
+        Raises Unavailable if the cluster can't start without the stuck processes.
         """
-        began_s = time.monotonic()
+        began_s, failures = time.monotonic(), failures or StartFailures({})
         while missing := await self._look():
+            failures.check()
+            slaves = self.cluster["slaves"] if self.cluster else ()
+            away = [each["name"] for each in slaves if not each["connected"]]
+            if away and all(name in failures.stuck for name in away):
+                return failures.cause(away[0])
             if time.monotonic() > max(began_s, advanced_s(), self._block_s) + timeout_s:
+                if self.cluster is None and failures.stuck:  # more time wouldn't help
+                    raise Unavailable(f"{missing}, and {failures.cause(min(failures.stuck))}")
                 return missing
             await asyncio.sleep(_POLL_S)
         return ""

@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import io
+import re
 import sys
 from pathlib import Path
 from types import TracebackType
@@ -26,7 +27,8 @@ from cluster.exit_status import ProcessExit
 from cluster.gateway.port.shared_port import SharedPort
 from cluster.lifeline import tied_environment
 from cluster.local.layout import DataDirectory
-from cluster.local.log_files import LogFile, print_record
+from cluster.local.log_files import LOG_READ_BYTES_MAX, LogFile, print_record
+from cluster.local.readiness import StartFailures
 from cluster.local.start_progress import StartProgress
 from cluster.logs import LogOptions
 from cluster.progress import PRINTED, REPORT_VARIABLE, parse_progress
@@ -38,6 +40,11 @@ STOP_TIMEOUT_MS: Final = 10_000
 
 LOG_POLL_MS: Final = 250
 """How often the launcher looks for new lines in the logs of its processes."""
+
+_UNCAUGHT: Final = re.compile(
+    r"^Traceback \(most recent call last\):\n(?: .*\n)+(.+)", re.MULTILINE
+)
+"""What Python writes when an exception ends it. A traceback inside a log record is indented."""
 
 
 class Child(NamedTuple):
@@ -60,6 +67,7 @@ class Watchdog:
         self._children: Final = children
         self._logs: Final = logs
         self.progress: Final = StartProgress(console)
+        self.failures: Final = StartFailures({each.name: each.arguments[0] for each in children})
         self._is_stopping = False
         self._ports: Final[dict[GatewayConfig | None, SharedPort]] = {}
         self._tasks: list[asyncio.Task[None]] = []
@@ -123,6 +131,7 @@ class Watchdog:
             lived_ms = (loop.time() - started) * 1000
             delay_ms = restarts.delay_ms(lived_ms, is_own_fault=ended.is_own_fault)
             self._tell(child, ended, delay_ms)
+            self.failures.take(child.name, ended)
             await asyncio.sleep(delay_ms / 1000)
 
     def _tell(self, child: Child, ended: ProcessExit, delay_ms: int) -> None:
@@ -138,6 +147,7 @@ class Watchdog:
         environment = {**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"}
         port = self._ports.get(child.shares)
         with self._log(child).open("ab") as log:
+            log_start = log.tell()
             process = await asyncio.create_subprocess_exec(
                 *self._command(child),
                 stdin=asyncio.subprocess.DEVNULL,
@@ -150,7 +160,8 @@ class Watchdog:
         _write_pid(self._directory.run / f"{child.name}.pid", process.pid)
         try:
             reason = await self._read_output(child, process)
-            return ProcessExit(await process.wait(), reason)
+            status = await process.wait()
+            return ProcessExit(status, reason, _uncaught(self._log(child), log_start))
         except asyncio.CancelledError:
             await _stop(process)
             raise
@@ -187,6 +198,15 @@ async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
+
+
+def _uncaught(log: Path, start: int) -> str:
+    """The exception that has ended a process whose part of the log begins at `start`; "" if there is none."""
+    with contextlib.suppress(OSError), log.open("rb") as file:
+        file.seek(max(start, log.stat().st_size - LOG_READ_BYTES_MAX))
+        if found := _UNCAUGHT.findall(file.read().decode(errors="replace")):
+            return str(found[-1])
+    return ""
 
 
 def _write_pid(path: Path, pid: int) -> None:

@@ -50,7 +50,7 @@ async def written(path: Path) -> str:
     return path.read_text()  # noqa: ASYNC240
 
 
-def endings(directory: DataDirectory, code: str, count: int) -> list[str]:
+def endings(directory: DataDirectory, code: str, count: int, containing: str = "") -> list[str]:
     """The messages after a child with this code has ended `count` times."""
 
     async def scene() -> str:
@@ -61,7 +61,7 @@ def endings(directory: DataDirectory, code: str, count: int) -> list[str]:
                     await asyncio.sleep(0.01)
         return said.getvalue()
 
-    return asyncio.run(scene()).splitlines()[:count]
+    return [line for line in asyncio.run(scene()).splitlines() if containing in line][:count]
 
 
 def test_a_failing_child_is_restarted_with_growing_delays_and_its_reason(
@@ -166,3 +166,14 @@ def test_a_slave_is_stopped_only_after_the_gateway(directory: DataDirectory) -> 
 
     asyncio.run(scene())
     assert float(logs[0].read_text()) < float(logs[1].read_text())
+
+
+def test_a_child_that_crashes_is_reported_with_its_own_exception(directory: DataDirectory) -> None:
+    once = directory.path / "once"
+    code = f"import os\nif os.path.exists({str(once)!r}): raise SystemExit(1)\nos.mkdir({str(once)!r})\n"
+    code += "try: 1 / 0\nfinally: raise AttributeError('undefined symbol\\nmore')"
+    said = endings(directory, code, 2, containing="Restarting it")
+    assert said[0].startswith(
+        "mayfly exited with status 1: AttributeError: undefined symbol. Rest"
+    )
+    assert said[1].startswith("mayfly exited with status 1. Rest")
