@@ -55,7 +55,6 @@ from cluster.local.readiness import Readiness
 from cluster.local.shape import ADMIN_PORT
 from cluster.local.sizing.choice import SLAVES_MAX, describe
 from cluster.local.sizing.cores import usable_cores
-from cluster.local.start_progress import StartProgress
 from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
@@ -338,7 +337,7 @@ async def run(
     ):
         stopped = asyncio.create_task(stop.wait())
         announced = asyncio.create_task(
-            _announce(console, directory, config, start_timeout_s, watchdog.progress, in_memory)
+            _announce(console, directory, config, start_timeout_s, watchdog, in_memory)
         )
         ends: list[asyncio.Future[Any]] = [stopped, announced, watchdog.refusal]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
@@ -372,7 +371,7 @@ async def _announce(
     directory: DataDirectory,
     config: ClusterConfig,
     timeout_s: float,
-    progress: StartProgress,
+    watchdog: Watchdog,
     in_memory: bool,
 ) -> int:
     """Print where everything is once the cluster answers, or has made no progress for `timeout_s`.
@@ -384,7 +383,9 @@ async def _announce(
         public = RpcClient(session, config.gateways[0].url)
         start_block = 0 if config.follow else load_genesis(directory.genesis).empty_until
         readiness = Readiness(admin, public, start_block)
-        missing = await readiness.wait(timeout_s, lambda: progress.advanced_s)
+        missing = await readiness.wait(
+            timeout_s, lambda: watchdog.progress.advanced_s, watchdog.failures
+        )
         if readiness.cluster is None:
             raise Unavailable(
                 f"{missing} after {timeout_s:g} s. See the logs in {directory.logs}, "
