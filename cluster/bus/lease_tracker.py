@@ -6,6 +6,9 @@ counts from before it asked.
 
 The answer comes after the master's notices. So whoever waits for the next one has then heard of every block that was
 committed before. etcd's reads work the same way (ReadIndex).
+
+Requests wait only for a while after a master's last answer. But a gateway that was paused itself couldn't ask. So
+that while begins again when it goes on.
 """
 
 from __future__ import annotations
@@ -19,6 +22,12 @@ from cluster.driver import awake_or_asleep_ms
 from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS
 from quarkparsec.errors import Unavailable
 from quarkparsec.wire.root_queries import Lease, ReadLease
+
+PAUSE_MS: Final = 2 * LEASE_RENEWAL_MS
+"""A process that hasn't looked at its clock for this long has stood still."""
+
+PAUSES_MAX: Final = 3
+"""How often pauses can prolong one wait. So it also ends in a process that keeps stalling."""
 
 
 class LeaseTracker:
@@ -37,6 +46,24 @@ class LeaseTracker:
         """Set and replaced for each answer."""
         self.gateways = 0
         """How many gateway processes follow the master, according to its last answer."""
+        self._looked_ms: int | None = None
+        """When this process last looked at its clock. None unless it watches for pauses."""
+        self._resumed_ms = 0
+        """When its last pause ended."""
+        self._asked_before_pause = -1
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether this process has stood still, and no master has answered a later question."""
+        self._look_at_clock()
+        return self._answered <= self._asked_before_pause
+
+    async def watch_for_pauses(self) -> None:
+        """Look at the clock regularly, until the task is cancelled."""
+        self._looked_ms = awake_or_asleep_ms()
+        while True:
+            await asyncio.sleep(LEASE_RENEWAL_MS / 1000)
+            self._look_at_clock()
 
     def holds(self) -> bool:
         """Whether no other master can lead than the one that was asked last."""
@@ -47,15 +74,22 @@ class LeaseTracker:
 
         All who begin to wait before it is sent share that question.
         """
-        left_ms = self._until_ms + MASTER_RESTART_MS - awake_or_asleep_ms()
-        if left_ms <= 0:
-            return
         next_question = self._asked + 1
-        self._is_wanted.set()
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(left_ms / 1000):
-                while self._answered < next_question or not self.holds():
-                    await self._has_answer.wait()
+        for _ in range(1 + PAUSES_MAX):
+            self._look_at_clock()
+            resumed_ms = self._resumed_ms
+            left_ms = max(self._until_ms, resumed_ms) + MASTER_RESTART_MS - awake_or_asleep_ms()
+            if left_ms <= 0:
+                return
+            self._is_wanted.set()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(left_ms / 1000):
+                    while self._answered < next_question or not self.holds():
+                        await self._has_answer.wait()
+                return
+            self._look_at_clock()
+            if self._resumed_ms == resumed_ms:
+                return
 
     async def keep_asking(self, master: Connection) -> None:
         """Ask a master regularly, and at once if somebody waits, until the task is cancelled."""
@@ -69,6 +103,12 @@ class LeaseTracker:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(LEASE_RENEWAL_MS / 1000):
                     await self._is_wanted.wait()
+
+    def _look_at_clock(self) -> None:
+        if self._looked_ms is not None:
+            before_ms, self._looked_ms = self._looked_ms, awake_or_asleep_ms()
+            if self._answered and self._looked_ms - before_ms > PAUSE_MS:
+                self._resumed_ms, self._asked_before_pause = self._looked_ms, self._asked
 
     async def _ask(self, master: Connection) -> None:
         self._asked += 1

@@ -6,7 +6,8 @@ It calls a block the latest only while its master's lease holds (cluster/bus/lea
 
 A client may get a receipt from one gateway process, and then ask another that hasn't heard of the block yet.
 Processes that serve one port note their heads on a scoreboard, and a request first waits for the highest one there.
-If there are gateways with other ports, a request first waits for the master's next answer.
+If there are gateways with other ports, a request first waits for the master's next answer. So it does after
+this process has stood still.
 """
 
 from __future__ import annotations
@@ -119,9 +120,11 @@ class RootTracker:
 
     async def run(self) -> None:
         """Stay connected to the leading master until the task is cancelled."""
+        watching = asyncio.create_task(self._lease.watch_for_pauses())
         try:
             await LeadingMaster(self).follow(self._masters, self._credentials)
         finally:
+            watching.cancel()
             if self._following is not None:
                 self._following.cancel()
 
@@ -136,7 +139,7 @@ class RootTracker:
 
     async def until_led(self) -> None:
         """Wait until the latest block is known. If it hasn't been for a while, don't wait any longer."""
-        if self._has_other_gateways() or not self._lease.holds():
+        if self._has_other_gateways() or not self._lease.holds() or self._lease.is_outdated:
             await self.refresh()
         if self.scoreboard is not None and self._lacks(shown := self.scoreboard.head):
             await self._catch_up(shown)
@@ -286,6 +289,8 @@ class RootTracker:
                 while self._lacks(number):
                     await self._has_new_head.wait()
         except TimeoutError:
+            if self._lease.is_outdated:  # the time has passed while this process stood still
+                await self.refresh()
             self._missed = max(self._missed, number)
 
     async def _follow(self, master: Connection) -> None:

@@ -260,3 +260,42 @@ def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and
         assert is_led(behind)
 
     asyncio.run(run())
+
+
+@pytest.mark.parametrize(("masters", "gateways"), [(1, 1), (1, 2), (2, 1), (2, 2)])
+@pytest.mark.parametrize("is_cut_off", [False, True])
+def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
+    following, monkeypatch, masters, gateways, is_cut_off
+) -> None:
+    async def scene() -> None:
+        async with following(masters, gateways) as (master, tracker):
+            master.head = 9
+            monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", lambda: loop_ms() + 60_000)
+            if is_cut_off:  # as the master does with a silent peer
+                tracker._connection.close()
+            await tracker.until_led()
+            assert (is_led(tracker), tracker.head().number) == (True, 9)
+            if gateways == 1:
+                master.answers.clear()
+                began_ms = loop_ms()
+                await tracker.until_led()
+                assert loop_ms() == began_ms, "one answer is enough"
+
+    run_steadily(scene())
+
+
+def test_a_pause_does_not_use_up_the_wait_of_a_request(following, monkeypatch) -> None:
+    async def scene() -> None:
+        async with following(masters=2) as (master, tracker):
+            master.answers.clear()
+            request = asyncio.create_task(tracker.until_led())
+            await asyncio.sleep(6.5)
+            assert not request.done()
+            monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", lambda: loop_ms() + 60_000)
+            await asyncio.sleep(2)
+            master.head = 9
+            master.answers.set()
+            await request
+            assert (is_led(tracker), tracker.head().number) == (True, 9)
+
+    run_steadily(scene())
