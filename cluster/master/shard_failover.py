@@ -85,7 +85,7 @@ class ShardFailover:
             if self._detector.shards:
                 continue
             is_calm = self._detector.is_calm(now_ms())
-            # Only one shard can be held, so a handover that isn't needed would make a move fail.
+            # Only one shard can be held, so a handover that isn't needed would delay a move.
             await self._spread(is_calm=is_calm and not self._moves.mover.under_way)
             if is_calm:
                 self._fill_up()

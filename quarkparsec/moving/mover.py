@@ -10,6 +10,8 @@ The states are in `states`, the messages in `wire.moves`. Rules:
    move took place, the slave learns the topology, and that is its answer.
 5. Reports on the current move count only from its two slaves: from the source on the pool that it closes, from the
    target on the copy that it has. If `Arrived` counted from any other slave, the source would delete the only copy.
+6. The master changes leaders by itself, so that is no failure. A move waits while the root machine refuses its hold.
+   If its own shard gets another leader, it begins again with a copy from that one.
 
 A slave that is to leave is drained: its shards move one after the other to the slave that holds the fewest. When the
 last one has moved, the slave is removed. If a move fails, the drain ends, and can be requested again.
@@ -29,6 +31,8 @@ from quarkparsec.moving.states import (
     AwaitingClosedPool,
     AwaitingCopy,
     AwaitingHold,
+    AwaitingLeader,
+    AwaitingTurn,
     BeforeTheWrite,
     Dismiss,
     Drain,
@@ -48,8 +52,10 @@ from quarkparsec.moving.states import (
     Underway,
     WritingTopology,
 )
+from quarkparsec.root.membership import REJOIN_MS
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import Move, Topology
+from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import (
     Arrived,
     ClosePool,
@@ -73,6 +79,15 @@ MOVE_SILENCE_MS: Final = 15_000
 MOVE_HANDOVER_MS: Final = 10_000
 """A shard doesn't work during the handover. If that takes longer, the shard stays where it was."""
 
+MOVE_TURN_MS: Final = 20_000
+"""How long a move waits for its hold. A handover may have it for 5 s, and the shard may take as long to join."""
+
+MOVE_RETRY_MS: Final = 250
+"""The pause before a move asks again for its hold, or for a copy from a new leader."""
+
+MOVE_LEADERS_MAX: Final = 5
+"""A move fails if its shard gets more new leaders than this meanwhile."""
+
 MOVES_REMEMBERED: Final = 16
 """Finished moves that operators can still see."""
 
@@ -91,6 +106,11 @@ class Mover:
         """The status of the current move."""
         self._past: Final[deque[MoveStatus]] = deque(maxlen=MOVES_REMEMBERED)
         self._deadline_ms = 0
+        self._turn_ends_ms = 0
+        self._new_leaders = 0
+        """How many the shard has got during the current move."""
+        self._opens_by_ms: Final[dict[ShardId, int]] = {}
+        """Until when a shard's new leader may still be opening it."""
         self._now_ms = 0
         self._effects: list[Effect] = []
 
@@ -146,7 +166,7 @@ class Mover:
         """Handle one event."""
         self._now_ms = now_ms
         if isinstance(event, Rearranged):
-            self._topology = event.topology
+            self._take_topology(event.topology)
         elif isinstance(event, SlaveUp):
             self._connected.add(event.name)
         elif isinstance(event, SlaveDown):
@@ -159,6 +179,14 @@ class Mover:
                 self._state = transition(self, self._state, event)
         return self._take_effects()
 
+    def _take_topology(self, topology: Topology) -> None:
+        if not isinstance(self._state, WritingTopology):
+            pairs = zip(self._topology.groups, topology.groups, strict=False)
+            for shard_id, (was, group) in enumerate(pairs):
+                if group.leader != was.leader:
+                    self._opens_by_ms[ShardId(shard_id)] = self._now_ms + REJOIN_MS
+        self._topology = topology
+
     # --- the stages of a move
 
     def _fetch(self, move: Move) -> State:
@@ -167,7 +195,8 @@ class Mover:
         source = self._topology.holder(move.shard_id)
         under_way = Underway(move_id, move.shard_id, source, move.slave, move)
         now_ms = self._now_ms
-        self._status = MoveStatus(under_way, MoveStage.COPYING, "", 0, 0, 0, now_ms, now_ms)
+        began_ms = self._status.began_ms if self._status else now_ms
+        self._status = MoveStatus(under_way, MoveStage.COPYING, "", 0, 0, 0, began_ms, now_ms)
         self._tell(move.slave, FetchShard(move.shard_id, move_id, source))
         self._wait(MOVE_SILENCE_MS)
         return AwaitingCopy(under_way)
@@ -205,9 +234,15 @@ class Mover:
 
     def _hold(self, now: AwaitingCopy, _: CopyCaughtUp) -> State:
         self._show(stage=MoveStage.HANDING_OVER)
-        self._effects.append(HoldShard(now.move.shard_id))
-        self._wait(MOVE_HANDOVER_MS)
-        return AwaitingHold(now.move)
+        self._turn_ends_ms = self._now_ms + MOVE_TURN_MS
+        return self._ask_for_hold(now.move)
+
+    def _ask_for_hold(self, move: Underway) -> State:
+        self._wait(
+            MOVE_HANDOVER_MS
+        )  # first, because a refusal comes at once, and sets an earlier time
+        self._effects.append(HoldShard(move.shard_id))
+        return AwaitingHold(move)
 
     def _close_pool(self, now: AwaitingHold, event: Held) -> State:
         move = now.move
@@ -238,15 +273,58 @@ class Mover:
             return Resting()
         return self._go_on_draining(self._drain)
 
+    # --- leaders that change; rule 6
+
+    def _wait_for_turn(self, now: AwaitingHold, event: RejectedByRoot) -> State:
+        waiting = AwaitingTurn(now.move)
+        if self._now_ms >= self._turn_ends_ms:
+            return self._fail(waiting, event.reason)
+        self._wait(MOVE_RETRY_MS)
+        return waiting
+
+    def _follow_leader(self, now: BeforeTheWrite, event: Rearranged) -> State:
+        move = now.move
+        leader = event.topology.holder(move.shard_id)
+        if leader == move.source:
+            return now
+        self._new_leaders += 1
+        if self._new_leaders > MOVE_LEADERS_MAX:
+            return self._fail(now, "the shard's leader keeps changing")
+        self._end_attempt(now)
+        # The replica that was to leave is still the one that does.
+        change = move.change._replace(instead_of=move.change.instead_of or move.source)
+        self._wait(MOVE_RETRY_MS)
+        return AwaitingLeader(move._replace(source=leader, change=change))
+
+    def _fail_unless_opening(self, now: AwaitingCopy, report: MoveFailed) -> State:
+        if self._now_ms >= self._opens_by_ms.get(now.move.shard_id, 0):
+            return self._fail(now, report.reason)
+        self._end_attempt(now)
+        self._wait(MOVE_RETRY_MS)
+        return AwaitingLeader(now.move)
+
+    def _try_again(self, now: AwaitingTurn | AwaitingLeader) -> State:
+        if isinstance(now, AwaitingTurn):
+            return self._ask_for_hold(now.move)
+        try:
+            check_move(self.fleet, now.move.change)
+        except Rejected as refusal:
+            return self._fail(now, str(refusal))
+        return self._fetch(now.move.change)
+
     # --- failures
 
-    def _fail(self, now: BeforeTheWrite | WritingTopology, reason: str) -> State:
-        """The shard stays where it is; rule 2."""
+    def _end_attempt(self, now: BeforeTheWrite | WritingTopology) -> None:
         move = now.move
         for name in (move.source, move.target):
             self._tell(name, EndMove(move.shard_id, move.id))
-        if not isinstance(now, AwaitingCopy):
+        # Without a hold of its own, it would release that of a leader's handover.
+        if not isinstance(now, AwaitingCopy | AwaitingTurn | AwaitingLeader):
             self._effects.append(ReleaseShard(move.shard_id))
+
+    def _fail(self, now: BeforeTheWrite | WritingTopology, reason: str) -> State:
+        """The shard stays where it is; rule 2."""
+        self._end_attempt(now)
         self._end(MoveStage.FAILED, reason)
         if self._drain is not None and not self._drain.is_over:
             self._drain = Drain(self._drain.name, True, reason)
@@ -267,6 +345,8 @@ class Mover:
         if self._now_ms < self._deadline_ms:
             self._effects.append(WakeAt(self._deadline_ms))
             return now
+        if isinstance(now, AwaitingTurn | AwaitingLeader):
+            return self._try_again(now)
         slave = now.move.source if isinstance(now, AwaitingClosedPool) else now.move.target
         reason = (
             "the shard didn't leave the epochs in time"
@@ -324,7 +404,7 @@ class Mover:
         self._show(stage=stage, reason=reason)
         if self._status is not None:
             self._past.append(self._status)
-        self._status = None
+        self._status, self._new_leaders = None, 0
 
     def _take_effects(self) -> list[Effect]:
         taken, self._effects = self._effects, []
@@ -350,11 +430,15 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     SlaveDown: _before_the_write(Mover._lose_slave),
     Held: {AwaitingHold: Mover._close_pool},
     RejectedByRoot: {
-        AwaitingHold: Mover._fail_as_told,
+        AwaitingHold: Mover._wait_for_turn,
         WritingTopology: Mover._fail_as_told,
         Resting: Mover._abandon_drain,
     },
-    Rearranged: {WritingTopology: Mover._arrive, Resting: Mover._finish_drain},
+    Rearranged: {
+        **_before_the_write(Mover._follow_leader),
+        WritingTopology: Mover._arrive,
+        Resting: Mover._finish_drain,
+    },
     Tick: _before_the_write(Mover._check_deadline),
 }
 
@@ -363,6 +447,11 @@ REPORTS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     CopyCaughtUp: {AwaitingCopy: Mover._hold},
     PoolClosed: {AwaitingClosedPool: Mover._complete},
     Arrived: {AwaitingArrival: Mover._store},
-    MoveFailed: _before_the_write(Mover._fail_as_told),
+    MoveFailed: {
+        AwaitingCopy: Mover._fail_unless_opening,
+        **dict.fromkeys(
+            (AwaitingHold, AwaitingTurn, AwaitingClosedPool, AwaitingArrival), Mover._fail_as_told
+        ),
+    },
 }
 """What each report does in the states that wait for it."""

@@ -10,8 +10,10 @@
 - *AwaitingClosedPool*: it has left them; the source stops taking transactions for it.
 - *AwaitingArrival*: nothing changes any more; the target completes its copy and makes it durable.
 - *WritingTopology*: the new topology may be durable already, so the move can't be cancelled.
+- *AwaitingTurn*: a detour from AwaitingHold, and back. Another shard is held, or this one is away.
+- *AwaitingLeader*: a detour from any state before the write, back to AwaitingCopy. The shard has got another leader.
 
-Until WritingTopology, any failure ends the move: the shard stays where it is, and keeps working.
+Until WritingTopology, any other failure ends the move: the shard stays where it is, and keeps working.
 """
 
 from __future__ import annotations
@@ -50,6 +52,15 @@ class AwaitingHold(NamedTuple):
     move: Underway
 
 
+class AwaitingTurn(NamedTuple):
+    move: Underway
+
+
+class AwaitingLeader(NamedTuple):
+    move: Underway
+    """The next attempt, with the id of the one that has ended."""
+
+
 class AwaitingClosedPool(NamedTuple):
     move: Underway
     block_hash: Hash32
@@ -64,7 +75,14 @@ class WritingTopology(NamedTuple):
     move: Underway
 
 
-BeforeTheWrite = AwaitingCopy | AwaitingHold | AwaitingClosedPool | AwaitingArrival
+BeforeTheWrite = (
+    AwaitingCopy
+    | AwaitingHold
+    | AwaitingTurn
+    | AwaitingLeader
+    | AwaitingClosedPool
+    | AwaitingArrival
+)
 State = Resting | BeforeTheWrite | WritingTopology
 
 

@@ -9,12 +9,20 @@ import pytest
 
 from quarkparsec.effects import Tick, WakeAt
 from quarkparsec.errors import Rejected
-from quarkparsec.moving.mover import MOVE_HANDOVER_MS, MOVE_SILENCE_MS, Mover
+from quarkparsec.moving.mover import (
+    MOVE_HANDOVER_MS,
+    MOVE_LEADERS_MAX,
+    MOVE_RETRY_MS,
+    MOVE_SILENCE_MS,
+    MOVE_TURN_MS,
+    Mover,
+)
 from quarkparsec.moving.plan import SHARDS_PER_SLAVE_MAX
 from quarkparsec.moving.states import (
     AwaitingArrival,
     AwaitingClosedPool,
     AwaitingCopy,
+    AwaitingHold,
     Dismiss,
     HoldShard,
     Rearrange,
@@ -27,6 +35,7 @@ from quarkparsec.moving.states import (
     Tell,
     WritingTopology,
 )
+from quarkparsec.root.membership import REJOIN_MS
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import Move, SlavePlace, Topology, alone, first_topology
 from quarkparsec.types import Hash32, ShardId
@@ -317,3 +326,64 @@ def test_a_slave_cannot_be_drained_if_no_other_is_connected() -> None:
         scene.mover.step(0, SlaveDown(name))
     with pytest.raises(Rejected, match="no other slave is connected that could take the shards"):
         scene.mover.dismiss(0, A)
+
+
+REPLICATED = TOPOLOGY.moved(Move(SHARD, B, is_more=True))
+LED_BY_B = REPLICATED.led(SHARD, B)
+
+
+def test_a_move_waits_for_a_hold_that_is_refused_at_first() -> None:
+    scene = Scene()
+    scene.bring_to(AwaitingHold)
+    assert scene.mover.step(0, RejectedByRoot("shard 1 is being moved")) == [WakeAt(MOVE_RETRY_MS)]
+    assert scene.mover.step(0, Held(SHARD, LAST)) == [], "that hold is a handover's"
+    assert scene.mover.step(MOVE_RETRY_MS, Tick())[-1] == HoldShard(SHARD)
+    assert told(scene.mover.step(MOVE_RETRY_MS, Held(SHARD, LAST))) == [(A, ClosePool)]
+
+
+def test_a_move_that_never_gets_its_hold_fails_and_releases_nobody_elses() -> None:
+    scene = Scene()
+    scene.bring_to(AwaitingHold)
+    effects = scene.mover.step(MOVE_TURN_MS, RejectedByRoot("shard 2 is being moved"))
+    assert effects == [Tell(name, EndMove(SHARD, ID)) for name in (A, C)]
+    assert scene.mover.statuses[-1].reason == "shard 2 is being moved"
+
+
+@pytest.mark.parametrize(
+    "state", [AwaitingCopy, AwaitingHold, AwaitingClosedPool, AwaitingArrival]
+)
+def test_a_move_begins_again_with_a_new_leader_and_replaces_the_same_replica(state: type) -> None:
+    scene, second = Scene(REPLICATED), MoveId(7, 2)
+    scene.bring_to(state)
+    effects = scene.write(LED_BY_B)
+    assert told(effects) == [(A, EndMove), (C, EndMove)]
+    assert (ReleaseShard(SHARD) in effects) is (state is not AwaitingCopy)
+    assert scene.hear(C, MoveFailed(SHARD, ID, "slave-0 doesn't lead")) == []
+    assert Tell(C, FetchShard(SHARD, second, B)) in scene.mover.step(MOVE_RETRY_MS, Tick())
+    scene.hear(C, CopyCaughtUp(SHARD, second))
+    scene.mover.step(0, Held(SHARD, LAST))
+    scene.hear(B, PoolClosed(SHARD, second))
+    (write,) = scene.hear(C, Arrived(SHARD, second))
+    assert write == Rearrange(Move(SHARD, C, instead_of=A))
+    assert told(scene.write(LED_BY_B.moved(write.move))) == [(B, EndMove)]
+    assert [each.stage for each in scene.mover.statuses] == [MoveStage.DONE]
+
+
+def test_a_copy_is_tried_again_only_while_a_new_leader_may_be_opening_the_shard() -> None:
+    scene = Scene(REPLICATED)
+    scene.write(LED_BY_B)
+    scene.begin()
+    scene.hear(C, MoveFailed(SHARD, ID, "not open"), REJOIN_MS - 1)
+    assert told(scene.mover.step(REJOIN_MS + MOVE_RETRY_MS, Tick())) == [(C, FetchShard)]
+    scene.hear(C, MoveFailed(SHARD, MoveId(7, 2), "not open"), REJOIN_MS + MOVE_RETRY_MS)
+    assert [each.reason for each in scene.mover.statuses] == ["not open"]
+
+
+def test_a_move_fails_if_the_leader_keeps_changing() -> None:
+    scene, topology = Scene(REPLICATED), REPLICATED
+    scene.begin()
+    for number in range(MOVE_LEADERS_MAX + 1):
+        assert scene.mover.under_way
+        topology = topology.led(SHARD, (B, A)[number % 2])
+        scene.write(topology)
+    assert scene.mover.statuses[-1].reason == "the shard's leader keeps changing"

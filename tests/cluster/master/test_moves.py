@@ -17,6 +17,7 @@ from cluster.exit_status import Removed
 from cluster.identity import Identity
 from cluster.slave.process import run_slave
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
+from quarkparsec.moving.states import AwaitingTurn
 from quarkparsec.types import Hash32
 from quarkparsec.wire import session
 from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave, Reshard
@@ -172,5 +173,23 @@ def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> N
                 await cluster.master.moves.handle(MoveShard(2, NEW))  # type: ignore[arg-type]
             assert not process.done()
             assert (await cluster.master.moves.handle(ReadMoves())).moves == []
+
+    asyncio.run(scene())
+
+
+def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monkeypatch):
+    monkeypatch.setattr("quarkparsec.moving.mover.MOVE_TURN_MS", 1_000 * PATIENCE_S)
+
+    async def scene():
+        async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
+            master, machine = cluster.master, cluster.master.machine
+            await until(lambda: all(member.joined for member in machine.members))
+            master.driver.run(lambda: machine.hold(now_ms(), 1))
+            moving = asyncio.create_task(cluster.move(2, "slave-1"))
+            await until(
+                lambda: moving.done() or isinstance(master.moves.mover.state, AwaitingTurn)
+            )
+            master.driver.run(lambda: machine.release(now_ms(), 1))
+            assert (await moving, cluster.holders[2]) == ("", "slave-1")
 
     asyncio.run(scene())
