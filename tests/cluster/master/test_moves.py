@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -18,8 +19,10 @@ from cluster.identity import Identity
 from cluster.slave.process import run_slave
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.moving.states import AwaitingTurn
+from quarkparsec.root.topology import Move
 from quarkparsec.types import Hash32
 from quarkparsec.wire import session
+from quarkparsec.wire.moves import CopyCaughtUp, MoveStage
 from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave, Reshard
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.bus.test_connection import Recorder
@@ -191,5 +194,37 @@ def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monke
             )
             master.driver.run(lambda: machine.release(now_ms(), 1))
             assert (await moving, cluster.holders[2]) == ("", "slave-1")
+
+    asyncio.run(scene())
+
+
+def test_a_move_goes_on_after_its_shards_leader_has_handed_over(tmp_path, monkeypatch):
+    for name in ("quarkparsec.moving.mover.REJOIN_MS", "quarkparsec.moving.mover.MOVE_TURN_MS"):
+        monkeypatch.setattr(name, 1_000 * PATIENCE_S)
+
+    async def scene():
+        identity = make_identity(tmp_path, min_epoch_ms=20)
+        theirs, joins = with_newcomer(identity)
+        async with running(identity) as cluster, newcomer(theirs):
+            master, moves, held_back = cluster.master, cluster.master.moves, []
+            await until(lambda: NEW in master._waiting_slaves)
+            await moves.handle(joins)
+            await until(lambda: NEW in moves.mover.fleet.connected)
+            moves.begin(Move(2, "slave-1", is_more=True))
+            await until(lambda: not moves.mover.under_way)
+            with monkeypatch.context() as patch:  # so the copying lasts
+                patch.setattr(moves, "hear", lambda _, report: held_back.append(type(report)))
+                moves.begin(Move(2, NEW))
+                await until(lambda: CopyCaughtUp in held_back)
+            unable = SimpleNamespace(able={"slave-1"})
+            monkeypatch.setattr(master._failover, "_eligibility", unable)
+            async with asyncio.timeout(PATIENCE_S):
+                while cluster.holders[2] == "slave-0":
+                    await master._failover._spread(is_calm=False)
+                    await asyncio.sleep(0.01)
+            await until(lambda: not moves.mover.under_way)
+            assert [each.stage for each in moves.mover.statuses] == [MoveStage.DONE] * 2
+            assert moves.mover.statuses[-1].move.source == "slave-1"
+            assert master.machine.topology.groups[2].replicas == (NEW, "slave-1")
 
     asyncio.run(scene())
