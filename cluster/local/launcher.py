@@ -46,6 +46,7 @@ from cluster.local.client_rules import rule_options, rules_of
 from cluster.local.etcd_member import check_installed, member_names
 from cluster.local.joining.chain import Joining, wait_for_source
 from cluster.local.joining.followers import prepare_followers
+from cluster.local.joining.kept_ports import kept_ports
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.layout import DataDirectory, Options, check_options
@@ -133,13 +134,14 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     type=click.IntRange(0, 65_535),
     default=8545,
     help="Port of the JSON-RPC server. 0: any free one.",
+    show_default="8545, or a follower's as before",
 )
 @rule_options
 @click.option(
     "--admin-port",
     type=click.IntRange(0, 65_535),
     help="Port of the admin JSON-RPC server, which asks for a token. 0: any free one.",
-    show_default=f"{ADMIN_PORT}, or 0 with --port 0 or --in-memory",
+    show_default=f"{ADMIN_PORT}, or a follower's as before, or 0 with --port 0 or --in-memory",
 )
 @click.option(
     "--min-epoch-ms",
@@ -189,6 +191,8 @@ def main(
     """
     console = open_console(logs)
     rules = rules_of(options)
+    if not (clean or in_memory):
+        options |= kept_ports(data_dir, click.get_current_context())
     if options["admin_port"] is None:
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] and not in_memory else 0
     joining = Joining(options.pop("follow"), options.pop("trust"), options.pop("sync"))

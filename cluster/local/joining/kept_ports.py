@@ -1,0 +1,34 @@
+"""A follower that is started without ports comes back on those that it had.
+
+The default ports won't do: on a machine that it shares with its producer, they are the producer's.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from pathlib import Path
+
+import click
+from click.core import ParameterSource
+
+from cluster.config import CONFIG_FILE, load_config
+from quarkparsec.errors import QuarkparsecError
+
+
+def kept_ports(data_dir: Path, context: click.Context) -> dict[str, int]:
+    """The ports that the launcher's command line leaves out, by option. Empty unless the folder is a follower's."""
+    kept: dict[str, int] = {}
+    with contextlib.suppress(QuarkparsecError, OSError):  # if that matters, the launcher says so
+        held = load_config(data_dir / CONFIG_FILE)
+        if held.follow and held.gateways and context.params["rpc_port"] != 0:
+            kept = {"rpc_port": held.gateways[0].port, "admin_port": held.gateways[0].admin.port}
+    given = {
+        name: context.params[name]
+        for name in kept
+        if context.get_parameter_source(name) is not ParameterSource.DEFAULT
+    }
+    return {
+        name: port
+        for name, port in kept.items()
+        if name not in given and port not in given.values()
+    }
