@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import Incompatible
 
-RELEASE: Final = "0.4.0"
+RELEASE: Final = "0.5.0"
 
 PROTOCOL: Final = 8
 PROTOCOL_MIN: Final = 7

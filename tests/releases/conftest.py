@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.releases.last_release import check_out
+from tests.releases.last_release import COMMITS, LAST, OLD, check_out
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -18,4 +18,9 @@ def stored_ports():
 
 @pytest.fixture(scope="session")
 def old_code(tmp_path_factory):
-    return check_out(tmp_path_factory.mktemp("old"))
+    return check_out(tmp_path_factory.mktemp("old"), COMMITS[OLD])
+
+
+@pytest.fixture(scope="session")
+def last_code(tmp_path_factory):
+    return check_out(tmp_path_factory.mktemp("last"), COMMITS[LAST])

@@ -1,4 +1,4 @@
-"""The code of the last release, from git."""
+"""The code of the releases that can run beside this one, from git."""
 
 import compileall
 import io
@@ -9,12 +9,17 @@ import pytest
 
 from tests.processes.running_cluster import ROOT
 
-COMMIT, OLD = "edd686bed4cee2a14d6b28c5097cf4e32c8bbad5", "0.3.0"
+LAST, OLD = "0.4.0", "0.3.0"
+"""The last release, and the last one that knows only revision 0 of the rules."""
+COMMITS = {
+    LAST: "cecdfec96e95888a17d56879d18cc6839809308e",
+    OLD: "edd686bed4cee2a14d6b28c5097cf4e32c8bbad5",
+}
 LAUNCH = "from cluster.local.launcher import main; main()"
 """The release's scripts would install its packages."""
 
 
-def check_out(folder, commit=COMMIT):
+def check_out(folder, commit):
     """Skips the test if git doesn't have it."""
     command = ["git", "archive", commit, "cluster", "quarkparsec", "genesis", "scripts"]
     try:

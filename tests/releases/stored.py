@@ -24,6 +24,10 @@ The archives, each with its data format and its contents:
     ef427d0           7   like `4670a4d`, with revision 1 of the rules and calls of several transactions
     ef427d0-backup    7   a backup of that chain
     ef427d0-dev       7   like `ffb7593-dev`, with revision 1 of the rules
+    cecdfec           7   release 0.4.0: like `edd686b`
+    cecdfec-backup    7   a backup of that chain
+    cecdfec-pruned    7   such a chain after pruning
+    cecdfec-dev       7   such a development chain, with a snapshot
 """
 
 import json

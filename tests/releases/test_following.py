@@ -19,7 +19,7 @@ from tests.patience import wait_for
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_pruning import first_kept
-from tests.releases.last_release import OLD
+from tests.releases.last_release import LAST, OLD
 from tests.releases.stored import unpack
 
 pytestmark = pytest.mark.processes
@@ -27,6 +27,25 @@ pytestmark = pytest.mark.processes
 
 def revision_of(cluster, number):
     return int(cluster.rpc("qp_getRules", hex(number))["revision"], 16)
+
+
+def test_this_release_and_the_last_one_follow_each_other(tmp_path, last_code):
+    chain, last = devnet_with(tmp_path), launcher_of(last_code)
+    producer = cluster_in(tmp_path, "producer", *chain, installed=last)
+    following = *chain, "--follow", producer.url
+    new = cluster_in(tmp_path, "new", *following)
+    old = cluster_in(tmp_path, "old", *following, installed=last)
+    with producer, new, old:
+        assert all(LAST in each.rpc("web3_clientVersion") for each in (producer, old))
+        pay_at(new, 2)
+        before = catch_up(new, producer)
+        producer.stop()
+        with cluster_in(tmp_path, "producer", port=producer.port) as producer:
+            assert LAST not in producer.rpc("web3_clientVersion")
+            pay_at(producer)
+            catch_up(old, producer)  # so it has a source again
+            pay_at(old)
+            assert min(catch_up(each, producer) for each in (old, new)) > before
 
 
 def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_upgraded(

@@ -7,7 +7,7 @@ from tests.releases.make_interface import LISTS, interface_of
 
 pytestmark = pytest.mark.processes
 
-RELEASES = ("505ee70", "b273210", "edd686b")
+RELEASES = ("505ee70", "b273210", "edd686b", "cecdfec")
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -1,4 +1,4 @@
-"""A cluster of the last release is upgraded under load, one process at a time, and raises its revision by itself.
+"""A cluster of an earlier release is upgraded under load, one process at a time.
 
 The old processes run that release's own code, from git. QUARKPARSEC_UPGRADE_ORDERS adds random orders.
 """
@@ -8,7 +8,7 @@ import re
 import signal
 import subprocess
 import sys
-from contextlib import closing
+from contextlib import closing, contextmanager
 from types import SimpleNamespace
 
 import pytest
@@ -26,8 +26,8 @@ from tests.processes.json_rpc import JsonRpc
 from tests.processes.mixed_cluster import MixedCluster, rows
 from tests.processes.operator import Operator
 from tests.processes.payers import ask
-from tests.processes.running_cluster import RunningCluster
-from tests.releases.last_release import LAUNCH, OLD
+from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.releases.last_release import LAST, LAUNCH, OLD
 from tests.releases.test_reopen import holds
 from tests.settings import amount
 
@@ -40,7 +40,7 @@ PAUSE_S = 0.4
 """Between two batches, so that the load leaves time for starting a process."""
 CHANGE = {"gasLimit": hex(20_000_000)}
 OLD_SLAVE_ENDS = 0, -signal.SIGSEGV
-"""Now and then, a slave of that release crashes while it exits."""
+"""Now and then, a slave of release 0.3.0 crashes while it exits."""
 
 PREPARE = """
 import sys
@@ -52,38 +52,60 @@ DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1
 """This runs in the old release, so it has the names of that release."""
 
 
-@pytest.fixture
-def cluster(tmp_path, old_code):
-    """Three replicas of the old release, in a data directory that it has made."""
+@contextmanager
+def cluster_of(release, old_code, tmp_path):
+    """Three replicas of an old release, in a data directory that it has made."""
     data_dir, port = tmp_path / "data", RunningCluster(tmp_path).port
     subprocess.run([sys.executable, "-c", PREPARE, data_dir, str(port)], cwd=old_code, check=True)
     with closing(MixedCluster(data_dir)) as mixed:
         for name in mixed.arguments:
             mixed.start(name, old_code)
-        mixed.until_running(dict.fromkeys(NAMES, OLD))
+        mixed.until_running(dict.fromkeys(NAMES, release))
         yield mixed
 
 
 class Upgrade:
     """Replaces processes, and keeps the blocks as they were shown meanwhile."""
 
-    def __init__(self, cluster, seed):
-        self._cluster = cluster
-        self.releases = dict.fromkeys(NAMES, OLD)
+    def __init__(self, cluster, old, seed):
+        self._cluster, self._old = cluster, old
+        self.releases = dict.fromkeys(NAMES, old)
         self.load = Load(cluster.urls[0], seed)
         self.receipts = self.load.set_up()
         self.blocks = []
         self.mixtures = set()
         """Each has the release of the leading master, and the kind and release of another process."""
 
-    def replace(self, name):
+    def replace(self, name, release=RELEASE, code=ROOT):
         self.load.rpc = JsonRpc(self._cluster.urls[name == "gateway-0"])
         self.read_blocks()
         self.load.send(TRANSACTIONS, delegations=True)
-        self._cluster.stop(name, OLD_SLAVE_ENDS if name.startswith("slave") else (0,))
-        self._cluster.start(name)
-        self.releases[name] = RELEASE
+        may_crash = name.startswith("slave") and self.releases[name] == OLD
+        self._cluster.stop(name, OLD_SLAVE_ENDS if may_crash else (0,))
+        self._cluster.start(name, code)
+        self.releases[name] = release
         self.work_until(lambda: self._cluster.is_running(self.releases))
+
+    def replace_all_but_one(self, seed):
+        """Both releases work together meanwhile. Returns the name of the last old process."""
+        old = self._old
+        *first, last = order_of(seed, self._cluster.view()["master"])
+        for name in first:
+            self.replace(name)
+            self.note_mixture()
+            self.call_between_releases()
+        if not seed:  # a slave that was restarted leads again only after a while
+            self.work_until(self.call_between_releases)
+        wanted = {(a, kind, b) for a, b in ((old, RELEASE), (RELEASE, old)) for kind in KINDS}
+        assert seed or wanted - self.mixtures <= {(RELEASE, "master", old)}
+        return last
+
+    def finish(self):
+        """Send a last load, and read all blocks."""
+        self.load.call_across(4)
+        self.load.send(6 * TRANSACTIONS, delegations=True)
+        self.receipts += self.load.settle()
+        self.read_blocks()
 
     def work_until(self, is_done):
         """Keep transactions under way. Returns what `is_done` has found."""
@@ -98,7 +120,7 @@ class Upgrade:
     def call_between_releases(self):
         """Call contracts from each shard in each other one. Returns whether both releases have led meanwhile."""
         leaders = self._leaders()
-        if {self.releases[slave] for slave, _ in leaders} != {OLD, RELEASE}:
+        if {self.releases[slave] for slave, _ in leaders} != {self._old, RELEASE}:
             return False
         calls = self.load.call_across(len(leaders))
         self.receipts += self.load.settle()
@@ -106,7 +128,9 @@ class Upgrade:
             assert ask(self.load.rpc, "eth_getTransactionReceipt", each)["status"] == "0x1"
             legs = ask(self.load.rpc, "qp_getTicket", each)["legs"]
             kinds = {int(leg["shardId"], 16): leg["kind"] for leg in legs}
-            assert kinds == {home: "writeSet", there: "call"}
+            # From revision 1 on, the calls of several homes share a ticket, which shows the legs of all.
+            others = () if self._old == OLD else kinds
+            assert kinds == dict.fromkeys((home, *others), "writeSet") | {there: "call"}
         return self._leaders() == leaders
 
     def _leaders(self):
@@ -115,7 +139,7 @@ class Upgrade:
 
     def read_blocks(self):
         """Ask an old gateway, as long as there is one."""
-        number = next(iter(self._gateways(OLD)), 0)
+        number = next(iter(self._gateways(self._old)), 0)
         rpc = JsonRpc(self._cluster.urls[number])
         head = int(ask(rpc, "eth_blockNumber"), 16)
         self.blocks += [Shown.read(rpc, each) for each in range(len(self.blocks), head + 1)]
@@ -154,7 +178,7 @@ def switches(cluster):
 
 
 def check_blocks(upgrade, rpc, switch):
-    """What was shown stays, and the revision rises once."""
+    """What was shown stays, and the revision rises once, at block `switch`."""
     queries = [("eth_getTransactionReceipt", [each]) for each in upgrade.load.sent]
     assert holds(upgrade.receipts, rpc.request_all(queries))
     for was in upgrade.blocks:
@@ -196,28 +220,31 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old_code):
 
 
 @pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
-def test_the_last_release_is_upgraded_under_load(cluster, old_code, seed):
-    upgrade = Upgrade(cluster, seed)
-    *first, last = order_of(seed, cluster.view()["master"])
-    for name in first:
-        upgrade.replace(name)
-        upgrade.note_mixture()
-        upgrade.call_between_releases()
-    if not seed:  # a slave that was restarted leads again only after a while
-        upgrade.work_until(upgrade.call_between_releases)
-    wanted = {(a, kind, b) for a, b in ((OLD, RELEASE), (RELEASE, OLD)) for kind in KINDS}
-    assert seed or wanted - upgrade.mixtures <= {(RELEASE, "master", OLD)}
-    upgrade.operator(0).request("admin_changeRules", CHANGE)
-    assert switches(cluster) == []
-    upgrade.replace(last)
-    (switch,) = upgrade.work_until(lambda: switches(cluster))
-    assert switch >= len(upgrade.blocks)
-    upgrade.load.call_across(4)
-    upgrade.load.send(6 * TRANSACTIONS, delegations=True)
-    upgrade.receipts += upgrade.load.settle()
-    upgrade.read_blocks()
-    check_blocks(upgrade, JsonRpc(cluster.urls[0]), switch)
-    check_that_old_processes_are_refused(cluster, old_code)
-    cluster.close()
+def test_the_last_release_is_upgraded_under_load_and_can_come_back(tmp_path, last_code, seed):
+    with cluster_of(LAST, last_code, tmp_path) as cluster:
+        upgrade = Upgrade(cluster, LAST, seed)
+        last = upgrade.replace_all_but_one(seed)
+        upgrade.operator(0).request("admin_changeRules", CHANGE)
+        upgrade.replace(last)
+        for name in ("slave-0", cluster.view()["master"]):
+            upgrade.replace(name, LAST, last_code)
+        upgrade.finish()
+        check_blocks(upgrade, JsonRpc(cluster.urls[0]), switch=1)
+    check_books(cluster.directory.path, whole=True)
+
+
+@pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
+def test_a_release_with_older_rules_is_upgraded_and_raises_its_revision(tmp_path, old_code, seed):
+    with cluster_of(OLD, old_code, tmp_path) as cluster:
+        upgrade = Upgrade(cluster, OLD, seed)
+        last = upgrade.replace_all_but_one(seed)
+        upgrade.operator(0).request("admin_changeRules", CHANGE)
+        assert switches(cluster) == []
+        upgrade.replace(last)
+        (switch,) = upgrade.work_until(lambda: switches(cluster))
+        assert switch >= len(upgrade.blocks)
+        upgrade.finish()
+        check_blocks(upgrade, JsonRpc(cluster.urls[0]), switch)
+        check_that_old_processes_are_refused(cluster, old_code)
     check_that_the_old_release_leaves_the_data_alone(cluster, old_code)
     check_books(cluster.directory.path, whole=True)
