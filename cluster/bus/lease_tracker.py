@@ -26,6 +26,9 @@ from quarkparsec.wire.root_queries import Lease, ReadLease
 PAUSE_MS: Final = 2 * LEASE_RENEWAL_MS
 """A process that hasn't looked at its clock for this long has stood still."""
 
+RECOVERY_MS: Final = 2_000
+"""Peers drop a process that stands still. So long after its pause, a connection that is missing may still come."""
+
 PAUSES_MAX: Final = 3
 """How often pauses can prolong one wait. So it also ends in a process that keeps stalling."""
 
@@ -57,6 +60,12 @@ class LeaseTracker:
         """Whether this process has stood still, and no master has answered a later question."""
         self._look_at_clock()
         return self._answered <= self._asked_before_pause
+
+    @property
+    def has_just_resumed(self) -> bool:
+        """Whether this process has stood still until a moment ago."""
+        self._look_at_clock()
+        return bool(self._resumed_ms) and awake_or_asleep_ms() < self._resumed_ms + RECOVERY_MS
 
     async def watch_for_pauses(self) -> None:
         """Look at the clock regularly, until the task is cancelled."""

@@ -155,6 +155,10 @@ class RootTracker:
         """Whether a master that surely leads has named the latest block."""
         return self._head is not None and self._lease.holds()
 
+    def has_just_resumed(self) -> bool:
+        """Whether this process has stood still until a moment ago, so that its peers may have dropped it."""
+        return self._lease.has_just_resumed
+
     async def refresh(self) -> None:
         """Hear of all blocks that the master has committed by now, unless none has answered for a while."""
         await self._lease.until_renewed()

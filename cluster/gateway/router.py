@@ -68,7 +68,7 @@ class Router:
         )
         self.start: Final = Start()
         links = LocalLinks(local) if local else SlaveLinks(credentials)
-        self.slaves: Final = Slaves(links, self.start)
+        self.slaves: Final = Slaves(links, self.start, self.root.has_just_resumed)
         self.genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
         self.filter_positions: Final = FilterPositions()

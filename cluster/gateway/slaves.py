@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import Final, Protocol, TypeVar
 
+from cluster.bus.lease_tracker import RECOVERY_MS
 from cluster.gateway.start import Start
 from quarkparsec.errors import Unavailable, answer_of
 from quarkparsec.gateway.resubmission import with_new_leaders
@@ -15,6 +17,8 @@ from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Admit, AtShard
 
 Response = TypeVar("Response")
+
+_POLL_S: Final = 0.01
 
 
 class Link(Protocol):
@@ -37,7 +41,9 @@ class Links(Protocol):
 class Slaves:
     """The slaves of the latest topology."""
 
-    def __init__(self, links: Links, start: Start) -> None:
+    def __init__(self, links: Links, start: Start, has_just_resumed: Callable[[], bool]) -> None:
+        """`has_just_resumed`: whether this process has stood still until a moment ago."""
+        self._has_just_resumed: Final = has_just_resumed
         self._start: Final = start
         self._links: Final = links
         self._topology: Topology | None = None
@@ -92,7 +98,12 @@ class Slaves:
         for name in first:
             with contextlib.suppress(Unavailable):
                 return await self._ask(name, message, kind)
-        return await self._ask(last, message, kind)
+        try:
+            return await self._ask(last, message, kind)
+        except Unavailable:
+            if not self._has_just_resumed():
+                raise
+        return await self._ask(last, message, kind)  # the pause may have cut the question off
 
     async def request(self, name: str, message: Message, kind: type[Response]) -> Response:
         """Ask a slave for an answer of this type. Raises Unavailable if the slave can't be reached."""
@@ -109,7 +120,16 @@ class Slaves:
         return self.topology.shards_of(name)
 
     async def _ask(self, name: str, message: Message, kind: type[Response]) -> Response:
+        if not self.is_connected(name):
+            await self._until_reconnected(name)
         link = self._links.link(name)
         if link is None:
             raise Unavailable(f"there is no slave {name} any more")
         return answer_of(name, await link.request(message), kind)
+
+    async def _until_reconnected(self, name: str) -> None:
+        """Wait for a slave if it is this process that was away."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(RECOVERY_MS / 1000):
+                while self._has_just_resumed() and not self.is_connected(name):  # noqa: ASYNC110 - nobody tells
+                    await asyncio.sleep(_POLL_S)

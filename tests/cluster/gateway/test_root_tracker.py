@@ -270,6 +270,7 @@ def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
     async def scene() -> None:
         async with following(masters, gateways) as (master, tracker):
             master.head = 9
+            assert not tracker.has_just_resumed()
             monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", lambda: loop_ms() + 60_000)
             if is_cut_off:  # as the master does with a silent peer
                 tracker._connection.close()
@@ -280,6 +281,9 @@ def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
                 began_ms = loop_ms()
                 await tracker.until_led()
                 assert loop_ms() == began_ms, "one answer is enough"
+            assert tracker.has_just_resumed()
+            await asyncio.sleep(lease_tracker.RECOVERY_MS / 1000)
+            assert not tracker.has_just_resumed()
 
     run_steadily(scene())
 
