@@ -15,6 +15,7 @@ from __future__ import annotations
 import contextlib
 import io
 import os
+import re
 import select
 import shutil
 import sys
@@ -23,9 +24,12 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final, TextIO
 
+import msgspec
 from rich.console import Console
 
 from cluster.logs import INDENT, LEVELS, LogLine, LogOptions, level_of
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.errors import MALFORMED, InvalidInput
 
 LOG_FILE_BYTES_MAX: Final = 8 * 2**20
 """A log file, and as much again for the one before it: 100,000 lines in all."""
@@ -35,6 +39,12 @@ CONSOLE_WAIT_MS: Final = 1_000
 
 LOG_READ_BYTES_MAX: Final = 2**18
 """What the launcher reads of one log each time. Nobody could follow more on a console."""
+
+_EXCEPTION: Final = re.compile(
+    r"^Traceback \(most recent call last\):\n(?: .*\n)+(.+)", re.MULTILINE
+)
+_GROUP_MARGIN: Final = re.compile(r"^ +\| ", re.MULTILINE)
+"""What stands before the lines of the exceptions in a group."""
 
 
 class LogFile:
@@ -85,6 +95,30 @@ class LogFile:
             shutil.copyfile(self._path, f"{self._path}.1")
         os.truncate(self._path, 0)
         self._read_bytes = 0
+
+
+class _Record(msgspec.Struct):
+    message: str
+
+
+def uncaught_exception(log: Path, start: int) -> str:
+    """The exception that has ended a process whose part of the log begins at `start`; "" if there is none.
+
+    Python writes it as it is until the process has begun to log. From then on, it is a critical record.
+    """
+    text = ""
+    with contextlib.suppress(OSError, InvalidInput, *MALFORMED), log.open("rb") as file:
+        file.seek(max(start, log.stat().st_size - LOG_READ_BYTES_MAX))
+        is_critical = False
+        for line in file.read().decode(errors="replace").splitlines():
+            if level := level_of(line):
+                is_critical = level == "critical"
+            if is_critical and level and line.startswith("{"):
+                text += read_typed_json(line.encode(), _Record).message + "\n"
+            else:
+                text += (line.removeprefix(INDENT) if is_critical else line) + "\n"
+    found: list[str] = _EXCEPTION.findall(_GROUP_MARGIN.sub("", text))
+    return found[-1] if found else ""
 
 
 class ImpatientOutput(io.StringIO):

@@ -13,7 +13,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import io
-import re
 import sys
 from pathlib import Path
 from types import TracebackType
@@ -27,7 +26,7 @@ from cluster.exit_status import ProcessExit
 from cluster.gateway.port.shared_port import SharedPort
 from cluster.lifeline import tied_environment
 from cluster.local.layout import DataDirectory
-from cluster.local.log_files import LOG_READ_BYTES_MAX, LogFile, print_record
+from cluster.local.log_files import LogFile, print_record, uncaught_exception
 from cluster.local.readiness import StartFailures
 from cluster.local.start_progress import StartProgress
 from cluster.logs import LogOptions
@@ -40,11 +39,6 @@ STOP_TIMEOUT_MS: Final = 10_000
 
 LOG_POLL_MS: Final = 250
 """How often the launcher looks for new lines in the logs of its processes."""
-
-_UNCAUGHT: Final = re.compile(
-    r"^Traceback \(most recent call last\):\n(?: .*\n)+(.+)", re.MULTILINE
-)
-"""What Python writes when an exception ends it. A traceback inside a log record is indented."""
 
 
 class Child(NamedTuple):
@@ -161,7 +155,7 @@ class Watchdog:
         try:
             reason = await self._read_output(child, process)
             status = await process.wait()
-            return ProcessExit(status, reason, _uncaught(self._log(child), log_start))
+            return ProcessExit(status, reason, uncaught_exception(self._log(child), log_start))
         except asyncio.CancelledError:
             await _stop(process)
             raise
@@ -198,15 +192,6 @@ async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
-
-
-def _uncaught(log: Path, start: int) -> str:
-    """The exception that has ended a process whose part of the log begins at `start`; "" if there is none."""
-    with contextlib.suppress(OSError), log.open("rb") as file:
-        file.seek(max(start, log.stat().st_size - LOG_READ_BYTES_MAX))
-        if found := _UNCAUGHT.findall(file.read().decode(errors="replace")):
-            return str(found[-1])
-    return ""
 
 
 def _write_pid(path: Path, pid: int) -> None:

@@ -14,13 +14,17 @@ pytestmark = pytest.mark.processes
 SABOTAGE = """
 import sys
 if sys.orig_argv[3:5] == ["cluster", {kind!r}]:
-    sys.modules["uvloop"] = None
+    sys.modules[{module!r}] = None
 """
 
 
-@pytest.mark.parametrize(("kind", "flags"), [("master", ["--dev"]), ("slave", ["--slaves", "1"])])
-def test_the_launcher_ends_with_the_cause(tmp_path, kind, flags):
-    (tmp_path / "sitecustomize.py").write_text(SABOTAGE.format(kind=kind))
+@pytest.mark.parametrize(
+    ("kind", "flags", "module"),
+    [("master", ["--dev"], "cluster.development.process"), ("slave", ["--slaves", "1"], "uvloop")],
+    ids=["while it logs", "before it logs"],
+)
+def test_the_launcher_ends_with_the_cause(tmp_path, kind, flags, module):
+    (tmp_path / "sitecustomize.py").write_text(SABOTAGE.format(kind=kind, module=module))
     # The launcher gives its processes a path of its own, so a wrapper adds ours.
     python = tmp_path / "python"
     python.write_text(f'#!/bin/sh\nPYTHONPATH={tmp_path}:$PYTHONPATH exec {sys.executable} "$@"\n')
@@ -39,5 +43,5 @@ def test_the_launcher_ends_with_the_cause(tmp_path, kind, flags):
     command += ["--start-timeout-s", str(10 * PATIENCE_S)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.returncode == NOT_TRIED
-    cause = f"{kind}-0 exited with status 1: ModuleNotFoundError: import of uvloop halted"
+    cause = f"{kind}-0 exited with status 1: ModuleNotFoundError: import of {module} halted"
     assert done.stderr.startswith(f"Error: the cluster can't start, because {cause}")

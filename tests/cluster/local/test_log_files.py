@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
+from cluster import ROOT
 from cluster.local import log_files
-from cluster.local.log_files import ImpatientOutput, LogFile
+from cluster.local.log_files import ImpatientOutput, LogFile, uncaught_exception
 from cluster.logs import LogLine, LogOptions
 
 
@@ -66,3 +69,22 @@ def test_a_console_that_nobody_reads_holds_up_nothing_and_works_again_later() ->
         assert set(reader.read(2**21).decode()) == {"…"}
         output.write("again")
         assert reader.read(2**21) == b"again"
+
+
+@pytest.mark.parametrize("log_format", [None, "text", "json"])
+@pytest.mark.parametrize(
+    ("ending", "named"),
+    [
+        ("raise AttributeError('no symbol') from first", "AttributeError: no symbol"),
+        ("raise ExceptionGroup('tasks', [first])", "ZeroDivisionError: division by zero"),
+        ("raise SystemExit(1)", ""),
+    ],
+)
+def test_only_the_exception_that_ends_a_process_is_named(tmp_path, log_format, ending, named):
+    code = "from cluster.logs import *\ntry: 1 / 0\nexcept Exception as error: first = error\n"
+    if log_format:
+        code += f"start_logging('one', LogOptions(format={log_format!r}))\n"
+        code += "logging.error('handled', exc_info=first)\n"
+    with (tmp_path / "one.log").open("wb") as log:
+        subprocess.run([sys.executable, "-c", code + ending], cwd=ROOT, stderr=log, check=False)
+    assert uncaught_exception(tmp_path / "one.log", 0) == named
