@@ -46,6 +46,7 @@ from cluster.local.client_rules import rule_options, rules_of
 from cluster.local.etcd_member import check_installed, member_names
 from cluster.local.joining.chain import Joining, wait_for_source
 from cluster.local.joining.followers import prepare_followers
+from cluster.local.joining.kept_ports import kept_ports
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.layout import DataDirectory, Options, check_options
@@ -55,7 +56,6 @@ from cluster.local.readiness import Readiness
 from cluster.local.shape import ADMIN_PORT
 from cluster.local.sizing.choice import SLAVES_MAX, describe
 from cluster.local.sizing.cores import usable_cores
-from cluster.local.start_progress import StartProgress
 from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
@@ -134,13 +134,14 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     type=click.IntRange(0, 65_535),
     default=8545,
     help="Port of the JSON-RPC server. 0: any free one.",
+    show_default="8545, or a follower's as before",
 )
 @rule_options
 @click.option(
     "--admin-port",
     type=click.IntRange(0, 65_535),
     help="Port of the admin JSON-RPC server, which asks for a token. 0: any free one.",
-    show_default=f"{ADMIN_PORT}, or 0 with --port 0 or --in-memory",
+    show_default=f"{ADMIN_PORT}, or a follower's as before, or 0 with --port 0 or --in-memory",
 )
 @click.option(
     "--min-epoch-ms",
@@ -190,6 +191,8 @@ def main(
     """
     console = open_console(logs)
     rules = rules_of(options)
+    if not (clean or in_memory):
+        options |= kept_ports(data_dir, click.get_current_context())
     if options["admin_port"] is None:
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] and not in_memory else 0
     joining = Joining(options.pop("follow"), options.pop("trust"), options.pop("sync"))
@@ -338,7 +341,7 @@ async def run(
     ):
         stopped = asyncio.create_task(stop.wait())
         announced = asyncio.create_task(
-            _announce(console, directory, config, start_timeout_s, watchdog.progress, in_memory)
+            _announce(console, directory, config, start_timeout_s, watchdog, in_memory)
         )
         ends: list[asyncio.Future[Any]] = [stopped, announced, watchdog.refusal]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
@@ -372,7 +375,7 @@ async def _announce(
     directory: DataDirectory,
     config: ClusterConfig,
     timeout_s: float,
-    progress: StartProgress,
+    watchdog: Watchdog,
     in_memory: bool,
 ) -> int:
     """Print where everything is once the cluster answers, or has made no progress for `timeout_s`.
@@ -384,7 +387,9 @@ async def _announce(
         public = RpcClient(session, config.gateways[0].url)
         start_block = 0 if config.follow else load_genesis(directory.genesis).empty_until
         readiness = Readiness(admin, public, start_block)
-        missing = await readiness.wait(timeout_s, lambda: progress.advanced_s)
+        missing = await readiness.wait(
+            timeout_s, lambda: watchdog.progress.advanced_s, watchdog.failures
+        )
         if readiness.cluster is None:
             raise Unavailable(
                 f"{missing} after {timeout_s:g} s. See the logs in {directory.logs}, "

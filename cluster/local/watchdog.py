@@ -26,7 +26,8 @@ from cluster.exit_status import ProcessExit
 from cluster.gateway.port.shared_port import SharedPort
 from cluster.lifeline import tied_environment
 from cluster.local.layout import DataDirectory
-from cluster.local.log_files import LogFile, print_record
+from cluster.local.log_files import LogFile, print_record, uncaught_exception
+from cluster.local.readiness import StartFailures
 from cluster.local.start_progress import StartProgress
 from cluster.logs import LogOptions
 from cluster.progress import PRINTED, REPORT_VARIABLE, parse_progress
@@ -60,6 +61,7 @@ class Watchdog:
         self._children: Final = children
         self._logs: Final = logs
         self.progress: Final = StartProgress(console)
+        self.failures: Final = StartFailures({each.name: each.arguments[0] for each in children})
         self._is_stopping = False
         self._ports: Final[dict[GatewayConfig | None, SharedPort]] = {}
         self._tasks: list[asyncio.Task[None]] = []
@@ -123,6 +125,7 @@ class Watchdog:
             lived_ms = (loop.time() - started) * 1000
             delay_ms = restarts.delay_ms(lived_ms, is_own_fault=ended.is_own_fault)
             self._tell(child, ended, delay_ms)
+            self.failures.take(child.name, ended)
             await asyncio.sleep(delay_ms / 1000)
 
     def _tell(self, child: Child, ended: ProcessExit, delay_ms: int) -> None:
@@ -138,6 +141,7 @@ class Watchdog:
         environment = {**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"}
         port = self._ports.get(child.shares)
         with self._log(child).open("ab") as log:
+            log_start = log.tell()
             process = await asyncio.create_subprocess_exec(
                 *self._command(child),
                 stdin=asyncio.subprocess.DEVNULL,
@@ -150,7 +154,8 @@ class Watchdog:
         _write_pid(self._directory.run / f"{child.name}.pid", process.pid)
         try:
             reason = await self._read_output(child, process)
-            return ProcessExit(await process.wait(), reason)
+            status = await process.wait()
+            return ProcessExit(status, reason, uncaught_exception(self._log(child), log_start))
         except asyncio.CancelledError:
             await _stop(process)
             raise
