@@ -20,7 +20,7 @@ FILES = sorted(
     path.relative_to(ROOT)
     for folder in ("quarkparsec", "cluster", "scripts", "tests")
     for path in (ROOT / folder).rglob("*.py")
-) + sorted(path.relative_to(ROOT) for path in ROOT.glob("*.py"))
+)
 
 
 @pytest.mark.parametrize("path", FILES, ids=str)

@@ -159,6 +159,20 @@ def test_only_a_command_line_without_a_command_reaches_the_launcher(
     assert words in CliRunner().invoke(main, arguments).output
 
 
+def test_a_run_of_pytest_without_the_fixtures_loads_nothing_of_the_node(
+    command: Path, tmp_path: Path
+) -> None:
+    (tmp_path / "test_it.py").write_text(
+        "import sys\n"
+        "def test_it():\n"
+        "    ours = {each for each in sys.modules if each.startswith(('cluster', 'quarkparsec'))}\n"
+        "    assert ours == {'quarkparsec_entry', 'quarkparsec_entry.pytest_plugin'}\n"
+    )
+    assert "1 passed" in run(
+        tmp_path, command.with_name("python"), "-m", "pytest", "--assert=plain"
+    )
+
+
 @pytest.mark.parametrize(
     "start", [("-m", "pytest"), ("-P", "-m", "pytest")], ids=["cwd", "rootdir"]
 )

@@ -29,27 +29,16 @@ def test_the_manuals_test_file_passes_and_leaves_no_file(tmp_path):
     }
 
 
-@pytest.mark.processes
-def test_a_run_without_the_fixtures_loads_nothing_of_the_node(tmp_path):
-    (tmp_path / "test_it.py").write_text(
-        "import sys\n"
-        "def test_it():\n"
-        "    ours = {each for each in sys.modules if each.startswith(('cluster', 'quarkparsec'))}\n"
-        "    assert ours == {'quarkparsec_entry', 'quarkparsec_pytest'}\n"
-    )
-    assert "1 passed" in pytest_with_the_plugin(tmp_path, "quarkparsec_pytest")
-
-
 def example_under(heading):
     """The first Python code after a heading of the page on development chains."""
     section = (ROOT / "docs/how-to/dev-chain.md").read_text().partition(heading)[2]
     return re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0]
 
 
-def pytest_with_the_plugin(folder, plugin="cluster.pytest_plugin"):
+def pytest_with_the_plugin(folder):
     settings = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     return subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", plugin, "--assert=plain"],
+        [sys.executable, "-m", "pytest", "-p", "cluster.pytest_plugin", "--assert=plain"],
         cwd=folder,
         env=os.environ | settings,
         stdout=subprocess.PIPE,

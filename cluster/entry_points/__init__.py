@@ -1,7 +1,7 @@
 """The way into an installed copy, which first makes sure that the name `cluster` leads to our package.
 
 Other projects have a module of that name, too. Ours can't be renamed, because `cluster.testing` and
-`python -m cluster` are promised. So this module lies outside of it.
+`python -m cluster` are promised. So this folder is also installed outside of it, as `quarkparsec_entry`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ def name_clash() -> str:
     """Why `import cluster` wouldn't give our package, and what to do. Empty if it would."""
     spec = find_spec("cluster")  # it runs nothing of a stranger's module
     found = Path(spec.origin) if spec and spec.origin else None
-    if found and not (found.parent.parent / Path(__file__).name).exists():
+    if found and not (found.parent / "entry_points" / "pytest_plugin.py").exists():
         return (
             f"QuarkParsec needs its own package `cluster`, but {found} has that name and comes first. "
             f"Rename that, or run the node as a command in an environment of its own"

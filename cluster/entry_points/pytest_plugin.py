@@ -1,7 +1,7 @@
 """The fixtures that pytest finds once the package is installed.
 
-pytest imports this module in every run, so it loads nothing of the node until a test asks for a chain. It lies
-outside of the package `cluster`, because a user's project may have a module of that name.
+pytest imports this module in every run, so it loads nothing of the node until a test asks for a chain. It is
+installed outside of the package `cluster`, because a user's project may have a module of that name.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from quarkparsec_entry import name_clash
+from . import name_clash
 
 if TYPE_CHECKING:
     from cluster.testing import Chain
