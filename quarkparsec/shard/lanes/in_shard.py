@@ -132,10 +132,9 @@ class Taker:
             return PASSED_OVER
         if self._again and self._is_behind(transaction):
             return self._give_another_place(transaction, pooled.label)
-        if candidate.wants_turn or candidate.is_ranked:
-            draft.ranks.setdefault(transaction.sender, (pooled.rank, pooled.sequence))
-            if candidate.wants_turn and (ending := self._seek_turn(candidate)) is not None:
-                return ending
+        is_in_line = candidate.wants_turn or candidate.is_ranked
+        if is_in_line and (ending := self._line_up(candidate, pooled)) is not None:
+            return ending
         if transaction.gas_limit > draft.gas_left:
             return self._pass_over(transaction)
         if (ruling := draft.probation.rule(transaction.hash)) is not Ruling.TRY:
@@ -152,9 +151,15 @@ class Taker:
                 return self._defer(candidate)
         return self._choose_lane(candidate, pooled.label)
 
-    def _seek_turn(self, candidate: Candidate) -> NoEffect | None:
-        """Ask for the turn of lane 2, or take it. None if the transaction tries the usual way meanwhile."""
+    def _line_up(self, candidate: Candidate, pooled: Pooled) -> NoEffect | None:
+        """Note a transaction's rank, and ask for the turn of lane 2 or take it if it wants one.
+
+        None if the transaction tries the usual way meanwhile.
+        """
         draft, transaction = self._draft, candidate.transaction
+        draft.ranks.setdefault(transaction.sender, (pooled.rank, pooled.sequence))
+        if not candidate.wants_turn:
+            return None
         # Turns begin with revision 1, when all processes know them.
         if draft.context.revision < ONLY_GAS_DECIDES or not self._lane_router.can_serve(candidate):
             return self._wait_for_shards(transaction) if candidate.needs_turn else None
