@@ -16,7 +16,7 @@ An account with a delegation (EIP-7702) can be drained by anybody's call, and th
 admits only one of them. Here the further ones are *unsecured*: they may use free room, but push out no executable
 transaction of an ordinary account, and give way to each.
 
-The pool exists only in memory. A crash may lose transactions, but none that was acknowledged: that takes a receipt.
+The pool is in memory. What waits for longer than a moment is also saved (`journal`).
 """
 
 from __future__ import annotations
@@ -130,6 +130,11 @@ class Pool:
     def find(self, transaction_hash: Hash32) -> Pooled | None:
         """A waiting transaction, pending or queued."""
         return self._by_hash.get(transaction_hash)
+
+    def with_nonce(self, sender: Recipient, nonce: int) -> Pooled | None:
+        """The waiting transaction of a sender that has this nonce."""
+        queue = self._accounts.get(sender)
+        return queue.find(nonce) if queue else None
 
     def is_queued(self, item: Pooled) -> bool:
         """Whether a transaction waits for an earlier nonce or for money."""
@@ -309,6 +314,12 @@ class Pool:
                 self._remove(item)
             else:
                 self._learn(item.candidate)
+
+    def note_replaced(self, transaction_hash: Hash32, replaced: tuple[Hash32, ...]) -> None:
+        """Remember what a waiting transaction has replaced in an earlier pool."""
+        item = self._by_hash[transaction_hash]
+        self._by_hash[transaction_hash] = newer = replace(item, replaced=replaced)
+        self._accounts[item.transaction.sender].replace(item, newer)
 
     def drop(self, transaction_hash: Hash32) -> None:
         """Drop an invalid transaction. Later ones of its sender wait for a replacement."""

@@ -164,7 +164,7 @@ def check_replacement(
     Where gas is free, the same price is enough, as in Besu: an account without ether can't offer more. `earlier` has
     the transactions with this nonce that were replaced in that way. Returns them as they are afterwards.
     """
-    if _is_raised(held, transaction):
+    if is_raised(held, transaction):
         return earlier
     if (
         not rules.has_free_gas
@@ -181,7 +181,8 @@ def check_replacement(
     return (*earlier, held.hash)
 
 
-def _is_raised(held: Transaction, transaction: Transaction) -> bool:
+def is_raised(held: Transaction, transaction: Transaction) -> bool:
+    """Whether a transaction offers so much more than `held` that it replaces it on any chain."""
     factor = 100 + REPLACEMENT_BUMP_PERCENT
     return (
         transaction.max_fee_per_gas * 100 >= held.max_fee_per_gas * factor
