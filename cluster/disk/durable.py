@@ -40,6 +40,21 @@ def write_file(
         raise
 
 
+def append_file(path: Path, pieces: Iterable[bytes]) -> None:
+    """Add to the end of an existing file durably. A crash may leave a part of the addition. Raises OSError."""
+    with open(os.open(path, os.O_WRONLY | os.O_APPEND), "wb") as file:
+        file.writelines(pieces)
+        file.flush()
+        os.fsync(file.fileno())
+
+
+def delete_file(path: Path) -> None:
+    """Delete a file durably, if it exists. Raises OSError."""
+    if os.path.lexists(path):
+        path.unlink()
+        sync_folder(path.parent)
+
+
 def copy_file(original: Path, copy: Path, *, share: bool = False) -> None:
     """Copy a file into a draft folder. Its contents are durable then, and its name once the folder is synced.
 

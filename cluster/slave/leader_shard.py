@@ -9,7 +9,6 @@ in the pool whose accounts belong to the new half are handed over to it.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any, Final, Protocol
 
@@ -24,7 +23,7 @@ from quarkparsec.replication.leader import Regrouped, lead
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.events import (
     BlockCommitted,
     DatabaseSplit,
@@ -32,8 +31,14 @@ from quarkparsec.shard.events import (
     SplitDatabase,
 )
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.shard.states import Absent, Idle, Joining, Replaying
+from quarkparsec.shard.states import Absent, Committing, Idle, Joining, Replaying
 from quarkparsec.shard.txpool.starvation import StarvationDetector
+from quarkparsec.shard.txpool.stranded import (
+    Stranded,
+    in_nonce_order,
+    is_new_to,
+    is_superseded,
+)
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.lanes import LaneMessages
@@ -165,12 +170,38 @@ class LeaderShard(OpenShard):
         """Wait until the pool is open. Raises Elsewhere if the shard has moved, Unavailable."""
         await self._until(lambda: not self.is_shut)
 
-    # --- a split
+    # --- transactions of an earlier pool
 
-    def take_over(self, candidates: Sequence[Candidate]) -> None:
-        """Put transactions into the pool that waited elsewhere: in the shard that was split, or on another slave."""
-        with contextlib.suppress(Unavailable):
-            self.admit(candidates)
+    def take_over(self, stranded: Sequence[Stranded]) -> bool:
+        """Offer transactions to the pool. Returns whether its verdicts are final.
+
+        Until the shard has joined, it may lack its last block, and refuse what that block has paid for. It takes the
+        others even then, so that pending nonces are right from the start.
+        """
+        if self.is_shut:
+            return False
+        is_final = not isinstance(self.machine.state, Absent | Joining | Replaying | Committing)
+        pool = self.machine.pool
+        try:
+            for each in in_nonce_order(one for one in stranded if is_new_to(pool, one)):
+                if (refusal := self._readmit(each)) and is_final:
+                    refused = Invalid(each.hash, refusal)
+                    pool.refusals.note_invalid(self.machine.root_head.next_epoch, [refused])
+        except Unavailable:
+            return False
+        return is_final
+
+    def _readmit(self, stranded: Stranded) -> str:
+        """Why the pool refuses a transaction; "" if it doesn't, or a block may have it. Raises Unavailable."""
+        pool = self.machine.pool
+        if is_superseded(stranded, pool):
+            return "replaced by another transaction with the same nonce"
+        (refusal,) = self.admit([stranded.candidate])
+        if stranded.replaced and not refusal:
+            pool.note_replaced(stranded.hash, stranded.replaced)
+        return "" if refusal.startswith("nonce too low") else refusal
+
+    # --- a split
 
     def _announced(self, effect: Any) -> None:
         """Handle announcements. Those of blocks are only counted: gateways hear of them from the master."""

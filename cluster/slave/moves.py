@@ -32,7 +32,6 @@ from quarkparsec.moving.arrival import (
     Say,
 )
 from quarkparsec.moving.departure import Departure, IsClosed
-from quarkparsec.shard.candidate import Candidate
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message
@@ -65,8 +64,6 @@ class SlaveMoves:
         self._work: Final[dict[MoveId, asyncio.Task[None]]] = {}
         """The current task of each copy."""
         self._endings: Final[set[asyncio.Task[None]]] = set()
-        self._pools: Final[dict[ShardId, list[Candidate]]] = {}
-        """Pools of shards that have arrived and aren't open yet."""
         self._departure: Final = Departure()
         self._arrival: Final = Arrival(self._decide_on_whole(frozenset(given)))
         self._ticker: Final = asyncio.get_running_loop().create_task(self._report())
@@ -98,14 +95,6 @@ class SlaveMoves:
         given = Given(frozenset(shards))
         self._arrive(given)
         self._depart(given)
-
-    def fill_pools(self) -> None:
-        """Put the waiting transactions of newly arrived shards into their pools, now that these are open."""
-        for shard_id, pool in self._pools.items():
-            shard = self._registry.led.get(shard_id)
-            if shard is not None:
-                shard.take_over(pool)
-        self._pools.clear()
 
     async def handle(self, shard: LeaderShard, query: CopyQuery) -> Message:
         """Answer a slave that copies one of the shards here. Raises Unavailable."""
@@ -176,7 +165,7 @@ class SlaveMoves:
         self._work.pop(move, None)
         copy = self._copies.pop(move, None)
         if copy is not None:
-            self._pools[shard_id] = copy.pool
+            self._registry.pools.take(copy.pool)
             self._end(copy.close())
         log.info("shard %d has moved here", shard_id)
 

@@ -118,7 +118,6 @@ class Slave:
             self.lanes.follow(topology)
         self.moves.follow(topology.held_by(self._name))
         self.registry.reconcile()
-        self.moves.fill_pools()
 
     def close(self) -> None:
         """Stop all shards and close their databases."""
@@ -153,7 +152,7 @@ class Slave:
         elif isinstance(message, StreamReport) and peer.role is Role.SLAVE:
             self.registry.hear_replica(peer.name, message)
         elif isinstance(message, PoolPassedOn) and peer.role is Role.SLAVE:
-            self.registry.take_pool(message)
+            self.registry.pools.hear(message)
         elif isinstance(message, FromLeader) and peer.role is Role.SLAVE:
             self.registry.replicas.hear(message)
         elif isinstance(message, TopologyChanged) and peer.role is Role.MASTER:
@@ -211,9 +210,10 @@ class Slave:
             raise Rejected(f"{peer.name} is not a member of this cluster")
 
     def _check_may_ask(self, peer: Peer, message: Message) -> None:
-        """Raise Rejected for a slave that asks for anything else than a copy of a shard, or for a call."""
+        """Raise Rejected for a slave whose request isn't about a copy of a shard, a call, or its former pool."""
         self._check_belongs(peer)
-        if peer.role is Role.SLAVE and not isinstance(message, CopyQuery | queries.QueryRequest):
+        is_allowed = isinstance(message, CopyQuery | queries.QueryRequest | PoolPassedOn)
+        if peer.role is Role.SLAVE and not is_allowed:
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
 
     async def _shard_for(self, query: queries.AtShard) -> OpenShard:
@@ -237,6 +237,7 @@ class Slave:
             queries.WriteFilter: lambda it: queries.Written(self._filters.write(now_ms(), it)),
             ReadMeasurements: lambda _: self.registry.measure(),
             MakeReady: self._make_ready,
+            PoolPassedOn: self.registry.pools.answer,
         }
 
     async def _make_ready(self, _: MakeReady) -> queries.Nothing:
@@ -341,4 +342,5 @@ async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
         reporting.cancel()
         leaving.cancel()
         link.cancel()
-        slave.close()
+        with contextlib.closing(slave):
+            await slave.registry.pools.hand_on()

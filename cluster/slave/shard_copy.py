@@ -19,12 +19,12 @@ from typing import Any, Final, TypeVar
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import FOLLOW_INTERVAL_MS
-from cluster.slave.pooled import to_candidates
+from cluster.slave.pooled import to_stranded
 from cluster.slave.verification import verify
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Unavailable, answer_of
-from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.txpool.stranded import Stranded
 from quarkparsec.sync.block_replayer import BEFORE_ALL, BlockReplayer
 from quarkparsec.sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, Hash32, ShardId
@@ -77,7 +77,7 @@ class ShardCopy:
         self._replayer: BlockReplayer | None = None
         self._stage = MoveStage.COPYING
         self._snapshot: Final = SnapshotClient(shard_id, move)
-        self.pool: list[Candidate] = []
+        self.pool: list[Stranded] = []
         """The transactions in the shard's pool, once the copy is complete."""
 
     @property
@@ -206,7 +206,7 @@ class ShardCopy:
             query = ReadPool(self._shard_id, self._move, len(self.pool))
             part = await self._ask(query, PoolPart)
             self.pool += await self._in_thread(
-                to_candidates, part.transactions, self._genesis.chain_id
+                to_stranded, part.transactions, self._genesis.chain_id
             )
             is_over = part.are_all
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final
 
@@ -25,12 +25,13 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
+from cluster.driver import now_ms
 from cluster.identity import Identity
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.down_shards import DownShards
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.pooled import to_candidates, to_pooled
+from cluster.slave.pool_keeper import PoolKeeper
 from cluster.slave.replicas import Peers, Replicas
 from cluster.slave.shard_copy import SendRequest
 from quarkparsec.errors import Corrupt, Elsewhere, InvalidInput, Unavailable
@@ -38,8 +39,8 @@ from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.replication.leader import ReplicaSaid
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import Topology
-from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import HandOver
+from quarkparsec.shard.txpool.stranded import Stranded
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Down, FromShard
 from quarkparsec.wire.lanes import LaneMessages
@@ -48,10 +49,7 @@ from quarkparsec.wire.member_status import (
     ReplicaReport,
     ReplicaStage,
 )
-from quarkparsec.wire.replication import PoolPassedOn, StreamReport
-
-POOL_PART_TRANSACTIONS: Final = 200
-"""Transactions in one message from a former leader to the new one: at most 25 MB, usually 30 kB."""
+from quarkparsec.wire.replication import StreamReport
 
 log = logging.getLogger("slave")
 
@@ -91,8 +89,14 @@ class ShardRegistry:
         self._down_shards: Final = DownShards(
             self.folders, self._reopen, self._stop_missing, self._report_down
         )
-        self._handed_over: Final[dict[ShardId, Sequence[Candidate]]] = {}
-        """Transactions for shards that aren't open yet: new halves, and shards that this slave leads from now on."""
+        self.pools: Final = PoolKeeper(
+            identity.genesis,
+            name,
+            self.folders.path,
+            self.led,
+            lambda: self._topology,
+            peers,
+        )
         self._opening: Final[set[ShardId]] = set()
         """Shards that a thread is opening."""
         self._opened = asyncio.Event()
@@ -168,17 +172,14 @@ class ShardRegistry:
                 self._set_back(shard_id, self._missing(shard_id))
         for shard in self.led.values():
             shard.state.share_memory(len(self.shards))
+        self.pools.deliver_soon()
 
     def _close_former(self, led: set[ShardId], followed: set[ShardId]) -> None:
         """Close the shards that this slave no longer leads, and those whose leader has changed."""
         groups = self._known.groups
         for shard_id, shard in list(self.led.items()):
             if shard_id not in led or not shard.regroup(groups[shard_id]):
-                if shard_id in followed:
-                    self._pass_on_pool(shard, groups[shard_id].leader)
-                elif shard_id in led:
-                    waiting = [item.candidate for item in shard.machine.pool.waiting()]
-                    self._handed_over[shard_id] = waiting
+                self.pools.take_pool(shard)
                 self._down_shards.forget(shard_id)
                 self._start_retiring(shard_id, self._retire(self.led.pop(shard_id)))
         for shard_id in self._down_shards.shards - led:
@@ -256,8 +257,9 @@ class ShardRegistry:
             self._report_down(shard_id, reason)
 
     def close(self) -> None:
-        """Stop all shards and close their databases."""
+        """Save the pools, stop all shards and close their databases."""
         self._is_closed = True
+        self.pools.close()
         self._down_shards.close()
         self.replicas.close()
         for shard in self.led.values():
@@ -276,23 +278,6 @@ class ShardRegistry:
         elif not self._is_up(shard_id):
             self._open_in_thread(shard_id)
 
-    def _pass_on_pool(self, shard: LeaderShard, leader: str) -> None:
-        """Send the waiting transactions to the new leader."""
-        waiting = [to_pooled(item.candidate) for item in shard.machine.pool.waiting()]
-        for start in range(0, len(waiting), POOL_PART_TRANSACTIONS):
-            part = waiting[start : start + POOL_PART_TRANSACTIONS]
-            self._peers.tell(leader, PoolPassedOn(shard.shard_id, part))
-
-    def take_pool(self, message: PoolPassedOn) -> None:
-        """Take the transactions that were waiting in the pool of the last leader."""
-        shard = self.led.get(message.shard_id)
-        candidates = to_candidates(message.transactions, self._identity.genesis.chain_id)
-        if shard is not None:
-            shard.take_over(candidates)
-        elif message.shard_id in self._known.shards_of(self._name):
-            before = self._handed_over.get(message.shard_id, ())
-            self._handed_over[message.shard_id] = [*before, *candidates]
-
     def tell_replica(self, order: ToReplica) -> None:
         self._peers.tell(order.slave, order.message)
 
@@ -303,11 +288,7 @@ class ShardRegistry:
             shard.driver.step(ReplicaSaid(slave, report))
 
     def hand_over(self, effect: HandOver) -> None:
-        shard = self.led.get(effect.shard_id)
-        if shard is None:
-            self._handed_over[effect.shard_id] = effect.candidates
-        else:
-            shard.take_over(effect.candidates)
+        self.pools.take(Stranded(each, now_ms()) for each in effect.candidates)
 
     # --- within
 
@@ -373,7 +354,7 @@ class ShardRegistry:
                 Unavailable
             ):  # it has already stopped; `failed` has the reason
                 shard.driver.start()
-            shard.take_over(self._handed_over.pop(shard_id, ()))
+            self.pools.deliver_soon()
         self._opened.set()
         self._opened = asyncio.Event()
 
@@ -404,6 +385,7 @@ class ShardRegistry:
             return
         del self.led[shard.shard_id]
         error = failed.exception() or Unavailable("it was stopped")
+        self.pools.take_pool(shard, error)
         self._set_back(shard.shard_id, error)
         self._start_retiring(shard.shard_id, shard.retire(self._down_error(shard.shard_id)))
 

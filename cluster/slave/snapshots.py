@@ -146,6 +146,6 @@ def _pool_part(shard: LeaderShard, query: ReadPool) -> PoolPart:
     for pooled in waiting:
         if size_bytes >= COPIED_BLOCKS_BYTES_MAX:
             return PoolPart(transactions, are_all=False)
-        transactions.append(to_pooled(pooled.candidate))
+        transactions.append(to_pooled(pooled))
         size_bytes += len(transactions[-1].raw)
     return PoolPart(transactions, are_all=True)

@@ -1,4 +1,4 @@
-"""Resubmission of local transactions: a gateway keeps them, because a shard's pool is only in memory.
+"""Resubmission of local transactions: a gateway keeps them, because a slave saves its pools only after a moment.
 
 When a shard takes part in the epochs again, or has a new leader, the gateway offers it the latest transactions again.
 Those that are in a block by then are refused, which does no harm.

@@ -75,6 +75,9 @@ class PooledTransaction(msgspec.Struct, frozen=True, array_like=True):
     needs: tuple[Need, ...]
     abandoned_gas: int = 0
     """Only release 0.3.0 sets this field, and only that release reads it."""
+    waited_ms: int = 0
+    replaced: tuple[bytes, ...] = ()
+    """Earlier transactions with its nonce that were replaced without a higher price."""
 
 
 class PoolPart(BusMessage, frozen=True):

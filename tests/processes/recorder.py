@@ -1,7 +1,7 @@
 """Clients that keep reading and writing a ledger, and record what they did and saw, and when.
 
-A client has one pending transaction at a time. It repeats it until there is a receipt, because a killed node forgets
-its pool. A hasty client instead signs a different transaction with the same nonce and higher fees, so that one of
+A client has one pending transaction at a time. It repeats it until there is a receipt, because a killed node may
+forget it. A hasty client instead signs a different transaction with the same nonce and higher fees, so that one of
 the two is executed. Now and then, a client sends an old transaction again, which must be refused. In the end, every
 transaction has a receipt or was replaced.
 """

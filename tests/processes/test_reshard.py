@@ -117,10 +117,10 @@ def send_too_early(w3: Any, account: Any) -> str:
 
 
 def fill_the_gaps(w3: Any, waiting: list[str]) -> None:
-    """Pools are lost when their process stops. Waiting transactions have to be sent again, and are then executed."""
+    """The waiting transactions have outlived the splits and the restart."""
     for account, before in zip((ALICE, ERIN), waiting, strict=True):
         assert send(w3, account, to=BOB.address, value=1, **FEES)["status"] == 1
-        assert send_too_early(w3, account) != before
+        assert w3.eth.wait_for_transaction_receipt(before, PATIENCE_S, 0.01)["status"] == 1
 
 
 def check_logs_across(w3: Any, contract: str, split: int) -> None:

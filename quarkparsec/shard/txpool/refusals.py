@@ -1,7 +1,7 @@
 """Why transactions left the pool without being executed. The last few thousand are remembered.
 
 A client that submitted such a transaction would wait forever for its receipt, so `qp_getTransactionStatus` reports
-the reason. Like the pool, this exists only in memory.
+the reason. This exists only in memory.
 """
 
 from __future__ import annotations

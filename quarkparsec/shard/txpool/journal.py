@@ -1,0 +1,216 @@
+"""Transaction journal: an append-only log of what waits in pools, so that it outlives the process.
+
+    header    a mark, and the hash of the chain's genesis
+    frames    length (4) ‖ CRC-32 (4) ‖ transactions that have come, and hashes of those that have left
+
+Only differences are appended. Once most of the log is about transactions that have left, it is written anew. So all
+writes together are a few times the size of what was saved, however long that waits.
+
+A damaged frame costs only its own transactions. Nothing that is read is trusted: senders are recovered from their
+signatures, and a pool checks the rest (`stranded`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from struct import Struct as Layout
+from typing import Final, NamedTuple
+from zlib import crc32
+
+from msgspec import Struct, msgpack
+
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.errors import MALFORMED, InvalidInput, Rejected
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.stranded import Stranded
+from quarkparsec.types import Hash32, Recipient, ShardKey
+
+FRAME_TRANSACTIONS_MAX: Final = 64
+"""Transactions that share a checksum, and are lost together if it fails."""
+
+JOURNAL_SLACK_BYTES: Final = 2**20
+"""A journal may exceed twice the size of its transactions by this much. Smaller ones aren't worth rewriting."""
+
+_MARK: Final = b"quarkparsec txpool 1\n"
+_FRAME: Final = Layout(">II")
+_OVERHEAD_BYTES: Final = 80
+"""What a transaction takes besides itself: its other fields, and its hash once it leaves."""
+
+Waiting = Pooled | Stranded
+
+
+class _Saved(Struct, frozen=True, array_like=True, gc=False):
+    hash: bytes
+    raw: bytes
+    sender: bytes
+    frame_key: int
+    runs_code: bool
+    arrived_ms: int
+    """By the wall clock."""
+    replaced: tuple[bytes, ...]
+
+
+class _Change(Struct, frozen=True, array_like=True):
+    come: list[_Saved]
+    left: Sequence[bytes]
+    crashes: int
+
+
+_decoder: Final = msgpack.Decoder(_Change)
+
+
+class JournalWrite(NamedTuple):
+    """What brings a journal's file up to date."""
+
+    pieces: Iterable[bytes] | None
+    """Encoded as they are read, in any thread. None if nothing waits, and the file isn't needed."""
+    is_whole: bool
+    """Whether the pieces replace the file. Otherwise they are appended."""
+
+
+class JournalContents(NamedTuple):
+    """What was found in a journal."""
+
+    stranded: list[Stranded]
+    crashes: int
+    """The number that `Journal.update` was given last."""
+    is_damaged: bool
+
+
+class Journal:
+    """Knows what a journal's file has. The first write replaces whatever is there."""
+
+    def __init__(self, genesis: Genesis) -> None:
+        self._header: Final = _MARK + genesis.hash
+        self._chain_id: Final = genesis.chain_id
+        self._saved: dict[Hash32, int] = {}
+        """The size of each transaction in the file."""
+        self._waiting_bytes = 0
+        self._file_bytes: int | None = None
+        """None if the contents of the file aren't known."""
+        self._crashes = 0
+
+    def update(
+        self, waiting: Iterable[Waiting], due_ms: float, clock_ahead_ms: int, crashes: int = 0
+    ) -> JournalWrite | None:
+        """The write after which the file has what is `waiting`; None if it has that already.
+
+        What has arrived after `due_ms` isn't added yet: a block will probably take it first. `clock_ahead_ms` is the
+        wall clock minus the clock of arrivals.
+        """
+        saved = self._saved
+        due = {
+            each.hash: each for each in waiting if each.arrived_ms <= due_ms or each.hash in saved
+        }
+        come = [each for key, each in due.items() if key not in saved]
+        left = list(saved.keys() - due.keys()) if len(due) - len(come) < len(saved) else []
+        is_same = not (come or left or (saved and crashes != self._crashes))
+        if is_same and self._file_bytes is not None:
+            return None
+        self._crashes = crashes
+        come_bytes = self._note(come, left)
+        if (
+            due
+            and self._file_bytes
+            and self._file_bytes <= 2 * self._waiting_bytes + JOURNAL_SLACK_BYTES
+        ):
+            self._file_bytes += come_bytes
+            return JournalWrite(_frames(b"", come, left, clock_ahead_ms, crashes), is_whole=False)
+        self._file_bytes = self._waiting_bytes
+        whole = _frames(self._header, list(due.values()), (), clock_ahead_ms, crashes)
+        return JournalWrite(whole if due else None, is_whole=True)
+
+    def write_failed(self) -> None:
+        """The file may end in half a frame, so the next write replaces it."""
+        self._file_bytes = None
+
+    def read(self, file: bytes, clock_ahead_ms: int, *, is_signed: bool = True) -> JournalContents:
+        """The transactions in a file, in the order in which they were saved.
+
+        `is_signed` is False for a development chain, whose accounts can be impersonated.
+        """
+        if not file.startswith(self._header):
+            return JournalContents([], 0, is_damaged=True)
+        found: dict[bytes, _Saved] = {}
+        crashes, is_damaged = 0, False
+        for change in _changes(memoryview(file)[len(self._header) :]):
+            if change is None:
+                is_damaged = True
+                continue
+            for key in change.left:
+                found.pop(key, None)
+            found.update((each.hash, each) for each in change.come)
+            crashes = change.crashes
+        stranded = []
+        for each in found.values():
+            try:
+                stranded.append(self._stranded(each, clock_ahead_ms, is_signed=is_signed))
+            except (InvalidInput, Rejected):
+                is_damaged = True
+        return JournalContents(stranded, crashes, is_damaged)
+
+    def _stranded(self, saved: _Saved, clock_ahead_ms: int, *, is_signed: bool) -> Stranded:
+        sender = None if is_signed else Recipient(saved.sender)
+        transaction = decode_transaction(saved.raw, sender, cluster=self._chain_id)
+        if transaction.sender != saved.sender:
+            raise InvalidInput("the signature isn't the sender's")
+        return Stranded(
+            Candidate(transaction, ShardKey(saved.frame_key), saved.runs_code),
+            saved.arrived_ms - clock_ahead_ms,
+            tuple(map(Hash32, saved.replaced)),
+        )
+
+    def _note(self, come: Sequence[Waiting], left: Sequence[Hash32]) -> int:
+        """Count the differences. Returns the size of what has come."""
+        sizes = {each.hash: len(each.candidate.transaction.raw) + _OVERHEAD_BYTES for each in come}
+        come_bytes = sum(sizes.values())
+        self._waiting_bytes += come_bytes - sum(map(self._saved.pop, left))
+        self._saved |= sizes
+        return come_bytes
+
+
+def _frames(
+    header: bytes,
+    come: Sequence[Waiting],
+    left: Sequence[Hash32],
+    clock_ahead_ms: int,
+    crashes: int,
+) -> Iterator[bytes]:
+    yield header
+    for start in range(0, len(come) or 1, FRAME_TRANSACTIONS_MAX):
+        some = [
+            _saved(each, clock_ahead_ms) for each in come[start : start + FRAME_TRANSACTIONS_MAX]
+        ]
+        encoded = msgpack.encode(_Change(some, () if start else left, crashes))
+        yield _FRAME.pack(len(encoded), crc32(encoded)) + encoded
+
+
+def _saved(waiting: Waiting, clock_ahead_ms: int) -> _Saved:
+    candidate = waiting.candidate
+    return _Saved(
+        waiting.hash,
+        candidate.transaction.raw,
+        candidate.transaction.sender,
+        candidate.frame_key,
+        candidate.runs_code,
+        waiting.arrived_ms + clock_ahead_ms,
+        waiting.replaced,
+    )
+
+
+def _changes(frames: memoryview) -> Iterator[_Change | None]:
+    """The contents of each frame; None for one that is damaged or incomplete."""
+    while frames:
+        size_bytes, checksum = _FRAME.unpack_from(frames) if len(frames) > _FRAME.size else (0, 0)
+        if not size_bytes:  # a power cut may leave zeros
+            yield None
+            return
+        end = _FRAME.size + size_bytes
+        encoded, frames = frames[_FRAME.size : end], frames[end:]
+        is_intact = len(encoded) == size_bytes and crc32(encoded) == checksum
+        try:
+            yield _decoder.decode(encoded) if is_intact else None
+        except MALFORMED:
+            yield None

@@ -1,0 +1,64 @@
+"""Transactions that were accepted, and have lost their pool: its process has stopped, or its shard is elsewhere now.
+
+Each is checked like a new one when it enters a pool again. But it is older than whatever waits there, so it can't
+undo a replacement.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.rules import is_raised
+from quarkparsec.types import Hash32, Recipient
+
+
+class Stranded(NamedTuple):
+    """An accepted transaction outside a pool."""
+
+    candidate: Candidate
+    arrived_ms: int
+    replaced: tuple[Hash32, ...] = ()
+    """Earlier transactions with its nonce that were replaced without a higher price."""
+
+    @property
+    def hash(self) -> Hash32:
+        return self.candidate.transaction.hash
+
+
+def stranded_of(waiting: Iterable[Pooled]) -> list[Stranded]:
+    """What remains of waiting transactions without their pool."""
+    return [Stranded(item.candidate, item.arrived_ms, item.replaced) for item in waiting]
+
+
+def in_nonce_order(stranded: Iterable[Stranded]) -> list[Stranded]:
+    """Sort each sender's transactions, and leave the senders in their places.
+
+    A replacement arrives after the later nonces. In that order, they would exceed the limit for queued transactions.
+    """
+    senders: list[Recipient] = []
+    by_sender = defaultdict[Recipient, list[Stranded]](list)
+    for each in stranded:
+        senders.append(each.candidate.transaction.sender)
+        by_sender[senders[-1]].append(each)
+    for own in by_sender.values():
+        own.sort(key=lambda each: -each.candidate.transaction.nonce)
+    return [by_sender[sender].pop() for sender in senders]
+
+
+def is_new_to(pool: Pool, stranded: Stranded) -> bool:
+    """Whether a pool neither has a transaction, nor has dropped it. Several slaves may bring copies."""
+    return pool.find(stranded.hash) is None and pool.refusals.find(stranded.hash) is None
+
+
+def is_superseded(stranded: Stranded, pool: Pool) -> bool:
+    """Whether the pool has another transaction with this nonce, and that one isn't known to be the earlier."""
+    transaction = stranded.candidate.transaction
+    held = pool.with_nonce(transaction.sender, transaction.nonce)
+    if held is None or held.hash in (transaction.hash, *stranded.replaced):
+        return False
+    return not is_raised(held.transaction, transaction)

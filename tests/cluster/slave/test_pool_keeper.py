@@ -1,0 +1,318 @@
+"""What a pool has accepted outlives it: a restart, a crash, a failure, another leader."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+from contextlib import ExitStack, closing
+
+import pytest
+
+from cluster import driver
+from cluster.disk import journal_file
+from cluster.disk.journal_file import CRASHES_MAX, JOURNAL_FILE
+from cluster.slave import down_shards, pool_keeper
+from cluster.slave.process import Slave
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.errors import DiskFull, InvariantBroken, Rejected, Unavailable
+from quarkparsec.limits import POOL_ACCOUNT_QUEUED_MAX, POOL_LIFETIME_MS
+from quarkparsec.root.topology import Move, first_topology
+from quarkparsec.shard import failure
+from quarkparsec.shard.states import Idle
+from quarkparsec.types import ShardId
+from quarkparsec.wire.queries import Admit, Submission
+from quarkparsec.wire.replication import PoolPassedOn
+from quarkparsec.wire.session import Peer, Role
+from tests.attacks.forging import typed
+from tests.cluster.moving_cluster import until
+from tests.cluster.one_loop import ALICE, make_identity
+from tests.cluster.slave.test_process import GATEWAY, Asker
+
+SHARD = ShardId(2)
+"""Alice's. The first slave leads it."""
+
+
+class Scene:
+    """Slaves without a master. Their messages about pools go straight to each other."""
+
+    def __init__(self, folder, patch, **chain):
+        self.identity, self.patch = make_identity(folder, **chain), patch
+        self.topology = first_topology(self.identity.config.places(), 4)
+        self.journal = folder / "slave-0" / JOURNAL_FILE
+        self.slaves, self.open = {}, ExitStack()
+
+    async def start(self, name="slave-0"):
+        slave = self.slaves[name] = self.open.enter_context(closing(Slave(self.identity, name)))
+        me = Asker(Peer(Role.SLAVE, name))
+
+        async def request(other, message):
+            if other not in self.slaves:
+                raise Unavailable(f"{other} is away")
+            return await self.slaves[other].handle(me, message)
+
+        def tell(other, message):
+            if isinstance(message, PoolPassedOn):
+                self.slaves[other].notice(me, message)
+
+        slave.lanes.request, slave.lanes.tell = request, tell
+        slave.lanes.follow = lambda _: None
+        slave.follow(self.topology)
+        await asyncio.sleep(0)
+        return slave
+
+    def stop(self, name="slave-0"):
+        self.slaves.pop(name).close()
+
+    def crash(self):
+        """The journal stays as it is now."""
+        left = self.journal.read_bytes()
+        self.stop()
+        self.journal.write_bytes(left)
+
+    def follow(self, topology):
+        self.topology = topology
+        for slave in self.slaves.values():
+            slave.follow(topology)
+
+    async def send(self, *raws, to="slave-0"):
+        submissions = [Submission(SHARD, each, recipient_of(ALICE), 0, False) for each in raws]
+        return (await self.slaves[to].handle(GATEWAY, Admit(4, submissions))).verdicts
+
+    def shard(self, name="slave-0"):
+        return self.slaves[name].registry.led.get(SHARD)
+
+    def pool(self, name="slave-0"):
+        shard = self.shard(name)
+        return shard and {each.transaction.raw for each in shard.machine.pool}
+
+    async def saved(self, raw):
+        await until(lambda: self.journal.exists() and raw in self.journal.read_bytes())
+
+    def moved(self):
+        """The shard is the other slave's now."""
+        folder = self.identity.folder
+        (folder / "slave-1" / "shard-0002").mkdir(parents=True, exist_ok=True)
+        return self.topology.moved(Move(SHARD, "slave-1"))
+
+
+def played(**chain):
+    def decorate(story):
+        def test(tmp_path, monkeypatch, caplog):
+            monkeypatch.setattr(journal_file, "JOURNAL_MS", 10)
+            monkeypatch.setattr(journal_file, "JOURNAL_RETRY_MS", 10)
+            monkeypatch.setattr(journal_file, "STEADY_MS", 10**9)
+            monkeypatch.setattr(pool_keeper, "DELIVERY_RETRY_MS", 10)
+
+            async def play():
+                scene = Scene(tmp_path, monkeypatch, **chain)
+                scene.log = caplog
+                with scene.open:
+                    await scene.start()
+                    await story(scene)
+
+            asyncio.run(play())
+
+        return test
+
+    return decorate
+
+
+def payment(nonce, **changes):
+    return typed(key=ALICE, nonce=nonce, **changes)
+
+
+FIRST, LATER = payment(0), payment(5)
+CALL = payment(1, gas=100_000)
+
+
+@played()
+async def test_a_long_queue_returns_although_its_first_transaction_came_last(scene):
+    raws = [payment(each) for each in range(POOL_ACCOUNT_QUEUED_MAX + 10)]
+    dearer = payment(0, tip=2 * 10**9, fee_cap=2 * 10**11)
+    assert not any(await scene.send(*raws, dearer))
+    scene.stop()
+    await scene.start()
+    assert scene.pool() == {dearer, *raws[1:]}
+
+
+@played()
+async def test_a_crash_keeps_what_has_waited_but_not_what_was_replaced(scene):
+    await scene.send(FIRST, LATER)
+    await scene.saved(LATER)
+    await scene.send(dearer := payment(0, tip=2 * 10**9, fee_cap=2 * 10**11))
+    await scene.saved(dearer)
+    scene.shard().machine.pool.drop(keccak(LATER))
+    await until(lambda: scene.journal.read_bytes().count(keccak(LATER)) == 2)
+    scene.crash()
+    await scene.start()
+    assert scene.pool() == {dearer}
+
+
+@played(base_fee="0x0")
+async def test_a_cancellation_at_the_same_price_cannot_be_undone_after_a_restart(scene):
+    regretted, cancelling = (payment(0, tip=0, fee_cap=0, value=each) for each in (1, 0))
+    assert await scene.send(regretted, cancelling) == ["", ""]
+    scene.stop()
+    await scene.start()
+    assert "it has been replaced itself" in (await scene.send(regretted))[0]
+    assert scene.pool() == {cancelling}
+
+
+@played()
+async def test_a_returning_transaction_is_judged_once_the_shard_has_its_last_block(scene):
+    await scene.send(FIRST, CALL)
+    scene.stop()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("quarkparsec.shard.shard_chain.ShardState.account", lambda *_: None)
+        await scene.start()
+        assert scene.pool() == set()
+    await until(lambda: scene.pool() == {FIRST, CALL})
+    scene.stop()
+    scene.patch.setattr("quarkparsec.shard.shard_chain.ShardState.account", lambda *_: None)
+    await scene.start()
+    machine = scene.shard().machine
+    scene.patch.setattr(type(machine), "state", Idle())
+    await until(lambda: not scene.journal.exists())
+    assert "insufficient funds" in machine.pool.refusals.find(keccak(FIRST)).reason
+
+
+@played()
+async def test_a_damaged_journal_is_warned_of_and_replaced(scene):
+    await scene.send(FIRST)
+    await scene.saved(FIRST)
+    await scene.send(LATER)
+    await scene.saved(LATER)
+    torn = scene.journal.read_bytes()[:-5]
+    scene.stop()
+    scene.journal.write_bytes(torn)
+    (draft := scene.journal.with_name(f"{JOURNAL_FILE}.77.new")).touch()
+    await scene.start()
+    assert "is damaged or incomplete, and 1 waiting" in scene.log.text
+    assert (scene.pool(), draft.exists()) == ({FIRST}, False)
+    scene.log.clear()
+    scene.stop()
+    await scene.start()
+    assert (scene.pool(), scene.log.text) == ({FIRST}, "")
+
+
+@played()
+async def test_a_full_disk_is_warned_of_once_and_the_journal_recovers(scene):
+    await scene.send(FIRST)
+    await scene.saved(FIRST)
+    failures = []
+
+    def fail(path, _):
+        failures.append(path.write_bytes(path.read_bytes() + b"torn"))
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(journal_file, "append_file", fail)
+        patch.setattr(journal_file, "write_file", fail)
+        assert await scene.send(LATER) == [""]
+        await until(lambda: len(failures) > 2)
+    await scene.saved(LATER)
+    scene.crash()
+    await scene.start()
+    assert scene.pool() == {FIRST, LATER}
+    assert ["No space left" in each.message for each in scene.log.records] == [True]
+
+
+@played()
+async def test_a_call_that_may_crash_its_process_is_not_loaded_for_ever(scene):
+    await scene.send(FIRST, CALL)
+    for _ in range(CRASHES_MAX):  # orderly stops don't count
+        scene.stop()
+        await scene.start()
+    for _ in range(CRASHES_MAX):
+        assert scene.pool() == {FIRST, CALL}
+        scene.crash()
+        await scene.start()
+    assert scene.pool() == {FIRST}
+    assert f"crashed {CRASHES_MAX} times in a row" in scene.log.text
+
+
+@played()
+async def test_a_failed_shard_keeps_its_pool_unless_a_bug_repeats(scene):
+    scene.patch.setattr(down_shards, "DISK_LOOK_MS", 10)
+    scene.patch.setattr(failure, "SHARD_RESTART_DELAY_MS", 1)
+    await scene.send(FIRST)
+    pools = []
+    for error in (DiskFull("full"), InvariantBroken("a"), DiskFull("full"), InvariantBroken("b")):
+        (before := scene.shard()).driver.fail(error)
+        await until(lambda: scene.shard() not in (None, before))
+        await asyncio.sleep(0)
+        pools.append(scene.pool())
+    assert pools == [{FIRST}, {FIRST}, {FIRST}, set()]
+
+
+@played()
+async def test_a_former_leader_keeps_the_pool_until_the_new_one_has_saved_it(scene):
+    await scene.send(FIRST, LATER)
+    scene.follow(scene.moved())
+    await scene.slaves["slave-0"].registry.all_retired()
+    scene.stop()
+    await scene.start()
+    await scene.start("slave-1")
+    await until(lambda: not scene.journal.exists())
+    assert LATER in (scene.identity.folder / "slave-1" / JOURNAL_FILE).read_bytes()
+    assert scene.pool("slave-1") == {FIRST, LATER}
+
+
+@played()
+async def test_a_leader_of_the_last_release_gets_the_pool_as_a_notice(scene):
+    async def refuse(*_):
+        raise Rejected("slave-0 may not ask for PoolPassedOn")
+
+    await scene.send(LATER)
+    (await scene.start("slave-1")).handle = refuse
+    scene.follow(scene.moved())
+    await until(lambda: scene.pool("slave-1") == {LATER})
+
+
+@played()
+async def test_a_slave_that_returns_late_brings_nothing_that_would_have_expired(scene):
+    await scene.send(LATER)
+    scene.stop()
+    later_ms = driver.clock_ahead_ms() + POOL_LIFETIME_MS + 1_000
+    scene.patch.setattr(journal_file, "clock_ahead_ms", lambda: later_ms)
+    await scene.start()
+    assert scene.pool() == {LATER}  # as far as it knows, the chain has stood still
+    await scene.start("slave-1")
+    scene.follow(scene.moved())
+    await until(lambda: not scene.journal.exists() and scene.shard("slave-1"))
+    assert scene.pool("slave-1") == set()
+
+
+@played()
+async def test_two_slaves_that_take_each_other_for_the_leader_lose_nothing(scene):
+    await scene.send(LATER)
+    other, exchanges = await scene.start("slave-1"), []
+    answer = other.handle
+
+    async def answer_late(asker, message):
+        """Only once the transaction has been sent back."""
+        answered = await answer(asker, message)
+        await until(lambda: not other.registry.pools._stranded or len(exchanges) > 2)
+        exchanges.append(message)
+        return answered
+
+    other.handle = answer_late
+    scene.slaves["slave-0"].follow(moved := scene.moved())
+    await until(lambda: len(exchanges) > 2)
+    other.follow(moved)
+    await until(lambda: scene.pool("slave-1") == {LATER})
+
+
+@played()
+async def test_a_slave_that_stops_leaves_a_copy_with_another_replica(scene):
+    await scene.send(LATER)
+    other = await scene.start("slave-1")
+    scene.patch.setattr(other.registry.replicas, "keep", lambda *_: None)
+    before, _ = scene.shard(), scene.moved()
+    scene.follow(scene.topology.moved(Move(SHARD, "slave-1", is_more=True)))
+    await until(lambda: scene.shard() is not before and scene.pool())
+    await scene.slaves["slave-0"].registry.pools.hand_on()
+    scene.stop()
+    scene.follow(scene.topology.led(SHARD, "slave-1"))
+    await until(lambda: scene.pool("slave-1") == {LATER})
