@@ -16,6 +16,7 @@ from typing import Final
 from cluster.development.disks import FolderDisks, MemoryDisks
 from cluster.development.placing import Placing
 from cluster.development.status import Status
+from cluster.disk.journal_file import JournalFile
 from cluster.driver import now_ms
 from cluster.identity import Identity
 from cluster.master.root_reads import read_root
@@ -33,6 +34,7 @@ from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.txpool.arrivals import Arrivals
+from quarkparsec.shard.txpool.stranded import in_nonce_order
 from quarkparsec.types import Epoch, Hash32, Stage
 from quarkparsec.wire import development as wire
 from quarkparsec.wire import queries
@@ -101,13 +103,18 @@ class ChainService:
         self._timer: asyncio.TimerHandle | None = None
         self._chain.finish_sweep()
         self._chain.reach_start(_clock_ms())
+        self._journal: Final = (
+            self._open_journal(identity) if isinstance(disks, FolderDisks) else None
+        )
         self._keep_time()
 
     def close(self) -> None:
         """Stop mining, and make everything durable unless the chain has failed."""
         if self._timer is not None:
             self._timer.cancel()
-        if not self.failed.done() or self.failed.cancelled():
+        if self._journal is not None:
+            self._journal.close()
+        if not self._has_failed:
             self._chain.databases.sync()
 
     @property
@@ -170,9 +177,30 @@ class ChainService:
     def went_back(self, head: RootBlock, removed: list[RemovedLogs]) -> None:
         self._failures = Cache(FAILURES_KEPT)
         self._disks.went_back()
+        self._forget_dropped()
         self._tell(WentBack(head.encode(), tuple(removed)))
 
     # --- within
+
+    @property
+    def _has_failed(self) -> bool:
+        return self.failed.done() and not self.failed.cancelled()
+
+    def _open_journal(self, identity: Identity) -> JournalFile:
+        """A chain that has failed saves nothing: the transaction that has stopped it would do so again."""
+        journal = JournalFile(
+            identity.folder,
+            identity.genesis,
+            lambda: () if self._has_failed else self._chain.pools,
+        )
+        self._chain.take_over(each.candidate for each in in_nonce_order(journal.load()))
+        journal.start()
+        return journal
+
+    def _forget_dropped(self) -> None:
+        """What the chain's owner has taken out of the pools must not come back after a kill."""
+        if self._journal is not None:
+            self._journal.forget_now()
 
     def _mines(self, message: Message) -> bool:
         is_mined = isinstance(message, queries.Admit) and self._chain.settings.at_once
@@ -259,6 +287,7 @@ class ChainService:
         match order:
             case wire.Drop():
                 chain.drop(Hash32(order.hash))
+                self._forget_dropped()
                 return queries.Nothing()
             case Reshard():
                 return Resharded(chain.split(order.shard_count), order.shard_count)

@@ -15,7 +15,8 @@
     master-0/ …     the root chain, as each master has it
     etcd-0/ …       the masters' log, if there are several
     format-2/       after a migration, the old release's data (cluster/migration/directory.py)
-    slave-0/ …      the shards of each slave, and the topology as the slave last heard it
+    slave-0/ …      the shards of each slave, the topology as it last heard it, and the journal of its pools
+    txpool.journal  that journal, of a development chain
 
 A later start continues the same chain with the same processes, and refuses options that ask for others. Only the
 ports, processes and rules for clients, the time between blocks, how many are kept, whom it follows, and whether there

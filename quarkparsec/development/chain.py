@@ -93,9 +93,7 @@ class DevChain:
         self._minted = 0
         self._take_amendments(read_amendments(self.databases.root, self.head.number))
         self.pools = Pools(rules_of(self.genesis, self._rules), self.head.shard_count)
-        for candidate in candidates_of(waiting, self.genesis.chain_id):
-            with contextlib.suppress(Rejected):  # a limit may have been lowered since
-                self._add(candidate)
+        self.take_over(candidates_of(waiting, self.genesis.chain_id))
 
     @property
     def head(self) -> RootBlock:
@@ -132,6 +130,12 @@ class DevChain:
         ):
             raise Rejected(refusal.reason)
         return transaction.hash
+
+    def take_over(self, candidates: Iterable[Candidate]) -> None:
+        """Put transactions into the pools that waited before, as far as they are still valid. Nothing is mined."""
+        for candidate in candidates:
+            with contextlib.suppress(Rejected):  # a limit may have been lowered since
+                self._add(candidate)
 
     def drop(self, transaction_hash: Hash32) -> None:
         self._pending = None

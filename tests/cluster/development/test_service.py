@@ -10,13 +10,25 @@ import pytest
 from cluster.development import service as service_module
 from cluster.development.disks import FolderDisks
 from cluster.development.service import ChainService
+from cluster.disk.journal_file import JOURNAL_FILE
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt
 from quarkparsec.root.store import RootStore
-from quarkparsec.types import Recipient, ShardKey
-from quarkparsec.wire.development import AccountChange, ChangeAccount, Mine
+from quarkparsec.types import Recipient, ShardId, ShardKey
+from quarkparsec.wire.development import (
+    AccountChange,
+    ChangeAccount,
+    Drop,
+    Mine,
+    Rewind,
+    TakeSnapshot,
+)
+from quarkparsec.wire.queries import Admit, Submission
 from tests.cluster.local.test_layout import ORDINARY
+from tests.cluster.one_loop import ALICE, BOB, transfer
 
 CHANGE = ChangeAccount(AccountChange(Recipient(bytes(20)), ShardKey(0), balance=b"\1"))
 
@@ -67,3 +79,30 @@ def test_a_shard_that_has_lost_writes_takes_the_chain_back_with_a_warning(tmp_pa
     shutil.move(tmp_path / "earlier", shard)
     assert apply(identity) == 1
     assert "goes back from block 3 to 1" in caplog.text
+
+
+def test_waiting_transactions_outlive_a_restart_but_not_a_revert_or_a_drop(tmp_path):
+    identity, journal = new_chain(tmp_path), tmp_path / JOURNAL_FILE
+    kept, dropped, reverted = (transfer(ALICE, BOB, nonce) for nonce in (1, 2, 3))
+
+    def admit(raw):
+        return Admit(1, [Submission(ShardId(0), raw, recipient_of(ALICE), 0, False)])
+
+    def killed_after(order):
+        """Open the chain, and leave the journal as it is after an order. Returns what was waiting before."""
+        with (
+            closing(FolderDisks(tmp_path, "master-0")) as disks,
+            closing(ChainService(identity, disks, print)) as host,
+        ):
+            before = [each.raw for each in host._chain.waiting()]
+            host.answer("master-0", order)
+            left = journal.read_bytes()
+        journal.write_bytes(left)
+        return before
+
+    async def work():
+        orders = Rewind(1), Drop(ShardId(0), keccak(dropped)), CHANGE
+        return [killed_after(each) for each in orders]
+
+    apply(identity, admit(kept), admit(dropped), TakeSnapshot(), admit(reverted))
+    assert asyncio.run(work()) == [[kept, dropped, reverted], [kept, dropped], [kept]]
