@@ -16,6 +16,7 @@ from cluster.disk.durable import write_file
 from cluster.following.keys import add_key, key_beside
 from cluster.gateway.page.faucet import faucet_key_beside
 from cluster.genesis_file import check_timestamp, import_file, is_included, start_warnings
+from cluster.local.rollback import Rollback
 from cluster.options import Account, GenesisPath, UserPath, ValueType, check_shards_max
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address
@@ -152,9 +153,7 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     genesis = parse_genesis(text)
     check_timestamp(genesis, "choose another with --timestamp")
     _check_senders_have_ether(genesis)
-    write_file(output, text, replace=False)
-    if faucet:
-        write_file(key_file, f"{data(key)}\n".encode(), private=True, replace=False)
+    _write(output, text, key if faucet else None, None if options["producer"] else producer_key)
     _describe(output, genesis, of_coinbase, key_file if faucet else None)
     for warning in start_warnings(genesis):
         click.echo(warning, err=True)
@@ -165,11 +164,25 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
             err=True,
         )
     if options["producer"] is None:
-        add_key(key_beside(output), producer_key)
         click.echo(
             f"{key_beside(output)} is the producer's key. "
             "Keep it secret, and beside the file until the chain has begun"
         )
+
+
+def _write(
+    output: Path, text: bytes, faucet_key: bytes | None, producer_key: bytes | None
+) -> None:
+    """Write the file and the keys beside it, or none of them. Raises OSError."""
+    with Rollback() as rollback:
+        write_file(output, text, replace=False)
+        rollback.created(output)
+        if faucet_key is not None:
+            path = faucet_key_beside(output)
+            write_file(path, f"{data(faucet_key)}\n".encode(), private=True, replace=False)
+            rollback.created(path)
+        if producer_key is not None:
+            add_key(key_beside(output), producer_key)
 
 
 def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dict[str, Any]:

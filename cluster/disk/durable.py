@@ -40,6 +40,11 @@ def write_file(
         raise
 
 
+def is_private(path: Path) -> bool:
+    """Whether only its owner can use a file."""
+    return not path.stat().st_mode & 0o077
+
+
 def append_file(path: Path, pieces: Iterable[bytes]) -> None:
     """Add to the end of an existing file durably. A crash may leave a part of the addition. Raises OSError."""
     with open(os.open(path, os.O_WRONLY | os.O_APPEND), "wb") as file:

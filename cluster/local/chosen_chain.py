@@ -17,7 +17,6 @@ from cluster.genesis_file import (
     import_file,
     is_included,
     read_genesis,
-    save_genesis,
     start_warnings,
 )
 from cluster.options import check_shards_max
@@ -63,10 +62,10 @@ def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tup
 
 def continue_chain(
     stored: Path, held: Genesis, path: Path, shards: int | None, track: Track
-) -> None:
-    """Take over the settings of the file at `path`. Raises InvalidInput if it is of another chain than `stored`.
+) -> tuple[bytes | None, list[str]]:
+    """The file `stored` with the settings of the one at `path`, and a line about each; None if it has them already.
 
-    `shards` replaces the number of shards in that file.
+    `shards` replaces the number of shards at `path`. Raises InvalidInput if that is another chain.
     """
     held_text = read_genesis(stored)
 
@@ -83,7 +82,7 @@ def continue_chain(
 
     text = read(as_before_0_4=False)
     if text == held_text:
-        return
+        return None, []
     wanted = parse_genesis(text, track=track)
     earlier = _earlier_versions(wanted) if is_included(path) else []
     if wanted.digest != held.digest and (older := read(as_before_0_4=True)) != text:
@@ -97,10 +96,12 @@ def continue_chain(
     settings = {name: getattr(wanted, name) for name in SETTINGS}
     changes = {name: value for name, value in settings.items() if value != getattr(held, name)}
     # An update of the node must not undo the operator's settings.
-    if changes and not is_included(path):
-        save_genesis(stored, with_fields(current_genesis(held_text), changes), held)
-        for name, value in changes.items():
-            click.echo(f"{name} is now {str(value).lower()}, as {path} says")
+    if not changes or is_included(path):
+        return None, []
+    notes = [
+        f"{name} is now {str(value).lower()}, as {path} says" for name, value in changes.items()
+    ]
+    return with_fields(current_genesis(held_text), changes), notes
 
 
 def for_development(text: bytes, now_s: int) -> bytes:

@@ -1,9 +1,12 @@
 """The launcher runs a whole cluster on one machine until Ctrl-C.
 
-It locks the data directory, reserves the ports, writes the configuration, starts the master and the slaves,
-and prints where everything is once the cluster answers. From then on it restarts any process that exits. It takes no
-part in the work of the cluster. If the launcher is killed, its processes end with it, and nothing that was
-acknowledged is lost.
+It locks the data directory, checks the options, reserves the ports, writes the configuration, starts the master and
+the slaves, and prints where everything is once the cluster answers. From then on it restarts any process that exits.
+It takes no part in the work of the cluster. If the launcher is killed, its processes end with it, and nothing that
+was acknowledged is lost.
+
+A start that is refused leaves the directory as it was. If the processes don't come up, their logs and data stay, and
+a cluster that has got no new ones gets its old settings back.
 
 How a cluster on this machine goes back to a single master.
 
@@ -16,7 +19,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, ExitStack
 from functools import partial
 from pathlib import Path
@@ -35,7 +38,6 @@ from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
 from cluster.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
 from cluster.engine import wanted_engine
-from cluster.following.keys import KEY_FILE, read_keys
 from cluster.genesis_file import load_genesis
 from cluster.identity import load_identity
 from cluster.limits import REQUEST_TIMEOUT_MS
@@ -45,21 +47,22 @@ from cluster.local.block_lines import Block, follow_blocks
 from cluster.local.client_rules import rule_options, rules_of
 from cluster.local.etcd_member import check_installed, member_names
 from cluster.local.joining.chain import Joining, wait_for_source
-from cluster.local.joining.followers import prepare_followers
+from cluster.local.joining.followers import check_followers, prepare_followers
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
-from cluster.local.layout import DataDirectory, Options, check_options
+from cluster.local.layout import DataDirectory, Options, Plan, check_options
 from cluster.local.log_files import open_console
-from cluster.local.ports import PortReservations, reserve_ports
+from cluster.local.ports import PortReservations, reserve_client_ports, reserve_ports
 from cluster.local.readiness import Readiness
-from cluster.local.shape import ADMIN_PORT
+from cluster.local.rollback import Rollback
+from cluster.local.shape import ADMIN_PORT, LOOPBACK
 from cluster.local.sizing.choice import SLAVES_MAX, describe
 from cluster.local.sizing.cores import usable_cores
 from cluster.local.start_progress import StartProgress
 from cluster.local.troubles import Troubles, View
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
-from cluster.migration.directory import migrate
+from cluster.migration.directory import migrate, needs_migration
 from cluster.options import (
     GenesisPath,
     console_level_option,
@@ -206,16 +209,15 @@ def main(
     wanted_engine()  # slaves would refuse a wrong one again and again
     directory = DataDirectory(data_dir)
     directory.check_is_ours()
-    with directory.lock() as lock, PortReservations() as ports, ExitStack() as locks:
-        lock.take_alone()
-        if clean:
-            directory.check_can_begin(wanted)
-            directory.clear()
-        source = click.get_current_context().get_parameter_source("cores")
-        if source is ParameterSource.COMMANDLINE and directory.config.exists():
-            console.print("--cores is for a new cluster; this one keeps its processes")
-        config = _prepare(console, directory, lock, wanted, ports, logs)
-        others = prepare_followers(directory, config, wanted, count - 1, ports, locks)
+    with PortReservations() as ports, ExitStack() as locks, Rollback() as rollback:
+        lock = directory.lock_alone(locks, rollback)
+        plan, config = _plan(console, directory, wanted, ports, clean=clean)
+        check_followers(plan, wanted, count - 1, ports)
+        _write(console, directory, lock, plan, wanted, logs, rollback, clean=clean)
+        others = prepare_followers(directory, config, wanted, count - 1, ports, locks, rollback)
+        _finish_sync(console, directory, config, rollback)
+        if not plan.keeps_processes or others:  # they write data that needs their configuration
+            rollback.commit()
         lock.share()
         asyncio.run(
             run(
@@ -228,6 +230,7 @@ def main(
                 in_memory=in_memory,
                 quiet=quiet,
                 others=others,
+                on_ready=rollback.commit,
             )
         )
 
@@ -242,46 +245,91 @@ def _temporary_folder() -> Path:
     return Path(context.with_resource(TemporaryDirectory(prefix="quarkparsec-")))
 
 
-def _prepare(
+def _plan(
     console: Console,
     directory: DataDirectory,
-    lock: DataLock,
     wanted: Options,
     ports: PortReservations,
-    logs: LogOptions,
-) -> ClusterConfig:
-    """Bring the data directory into shape, and reserve the ports. Returns the processes to start."""
-    if directory.config.exists():
-        migrate(
-            directory.config, partial(console.print, soft_wrap=True, highlight=False, markup=False)
-        )
-    if leaves_log(directory, wanted):
-        lock.share()
-        asyncio.run(leave_log(console, directory, logs))
-        lock.take_alone()
-    if (wanted.replicas or 1) > 1:  # before anything is written
+    *,
+    clean: bool,
+) -> tuple[Plan, ClusterConfig]:
+    """Refuse what can't work, and reserve the ports. Returns what to write, and the processes to start.
+
+    Nothing is written, except for the migration of an old release's data, without which it can't be read.
+    """
+    if (wanted.replicas or 1) > 1:
         check_installed()
+    if clean:
+        directory.check_can_begin(wanted)
+    elif directory.config.exists():
+        _migrate(console, directory, wanted)
+        _tell_of_ignored_options(console, directory, wanted)
+    with progress_bars() as track:
+        plan = directory.plan(wanted, ports, track, is_cleared=clean)
+    if clean:  # a slave that still runs is the better reason than its port
+        directory.check_no_slave_runs()
+    config = _without_running_slaves(console, directory, plan.config)
+    reserve_ports(config, ports)
+    if config.etcd is not None:
+        check_installed()
+    return plan, config
+
+
+def _migrate(console: Console, directory: DataDirectory, wanted: Options) -> None:
+    if needs_migration(directory.path):
+        with PortReservations() as briefly:
+            host = wanted.rules.host or LOOPBACK
+            reserve_client_ports(briefly, host, wanted.rpc_port, LOOPBACK, wanted.admin_port)
+    migrate(
+        directory.config, partial(console.print, soft_wrap=True, highlight=False, markup=False)
+    )
+
+
+def _tell_of_ignored_options(console: Console, directory: DataDirectory, wanted: Options) -> None:
+    if click.get_current_context().get_parameter_source("cores") is ParameterSource.COMMANDLINE:
+        console.print("--cores is for a new cluster; this one keeps its processes")
     if (
         wanted.joining.sync == "snap"
         and directory.chains
         and not directory.unfinished_sync.exists()
     ):
         console.print("--sync snap is for a new follower; this one goes on from its last block")
-    is_new = not directory.config.exists()
-    with progress_bars() as track:
-        config = directory.prepare(wanted, ports, track)
-    if is_new and not wanted.dev:
-        for line in describe(config, wanted.cores, load_genesis(directory.genesis).shard_count):
+
+
+def _write(
+    console: Console,
+    directory: DataDirectory,
+    lock: DataLock,
+    plan: Plan,
+    wanted: Options,
+    logs: LogOptions,
+    rollback: Rollback,
+    *,
+    clean: bool,
+) -> None:
+    """Bring the data directory into shape. What can't be taken back comes only now, after all checks."""
+    if clean:
+        directory.clear()
+    if has_left_log := leaves_log(directory, wanted):
+        lock.share()
+        asyncio.run(leave_log(console, directory, logs))
+        lock.take_alone()
+    directory.write(plan, wanted.joining, rollback)
+    if has_left_log:  # the old configuration can't run any more
+        rollback.commit()
+    if plan.source is not None and not wanted.dev:
+        for line in describe(plan.config, wanted.cores, plan.genesis.shard_count):
             console.print(as_typed(line), soft_wrap=True, highlight=False, markup=False)
-    read_keys(directory.path / KEY_FILE)  # the master would refuse wrong ones again and again
-    config = _without_running_slaves(console, directory, config)
-    reserve_ports(config, ports)
-    if config.etcd is not None:
-        check_installed()
+
+
+def _finish_sync(
+    console: Console, directory: DataDirectory, config: ClusterConfig, rollback: Rollback
+) -> None:
+    """Fetch the state of a new follower. If that fails halfway, the next start goes on with it."""
     if directory.unfinished_sync.exists():
         wait_for_source(config.follow or (), needs_producer=True)
+        rollback.commit()
         snap_sync(console, load_identity(directory.config), directory.unfinished_sync)
-    return config
 
 
 def _without_running_slaves(
@@ -323,11 +371,12 @@ async def run(
     in_memory: bool = False,
     quiet: bool = False,
     others: Sequence[tuple[DataDirectory, ClusterConfig]] = (),
+    on_ready: Callable[[], None] = lambda: None,
 ) -> None:
     """Start the processes, print where they are, keep them running, and stop them at a signal.
 
     Unless `quiet`, it prints a line for each block with transactions. `others` are further clusters, which follow
-    this one.
+    this one. `on_ready` is called once the cluster answers.
     """
     stop = stop_signal()
     children = processes(config, dev=dev, in_memory=in_memory)
@@ -347,6 +396,7 @@ async def run(
             raise Incompatible(watchdog.refusal.result())
         if announced.done():
             head = announced.result()
+            on_ready()
             has_others = len(config.masters) > 1
             reports.append(asyncio.create_task(watch(console, directory, has_others=has_others)))
             for other, its_config in others:

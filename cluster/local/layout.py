@@ -1,6 +1,7 @@
 """The data directory of a cluster on one machine: what is in it, and how it is created.
 
     cluster.json    where the processes are (cluster/config.py)
+    last-valid.json what restarted processes read instead, while cluster.json is invalid
     genesis.json    the chain, copied at the first start; beside it a summary of its accounts
     lock            held by the launcher and the master (cluster/data_lock.py)
     lock-slave-0 …  held by each slave
@@ -28,15 +29,19 @@ from __future__ import annotations
 import contextlib
 import secrets
 import shutil
+from collections.abc import Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Final, NamedTuple
 
+import click
 from msgspec.structs import replace
 
 from cluster.config import (
     CONFIG_FILE,
     ClusterConfig,
     SlaveConfig,
+    check_config,
     create_secret,
     load_config,
     save_config,
@@ -44,10 +49,10 @@ from cluster.config import (
 )
 from cluster.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
 from cluster.disk.checkpoint import is_database
-from cluster.disk.durable import make_folder, write_file
+from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
-from cluster.following.keys import KEY_FILE, add_key, give_key
+from cluster.following.keys import KEY_FILE, add_key, give_key, key_beside, read_keys
 from cluster.gateway.page.faucet import FAUCET_FILE, faucet_key_beside
 from cluster.genesis_file import DEVNET, load_genesis, save_genesis
 from cluster.local.chosen_chain import continue_chain, new_chain
@@ -55,7 +60,8 @@ from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import member_names
 from cluster.local.joining.chain import Joining, check_followable, followed_chain
 from cluster.local.lost_member import mark_as_new
-from cluster.local.ports import PortReservations
+from cluster.local.ports import PortReservations, check_can_listen
+from cluster.local.rollback import Rollback
 from cluster.local.shape import (
     LOOPBACK,
     Replicas,
@@ -72,7 +78,7 @@ from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_mi
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, edited_since
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Corrupt, InvalidInput, QuarkparsecError, Unavailable
+from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.retention.window import parse_retention
@@ -111,12 +117,28 @@ class Options(NamedTuple):
         return RpcPorts(self.rpc_port, self.admin_port)
 
 
+class Plan(NamedTuple):
+    """What a start writes into its data directory."""
+
+    config: ClusterConfig
+    genesis: Genesis
+    text: bytes | None
+    """The genesis file, if it is new or has other settings."""
+    source: Path | None = None
+    """The file from which a new chain comes. None if the chain exists."""
+    notes: Sequence[str] = ()
+    """What to tell once it is written."""
+    keeps_processes: bool = False
+    """Whether the chain has run before, with the same masters and slaves, and in the same role."""
+
+
 class DataDirectory:
     """The folder, and the names in it."""
 
     def __init__(self, path: Path) -> None:
         self.path: Final = path.absolute()
         self.config: Final = self.path / CONFIG_FILE
+        self.last_valid: Final = self.path / "last-valid.json"
         self.genesis: Final = self.path / GENESIS_FILE
         self.secret: Final = self.path / "secret"
         self.token: Final = self.path / "jwt.hex"
@@ -125,6 +147,7 @@ class DataDirectory:
         self.unfinished_restore: Final = self.path / "unfinished-restore"
         self.unfinished_rewind: Final = self.path / "unfinished-rewind"
         self.unfinished_sync: Final = self.path / "unfinished-sync"
+        self._valid: ClusterConfig | None = None
 
     @property
     def chains(self) -> list[Path]:
@@ -135,6 +158,16 @@ class DataDirectory:
         """The lock of the folder. Creates the folder if necessary. Raises OSError."""
         make_folder(self.path)
         return DataLock(self.path)
+
+    def lock_alone(self, locks: ExitStack, rollback: Rollback) -> DataLock:
+        """Lock the folder until `locks` ends. An earlier rollback deletes a new lock and folder. Raises Rejected."""
+        rollback.watch_folders(self.path)
+        is_new = not (self.path / LOCK_FILE).exists()
+        lock = locks.enter_context(self.lock())
+        lock.take_alone()
+        if is_new:  # or the folder would pass for a cluster's, whose contents --clean may delete
+            rollback.created(self.path / LOCK_FILE)
+        return lock
 
     def check_is_there(self) -> None:
         """Raise Unavailable if there is no cluster's configuration in the folder, or Incompatible."""
@@ -161,20 +194,23 @@ class DataDirectory:
 
     def check_can_begin(self, options: Options) -> None:
         """Raise InvalidInput if these options need something of the folder that `clear` would delete."""
-        _check_has_source(options.joining)
         if options.genesis is not None and options.genesis.resolve().is_relative_to(
             self.path.resolve()
         ):
             raise InvalidInput(f"--clean would delete {options.genesis}; copy it elsewhere first")
+
+    def check_no_slave_runs(self) -> None:
+        """Raise Rejected if one has outlived its launcher."""
+        for path in self.path.glob(f"{SLAVE_LOCK_PREFIX}*"):
+            with DataLock(self.path, path.name) as lock:
+                lock.take_alone()
 
     def clear(self) -> None:
         """Delete the contents of the folder except its lock. Raises Rejected while a slave still runs.
 
         The root chain is deleted last: as long as it is there, `prepare` creates no other chain.
         """
-        for path in self.path.glob(f"{SLAVE_LOCK_PREFIX}*"):
-            with DataLock(self.path, path.name) as lock:
-                lock.take_alone()
+        self.check_no_slave_runs()
         self.config.unlink(missing_ok=True)
         contents = [path for path in self.path.iterdir() if path.name != LOCK_FILE]
         chains = self.chains
@@ -187,48 +223,58 @@ class DataDirectory:
     def prepare(
         self, options: Options, ports: PortReservations | None = None, track: Track = untracked
     ) -> ClusterConfig:
-        """Create what is missing, and return the configuration to run. Raises InvalidInput, Rejected, OSError.
+        """Plan and write at once, and return the configuration to run. Raises InvalidInput, Rejected, OSError."""
+        with PortReservations() as briefly, Rollback() as rollback:
+            plan = self.plan(options, ports or briefly, track)
+            self.write(plan, options.joining, rollback)
+        return plan.config
 
-        The ports that it chooses stay reserved in `ports`.
+    def plan(
+        self, options: Options, ports: PortReservations, track: Track, *, is_cleared: bool = False
+    ) -> Plan:
+        """What these options need, without writing anything. Raises InvalidInput, Rejected, OSError.
+
+        The ports that it chooses stay reserved in `ports`. `is_cleared`: the folder is emptied before the writing.
         """
-        if ports is None:
-            with PortReservations() as briefly:
-                return self.prepare(options, briefly, track)
-        self._check_nothing_is_unfinished()
-        if self.config.exists():
-            self._check_chain(options, track)
-            config = self._resume(options, ports)
-            if options.joining.urls or options.joining.trusted:
-                check_followable(
-                    load_genesis(self.genesis), options.joining.trusted or config.trusted
-                )
-        elif self.chains or needs_migration(self.path):
+        if not is_cleared:
+            self._check_nothing_is_unfinished()
+        if not is_cleared and self.config.exists():
+            plan = self._plan_next_start(options, ports, track)
+        elif not is_cleared and (self.chains or needs_migration(self.path)):
             raise InvalidInput(
                 f"{self.path} holds a chain, but {CONFIG_FILE} is missing; "
                 f"restore the file, or choose another --data-dir"
             )
         else:
-            _check_has_source(options.joining)
-            path = options.genesis or DEVNET
-            if options.joining.urls:
-                text, genesis = followed_chain(
-                    options.genesis, options.shards, options.joining, track
-                )
-            else:
-                text, genesis = new_chain(path, options.shards, dev=options.dev, track=track)
-            rpc_ports = chosen_rpc_ports(
-                options.rpc_ports, options.rules.host or LOOPBACK, None, ports
-            )
-            config = _for_cores(genesis, options, rpc_ports, ports)
-            config = replace(config, min_epoch_ms=options.min_epoch_ms)
-            self.create(text, genesis, path, follows=bool(options.joining.urls))
-        config = with_retention(with_rules(config, options.rules), options.keep_blocks)
-        config = with_gateway_processes(config, options.gateways)
-        config = self._with_sources(config, options.joining)
+            plan = _plan_first_start(options, ports, track)
+        config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
+        config = _with_sources(with_gateway_processes(config, options.gateways), options.joining)
+        check_config(config, has_begun=plan.source is None and bool(self.chains))
+        return plan._replace(config=config)
+
+    def write(self, plan: Plan, joining: Joining, rollback: Rollback) -> None:
+        """Create what is missing, and save the configuration. Raises OSError."""
+        members = [self.path / name for name in member_names(plan.config)]
+        rollback.watch_folders(self.path)
+        rollback.watch(self.unfinished_sync, *members)
+        rollback.watch_folders(self.logs)
+        rollback.watch_folders(self.run)
+        if plan.text is not None and plan.source is not None:
+            self.create(plan.text, plan.genesis, plan.source, rollback, follows=bool(joining.urls))
+        elif plan.text is not None:
+            self._save_genesis(plan.text, plan.genesis, rollback)
+        if joining.urls and not (self.path / KEY_FILE).exists():  # so that it can take over
+            rollback.watch(self.path / KEY_FILE)
+            add_key(self.path / KEY_FILE)
+        if joining.sync == "snap" and plan.config.follow and not self.chains:
+            make_folder(self.unfinished_sync)
         self.make_folders()
-        mark_as_new([self.path / name for name in member_names(config)])
-        save_config(self.config, config)
-        return config
+        mark_as_new(members)
+        rollback.watch(self.config)
+        save_config(self.config, plan.config)
+        self.last_valid.unlink(missing_ok=True)
+        for note in plan.notes:
+            click.echo(note)
 
     def make_folders(self) -> None:
         """Create the folders for logs and process ids."""
@@ -236,7 +282,13 @@ class DataDirectory:
             folder.mkdir(exist_ok=True)
 
     def create(
-        self, text: bytes, genesis: Genesis, source: Path | None = None, *, follows: bool = False
+        self,
+        text: bytes,
+        genesis: Genesis,
+        source: Path,
+        rollback: Rollback,
+        *,
+        follows: bool = False,
     ) -> None:
         """Write a new cluster's genesis file, and new secrets. Raises OSError.
 
@@ -244,12 +296,13 @@ class DataDirectory:
         of the keys beside that.
         """
         make_folder(self.path)
-        save_genesis(self.genesis, text, genesis)
+        self._save_genesis(text, genesis, rollback)
+        rollback.watch(self.secret, self.token, self.path / KEY_FILE, self.path / FAUCET_FILE)
         self.create_secrets()
         if follows:
             return
         give_key(self.path, genesis, source)
-        if source is not None and (key := faucet_key_beside(source)).is_file():
+        if (key := faucet_key_beside(source)).is_file():
             write_file(self.path / FAUCET_FILE, key.read_bytes(), private=True)
 
     def create_secrets(self) -> None:
@@ -257,19 +310,48 @@ class DataDirectory:
         create_secret(self.secret)
         write_file(self.token, f"{secrets.token_hex(32)}\n".encode(), private=True)
 
+    def config_to_start_with(self) -> tuple[Path, str]:
+        """The file for a process that starts now, and what is wrong if that isn't cluster.json. Raises OSError.
+
+        A mistake in that file must not keep a running cluster from restarting its processes.
+        """
+        try:
+            self._valid = load_config(self.config)
+        except InvalidInput as mistake:
+            if self._valid is not None:
+                save_config(self.last_valid, self._valid)
+                return self.last_valid, str(mistake)
+        except Incompatible:  # the process says so, with the status for it
+            pass
+        return self.config, ""
+
     # --- slaves that come and go
 
     def add_slave(
-        self, name: str, host: str, port: int | None, ports: PortReservations
+        self, name: str, host: str, port: int | None, ports: PortReservations, rollback: Rollback
     ) -> SlaveConfig:
-        """The configuration of a slave. A new one gets the next free port. Raises InvalidInput."""
+        """The configuration of a slave. A new one gets the next free port. Raises InvalidInput, Rejected."""
         config = load_config(self.config)
         known = next((slave for slave in config.slaves if slave.name == name), None)
         if known is not None:
             return known
         taken = [one.port for one in config.masters] + [one.port for one in config.slaves]
         slave = SlaveConfig(name, host, port or ports.next_free(host, max(taken) + 1, 1, taken)[0])
+        check_config(replace(config, slaves=[*config.slaves, slave]), has_begun=bool(self.chains))
+        check_can_listen(slave)
+        before = self.config.read_bytes()
         self._set_slaves(config, [*config.slaves, slave])
+        after = self.config.read_bytes()
+
+        def take_back() -> None:
+            """Another slave may have been added meanwhile."""
+            if self.config.read_bytes() == after:
+                write_file(self.config, before, private=is_private(self.config))
+            else:
+                with contextlib.suppress(QuarkparsecError):
+                    self.forget_slave(name)
+
+        rollback.on_failure(take_back)
         return slave
 
     def forget_slave(self, name: str) -> None:
@@ -282,15 +364,25 @@ class DataDirectory:
 
     # --- within
 
-    def _with_sources(self, config: ClusterConfig, joining: Joining) -> ClusterConfig:
-        """A follower gets a key of its own, so that it can take over."""
-        if joining.urls:
-            config = replace(config, follow=joining.urls)
-            if not (self.path / KEY_FILE).exists():
-                add_key(self.path / KEY_FILE)
-        if joining.sync == "snap" and config.follow and not self.chains:
-            make_folder(self.unfinished_sync)
-        return config if joining.trusted is None else replace(config, trust=data(joining.trusted))
+    def _save_genesis(self, text: bytes, genesis: Genesis, rollback: Rollback) -> None:
+        rollback.watch(self.genesis, self.genesis.with_suffix(".summary"))
+        save_genesis(self.genesis, text, genesis)
+
+    def _plan_next_start(self, options: Options, ports: PortReservations, track: Track) -> Plan:
+        held = load_genesis(self.genesis, track)
+        self._check_chain(held, options)
+        text, notes = None, list[str]()
+        if options.genesis is not None:
+            shards = None if options.shards is None else held.shard_count
+            text, notes = continue_chain(self.genesis, held, options.genesis, shards, track)
+        config = self._resume(options, ports)
+        if options.joining.urls or options.joining.trusted:
+            check_followable(held, options.joining.trusted or config.trusted)
+        read_keys(self.path / KEY_FILE)  # the master would refuse wrong ones again and again
+        before = load_config(self.config)
+        is_same = (config.masters, config.slaves) == (before.masters, before.slaves)
+        has_run = bool(self.chains) and bool(before.follow) >= bool(options.joining.urls)
+        return Plan(config, held, text, None, notes, keeps_processes=is_same and has_run)
 
     def _check_nothing_is_unfinished(self) -> None:
         if self.unfinished_restore.exists():
@@ -302,9 +394,8 @@ class DataDirectory:
                 f"a rewind of {self.path} has not finished; `quarkparsec rewind` completes it"
             )
 
-    def _check_chain(self, options: Options, track: Track) -> None:
+    def _check_chain(self, held: Genesis, options: Options) -> None:
         """Raise InvalidInput if the options ask for another chain than the one in the folder."""
-        held = load_genesis(self.genesis, track)
         block_0 = self._block_0()
         if block_0 is not None and block_0.header.prevrandao != held.hash:
             raise InvalidInput(f"{self.genesis}: {edited_since(block_0, held)}")
@@ -316,9 +407,6 @@ class DataDirectory:
             )
         if options.shards is not None:
             self._check_shards(held, options.shards)
-        if options.genesis is not None:
-            shards = None if options.shards is None else held.shard_count
-            continue_chain(self.genesis, held, options.genesis, shards, track)
 
     def _block_0(self) -> RootBlock | None:
         """The beginning of the root chain. None if it can't be read; the master will say why."""
@@ -371,6 +459,24 @@ class DataDirectory:
             held = with_replicas(held, replicas, rpc_ports, ports)
         held = replace(held, min_epoch_ms=options.min_epoch_ms)
         return with_rpc_ports(held, rpc_ports, ports)
+
+
+def _plan_first_start(options: Options, ports: PortReservations, track: Track) -> Plan:
+    _check_has_source(options.joining)
+    path = options.genesis or DEVNET
+    if options.joining.urls:
+        text, genesis = followed_chain(options.genesis, options.shards, options.joining, track)
+    else:
+        text, genesis = new_chain(path, options.shards, dev=options.dev, track=track)
+        read_keys(key_beside(path))
+    rpc_ports = chosen_rpc_ports(options.rpc_ports, options.rules.host or LOOPBACK, None, ports)
+    config = _for_cores(genesis, options, rpc_ports, ports)
+    return Plan(replace(config, min_epoch_ms=options.min_epoch_ms), genesis, text, path)
+
+
+def _with_sources(config: ClusterConfig, joining: Joining) -> ClusterConfig:
+    config = replace(config, follow=joining.urls) if joining.urls else config
+    return config if joining.trusted is None else replace(config, trust=data(joining.trusted))
 
 
 def _for_cores(

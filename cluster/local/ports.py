@@ -48,9 +48,7 @@ class PortReservations:
         if address in self._held:
             return True
         try:
-            with _new_socket(host, socket.SOCK_STREAM) as server:
-                server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # as servers do
-                server.bind((host, port))
+            _try_server(host, port)
             self._held[address] = _bind_lock(address)
         except OSError as error:
             if error.errno != errno.EADDRINUSE:
@@ -94,6 +92,12 @@ def _new_socket(host: str, kind: socket.SocketKind) -> socket.socket:
     return socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, kind)
 
 
+def _try_server(host: str, port: int) -> None:
+    with _new_socket(host, socket.SOCK_STREAM) as server:
+        server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # as servers do
+        server.bind((host, port))
+
+
 def _bind_lock(address: tuple[str, int]) -> socket.socket:
     lock = _new_socket(address[0], socket.SOCK_DGRAM)
     try:
@@ -104,13 +108,36 @@ def _bind_lock(address: tuple[str, int]) -> socket.socket:
     return lock
 
 
+def check_can_listen(process: ProcessConfig) -> None:
+    """Raise Rejected if a server has the port, or nobody can listen there.
+
+    A reservation doesn't count: a launcher keeps that of a slave which was removed, and may come again.
+    """
+    try:
+        _try_server(process.host, process.port)
+    except OSError as error:
+        raise Rejected(
+            f"{process.name} can't listen on {process.host}:{process.port}: {error.strerror}; "
+            "choose another --host or --port"
+        ) from error
+
+
+def reserve_client_ports(
+    ports: PortReservations, host: str, rpc_port: int, admin_host: str, admin_port: int
+) -> None:
+    """Reserve the two ports for clients, except one that is 0. Raises Rejected if one is taken."""
+    if rpc_port:
+        _reserve_for_clients(ports, host, rpc_port, "--rpc-port")
+    if admin_port:
+        _reserve_for_clients(ports, admin_host, admin_port, "--admin-port")
+
+
 def reserve_ports(config: ClusterConfig, ports: PortReservations) -> None:
     """Reserve all ports of a cluster. Raises Rejected if one is taken, and says what to do."""
     gateway, *others = config.gateways
     if gateway.port == gateway.admin.port:
         raise InvalidInput("--rpc-port and --admin-port must differ")
-    _reserve_for_clients(ports, gateway.host, gateway.port, "--rpc-port")
-    _reserve_for_clients(ports, gateway.admin.host, gateway.admin.port, "--admin-port")
+    reserve_client_ports(ports, gateway.host, gateway.port, gateway.admin.host, gateway.admin.port)
     for other in others:
         _reserve_own(ports, other.name, other.host, other.port)
         _reserve_own(ports, other.name, other.admin.host, other.admin.port)

@@ -36,6 +36,7 @@ from cluster.local.distribution import distribute
 from cluster.local.hosts import names_here
 from cluster.local.layout import DataDirectory
 from cluster.local.ports import PortReservations
+from cluster.local.rollback import Rollback
 from cluster.local.shape import Replicas, RpcPorts, new_config
 from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
@@ -204,20 +205,16 @@ def _check_is_unused(directory: DataDirectory) -> None:
 @contextmanager
 def _drafted(directory: DataDirectory) -> Iterator[DataDirectory]:
     """An empty folder, whose contents move into the data directory if all goes well."""
-    draft, is_new = directory.unfinished_restore, not directory.path.exists()
-    with directory.lock() as lock:
-        lock.take_alone()
+    draft = directory.unfinished_restore
+    with ExitStack() as locks, Rollback() as rollback:
+        directory.lock_alone(locks, rollback)
         _check_is_unused(directory)  # another restore may have been faster
         shutil.rmtree(draft, ignore_errors=True)
-        with ExitStack() as on_failure:
-            if is_new:
-                on_failure.callback(directory.path.rmdir)
-            on_failure.callback((directory.path / LOCK_FILE).unlink)
-            on_failure.callback(shutil.rmtree, draft, ignore_errors=True)
-            make_folder(draft)
-            yield DataDirectory(draft)
-            sync_tree(draft)
-            on_failure.pop_all()
+        rollback.created(draft)
+        make_folder(draft)
+        yield DataDirectory(draft)
+        sync_tree(draft)
+        rollback.commit()
         for path in list(draft.iterdir()):
             rename(path, directory.path / path.name)
         draft.rmdir()

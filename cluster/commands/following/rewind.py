@@ -18,6 +18,7 @@ from cluster.disk.shard_folders import shard_folder
 from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.identity import Identity, load_identity
 from cluster.local.layout import DataDirectory
+from cluster.local.rollback import Rollback
 from cluster.options import data_dir_option
 from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.codec.quantities import data
@@ -116,12 +117,19 @@ def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:
     """Do all that must be durable before the first block goes."""
     if sys.stdin.isatty() and not yes and not click.confirm("Go on?"):
         raise click.ClickException("nothing was changed")
-    if any(rewind.dropped()):
-        paths = (directory.path / f"rewound-{number}.txt" for number in count(1))
-        path = next(each for each in paths if not each.exists())
-        write_file(path, (f"{data(each.raw)}\n".encode() for each in rewind.dropped()))
-        click.echo(f"Their transactions are in {path}, one in each line, to be sent again.")
-    if rewind.needs_new_key:
-        address = add_key(directory.path / KEY_FILE)
-        click.echo(f"From now on, it would produce as {data(address)}.")
-    write_file(directory.unfinished_rewind, b"%d\n" % rewind.block.number)
+    lines = []
+    with Rollback() as rollback:
+        if any(rewind.dropped()):
+            paths = (directory.path / f"rewound-{number}.txt" for number in count(1))
+            path = next(each for each in paths if not each.exists())
+            rollback.watch(path)
+            write_file(path, (f"{data(each.raw)}\n".encode() for each in rewind.dropped()))
+            lines.append(f"Their transactions are in {path}, one in each line, to be sent again.")
+        if rewind.needs_new_key:
+            rollback.watch(directory.path / KEY_FILE)
+            address = add_key(directory.path / KEY_FILE)
+            lines.append(f"From now on, it would produce as {data(address)}.")
+        rollback.watch(directory.unfinished_rewind)
+        write_file(directory.unfinished_rewind, b"%d\n" % rewind.block.number)
+    for line in lines:
+        click.echo(line)

@@ -16,6 +16,7 @@ from cluster.commands.allow_lists import Accounts, allow_option, deployer_notes,
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.local.admin_port import admin_client
+from cluster.local.rollback import Rollback
 from cluster.options import Account, ValueType, data_dir_option
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
@@ -114,8 +115,24 @@ def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **optio
             "--producer, --owner or --spread-contracts, "
             "or accounts to allow or revoke"
         )
-    if options["producer"] is not None:
-        options["producer"] = _producer(data_dir, options["producer"], is_dry_run=dry_run)
+    with Rollback() as rollback:
+        if options["producer"] is not None:
+            options["producer"] = _producer(
+                data_dir, options["producer"], rollback, is_dry_run=dry_run
+            )
+        _change(data_dir, at_block, options, rollback, dry_run=dry_run, yes=yes)
+
+
+def _change(
+    data_dir: Path,
+    at_block: int | None,
+    options: Mapping[str, Any],
+    rollback: Rollback,
+    *,
+    dry_run: bool,
+    yes: bool,
+) -> None:
+    """Show the change, and record it. Raises Rejected, Unavailable."""
     wanted = _wanted(data_dir, at_block, options)
     plan = _preview(data_dir, wanted)
     click.echo(f"From {f'block {at_block:,}' if at_block else 'the next block'} on:\n{plan}")
@@ -127,6 +144,7 @@ def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **optio
             raise click.ClickException("nothing was changed")
         if _preview(data_dir, _wanted(data_dir, at_block, options)) != plan:
             raise Rejected("somebody else has changed the rules meanwhile; run the command again")
+    rollback.commit()  # whatever the answer is, the chain may need a new key from now on
     try:
         made = asyncio.run(_ask(data_dir, "admin_changeRules", wanted))
     except Unavailable as error:
@@ -135,7 +153,7 @@ def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **optio
     click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
 
 
-def _producer(data_dir: Path, wanted: str, *, is_dry_run: bool) -> Recipient:
+def _producer(data_dir: Path, wanted: str, rollback: Rollback, *, is_dry_run: bool) -> Recipient:
     """The address that `--producer` names. A new key that an earlier attempt has left unused is taken again."""
     if wanted != "new":
         return read_checked_address(wanted)
@@ -147,9 +165,15 @@ def _producer(data_dir: Path, wanted: str, *, is_dry_run: bool) -> Recipient:
     ]
     if is_dry_run and not unused:
         raise click.UsageError("--producer new makes a key, so it has no --dry-run")
-    address = unused[0] if unused else add_key(path)
+    address = unused[0] if unused else _new_key(path, rollback)
     click.echo(f"The key of {data(address)} is in {path}. Keep it secret; backups don't have it.")
     return address
+
+
+def _new_key(path: Path, rollback: Rollback) -> Recipient:
+    rollback.on_failure(lambda: click.echo("The new key isn't needed, and was deleted.", err=True))
+    rollback.watch(path)
+    return add_key(path)
 
 
 def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) -> dict[str, Any]:

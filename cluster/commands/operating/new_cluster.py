@@ -20,6 +20,7 @@ from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
 from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.layout import DataDirectory
+from cluster.local.rollback import Rollback
 from cluster.local.shape import RpcPorts
 from cluster.options import GenesisPath, data_dir_option, follow_options
 from cluster.progress import progress_bars
@@ -83,13 +84,16 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
     if urls:
         check_followable(chain, trusted)
         config = replace(config, follow=urls, trust=UNSET if trusted is None else data(trusted))
-        check_config(config)
-    directory.create(text, chain, genesis, follows=bool(urls))
-    if urls:
-        add_key(directory.path / KEY_FILE)
-    if config.etcd is not None:
-        _write_etcd(directory.path, config.etcd)
-    save_config(directory.config, config)
+    check_config(config)
+    with Rollback() as rollback:
+        rollback.watch_folders(directory.path)
+        rollback.watch(directory.path / "etcd", directory.config)
+        directory.create(text, chain, genesis, rollback, follows=bool(urls))
+        if urls:
+            add_key(directory.path / KEY_FILE)
+        if config.etcd is not None:
+            _write_etcd(directory.path, config.etcd)
+        save_config(directory.config, config)
     click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -22,9 +23,11 @@ from cluster.disk.checkpoint import copy_to_inspect, is_database, still
 from cluster.disk.durable import rename
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
+from cluster.disk.workspace import interruptible
 from cluster.engine import start_engine
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
+from cluster.local.rollback import Rollback
 from cluster.options import UserPath, data_dir_option
 from cluster.progress import progress_bars
 from quarkparsec.audit.restoring import Restoration
@@ -72,7 +75,11 @@ def repair(data_dir: Path, shard_id: ShardId, backup: Path | None) -> tuple[Epoc
     Raises InvalidInput, Unavailable, Corrupt.
     """
     DataDirectory(data_dir).check_is_there()
-    with TemporaryDirectory(prefix="repair-", dir=data_dir) as folder, ExitStack() as open_ones:
+    with (
+        interruptible(),
+        TemporaryDirectory(prefix="repair-", dir=data_dir) as folder,
+        ExitStack() as open_ones,
+    ):
         track = open_ones.enter_context(progress_bars())
         repairing = _Repairing(data_dir, Path(folder), open_ones, track)
         damaged = repairing.folder(shard_id)
@@ -161,9 +168,11 @@ def _unused(database: Path) -> Iterator[None]:
 def _replace(damaged: Path, made: Path) -> Path | None:
     """Replace the damaged folder with the new one. Returns the new path of the damaged one."""
     aside = None
-    if damaged.exists():
-        number = 1 + len(list(damaged.parent.glob(f"{damaged.name}.damaged-*")))
-        aside = damaged.with_name(f"{damaged.name}.damaged-{number}")
-        rename(damaged, aside)
-    rename(made, damaged)
+    with Rollback() as rollback:
+        if damaged.exists():
+            number = 1 + len(list(damaged.parent.glob(f"{damaged.name}.damaged-*")))
+            aside = damaged.with_name(f"{damaged.name}.damaged-{number}")
+            rename(damaged, aside)
+            rollback.on_failure(partial(rename, aside, damaged))
+        rename(made, damaged)
     return aside

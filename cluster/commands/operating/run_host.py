@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+from contextlib import ExitStack
 from pathlib import Path
 
 import aiohttp
@@ -19,6 +20,7 @@ from cluster.local.launcher import processes, watch
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import open_console
 from cluster.local.readiness import Readiness
+from cluster.local.rollback import Rollback
 from cluster.local.watchdog import Child, Watchdog
 from cluster.logs import LogOptions
 from cluster.options import console_level_option, data_dir_option, log_options
@@ -44,9 +46,10 @@ def main(data_dir: Path, logs: LogOptions) -> None:
     children = [child for child in processes(config) if child.name in ours]
     if not children:
         raise InvalidInput(f"no address in {directory.config} belongs to this machine")
-    with directory.lock() as lock:
-        lock.take_alone()
-        lock.share()
+    with ExitStack() as locks, Rollback() as rollback:
+        directory.lock_alone(locks, rollback).share()
+        rollback.watch_folders(directory.logs)
+        rollback.watch_folders(directory.run)
         directory.make_folders()
         asyncio.run(_run(open_console(logs), directory, config, children, logs))
 

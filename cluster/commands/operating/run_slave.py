@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 import time
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -18,6 +21,7 @@ from cluster.local.admin_port import admin_client
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import open_console
 from cluster.local.ports import PortReservations
+from cluster.local.rollback import Rollback
 from cluster.local.shape import LOOPBACK
 from cluster.local.start_progress import StartProgress
 from cluster.local.watchdog import Child, Watchdog
@@ -66,14 +70,23 @@ def main(
     """
     directory = DataDirectory(data_dir)
     directory.check_is_there()
-    with PortReservations() as ports:
-        slave = directory.add_slave(parse_slave_name(name), host, port, ports)
-        if running_slaves(directory.path, [slave.name]):
-            raise Rejected(f"{slave.name} is already running")
-        with DataLock(directory.path, slave_lock(slave.name)) as lock:
-            lock.share()
-            directory.make_folders()
-            asyncio.run(_run(open_console(logs), directory, slave, logs, start_timeout_s))
+    name = parse_slave_name(name)
+    if running_slaves(directory.path, [name]):
+        raise Rejected(f"{name} is already running")
+    with PortReservations() as ports, ExitStack() as locks, Rollback() as rollback:
+        slave = directory.add_slave(name, host, port, ports, rollback)
+        rollback.watch(directory.path / slave_lock(name), directory.run / f"{name}.pid")
+        if not (directory.path / name).exists():
+            rollback.on_failure(partial(_delete_unless_used, directory.path / name))
+        locks.enter_context(DataLock(directory.path, slave_lock(name))).share()
+        rollback.watch_folders(directory.run)
+        directory.make_folders()
+        asyncio.run(_run(open_console(logs), directory, slave, logs, start_timeout_s, rollback))
+
+
+def _delete_unless_used(folder: Path) -> None:
+    if not any(folder.glob("shard-*")):
+        shutil.rmtree(folder)
 
 
 async def _run(
@@ -82,12 +95,13 @@ async def _run(
     slave: SlaveConfig,
     logs: LogOptions,
     start_timeout_s: float,
+    rollback: Rollback,
 ) -> None:
     stop = stop_signal()
     child = Child(slave.name, ("slave", "--name", slave.name))
     async with Watchdog(console, directory, [child], logs) as watchdog:
         joining = asyncio.create_task(
-            _join(console, directory, slave, start_timeout_s, watchdog.progress)
+            _join(console, directory, slave, start_timeout_s, watchdog.progress, rollback)
         )
         ends = [asyncio.create_task(watchdog.over()), asyncio.create_task(stop.wait())]
         done, _ = await asyncio.wait((joining, *ends), return_when=asyncio.FIRST_COMPLETED)
@@ -110,6 +124,7 @@ async def _join(
     slave: SlaveConfig,
     timeout_s: float,
     progress: StartProgress,
+    rollback: Rollback,
 ) -> None:
     """Ask the cluster to add the slave until it is a member. Raises Rejected, Unavailable."""
     began_s = time.monotonic()
@@ -119,10 +134,12 @@ async def _join(
                 if await _is_member(admin, slave.name):
                     break
                 await admin.call("admin_addSlave", slave.name, slave.host, slave.port)
+                rollback.commit()  # the cluster has reached it, and counts on it from now on
             except (Rejected, Unavailable):
                 if time.monotonic() > max(began_s, progress.advanced_s) + timeout_s:
                     raise
             await asyncio.sleep(POLL_S)
+    rollback.commit()
     console.print(
         as_typed(
             f"{slave.name} has joined the cluster. Run scripts/rebalance.py to move shards to it"

@@ -9,14 +9,33 @@ from contextlib import ExitStack
 from typing import Final
 
 from cluster.config import ClusterConfig
-from cluster.genesis_file import load_genesis
 from cluster.local.joining.chain import Joining, check_followable
-from cluster.local.layout import DataDirectory, Options
-from cluster.local.ports import PortReservations, reserve_ports
+from cluster.local.layout import DataDirectory, Options, Plan
+from cluster.local.ports import PortReservations, reserve_client_ports, reserve_ports
+from cluster.local.rollback import Rollback
+from cluster.local.shape import LOOPBACK, RpcPorts
 from quarkparsec.errors import InvalidInput
+from quarkparsec.progress import untracked
 
 PORT_STEP: Final = 10
 """A cluster with five replicas has ten ports for clients."""
+
+
+def check_followers(first: Plan, options: Options, count: int, ports: PortReservations) -> None:
+    """Reserve their ports for clients, before the first cluster is written. Raises InvalidInput, Rejected."""
+    if count:
+        check_followable(first.genesis, first.config.trusted)
+    if max(options.rpc_ports) + PORT_STEP * count > 65_535:
+        raise InvalidInput(
+            "the ports of the followers would be above 65535; choose a lower --port"
+        )
+    for number in range(1, count + 1):
+        rpc_port, admin_port = _ports_of(number, options)
+        reserve_client_ports(ports, options.rules.host or LOOPBACK, rpc_port, LOOPBACK, admin_port)
+
+
+def _ports_of(number: int, options: Options) -> RpcPorts:
+    return RpcPorts(*(port and port + PORT_STEP * number for port in options.rpc_ports))
 
 
 def prepare_followers(
@@ -26,21 +45,15 @@ def prepare_followers(
     count: int,
     ports: PortReservations,
     locks: ExitStack,
+    rollback: Rollback,
 ) -> list[tuple[DataDirectory, ClusterConfig]]:
     """The data directories and configurations. They stay locked in `locks`. Raises InvalidInput, Rejected,
     OSError."""
-    if count:
-        check_followable(load_genesis(first.genesis), config.trusted)
-    if max(options.rpc_ports) + PORT_STEP * count > 65_535:
-        raise InvalidInput(
-            "the ports of the followers would be above 65535; choose a lower --port"
-        )
     joining, found = Joining((config.gateways[0].url,), config.trusted, is_local=True), []
     for number in range(1, count + 1):
         directory = DataDirectory(first.path / f"follower-{number}")
-        lock = locks.enter_context(directory.lock())
-        lock.take_alone()
-        rpc_port, admin_port = (port and port + PORT_STEP * number for port in options.rpc_ports)
+        lock = directory.lock_alone(locks, rollback)
+        rpc_port, admin_port = _ports_of(number, options)
         own = options._replace(
             genesis=first.genesis,
             shards=None,
@@ -51,7 +64,9 @@ def prepare_followers(
             admin_port=admin_port,
             joining=joining,
         )
-        found.append((directory, directory.prepare(own, ports)))
-        reserve_ports(found[-1][1], ports)
+        plan = directory.plan(own, ports, untracked)
+        reserve_ports(plan.config, ports)
+        directory.write(plan, joining, rollback)
+        found.append((directory, plan.config))
         lock.share()
     return found

@@ -9,8 +9,8 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from cluster.config import GatewayConfig, load_config
-from cluster.local.client_rules import ClientRules, rule_options, rules_of
+from cluster.config import GatewayConfig, load_config, save_config
+from cluster.local.client_rules import ClientRules, rule_options, rules_of, with_rules
 from cluster.local.layout import DataDirectory, Options
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
@@ -83,6 +83,9 @@ def test_a_proxy_is_an_address_or_a_network(tmp_path: Path) -> None:
     assert "is an address or a network" in str(parsed("--trusted-proxies", "nginx"))
     directory = DataDirectory(tmp_path)
     rules = ClientRules(trusted_proxies=("10.0.0.1/8",))
-    directory.prepare(Options(None, None, None, 8545, 8546, None, rules=rules))
+    options = Options(None, None, None, 8545, 8546, None)
+    with pytest.raises(InvalidInput, match="host bits"):
+        directory.prepare(options._replace(rules=rules))
+    save_config(directory.config, with_rules(directory.prepare(options), rules))
     with pytest.raises(InvalidInput, match=r"cluster\.json: a trusted proxy .* host bits"):
         load_config(directory.config)

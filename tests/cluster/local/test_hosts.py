@@ -10,6 +10,7 @@ import pytest
 from cluster.config import ClusterConfig, MasterConfig, save_config
 from cluster.local.hosts import config_of_hosts, names_here
 from cluster.local.layout import DataDirectory
+from cluster.local.rollback import Rollback
 from cluster.local.shape import RpcPorts
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput
@@ -57,7 +58,7 @@ def test_the_launcher_for_one_machine_leaves_a_cluster_on_several_hosts_alone(
     tmp_path: Path,
 ) -> None:
     directory = DataDirectory(tmp_path)
-    directory.create(DEVNET.read_bytes(), parse_genesis(DEVNET.read_bytes()))
+    directory.create(DEVNET.read_bytes(), parse_genesis(DEVNET.read_bytes()), DEVNET, Rollback())
     save_config(directory.config, config())
     with pytest.raises(InvalidInput, match=r"scripts/run_host\.py"):
         directory.prepare(ORDINARY._replace(slaves=None))
