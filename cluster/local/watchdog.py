@@ -175,7 +175,12 @@ class Watchdog:
         return (reason + rest.decode(errors="replace")).strip()
 
     def _command(self, child: Child) -> list[str]:
-        options = ["--config", str(self._directory.config), "--log-level", self._logs.level]
+        config, mistake = self._directory.config_to_start_with()
+        if mistake:
+            self._warn(
+                f"{mistake}. Until that is fixed, {child.name} gets the last valid contents"
+            )
+        options = ["--config", str(config), "--log-level", self._logs.level]
         options += ["--log-format", self._logs.format]
         return [sys.executable, "-P", "-m", "cluster", *child.arguments, *options]
 
