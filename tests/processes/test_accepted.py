@@ -47,8 +47,10 @@ def wait_until_committed(cluster, hashes):
 
 def test_a_backlog_outlives_a_stop_and_a_journal_fits_after_a_split(tmp_path):
     with RunningCluster(tmp_path / "data", "--shards", "2", "--min-epoch-ms", "3600000") as slow:
-        backlog, gapped = send(slow, range(6)), send(slow, [7])
-        assert "admitted" in stages(slow, backlog)
+        first = send(slow, [0])
+        wait_for(lambda: "committed" in stages(slow, first), "the hour's only block doesn't come")
+        backlog, gapped = send(slow, range(1, 4)), send(slow, [5])
+        assert stages(slow, backlog) == {"admitted"}
     before_the_split = journals(slow)
     with RunningCluster(tmp_path / "data") as cluster:
         leader(cluster)
@@ -59,7 +61,7 @@ def test_a_backlog_outlives_a_stop_and_a_journal_fits_after_a_split(tmp_path):
             path.write_bytes(contents)
         cluster.start()
         leader(cluster)
-        wait_until_committed(cluster, send(cluster, [6]) + gapped)
+        wait_until_committed(cluster, send(cluster, [4]) + gapped)
         wait_for(lambda: not journals(cluster), "a journal stays although nothing waits")
 
 

@@ -84,7 +84,7 @@ def test_a_start_on_a_used_port_names_the_port_and_the_option_to_change_it(tmp_p
             code, said = launch(tmp_path / "data", option, port)
             assert code == 1
             assert f"port {port} is already in use; choose another one with {option}" in said
-    assert not list((tmp_path / "data" / "run").iterdir()), "something was started"
+    assert not (tmp_path / "data").exists(), "something was written"
 
 
 @pytest.mark.parametrize(
