@@ -16,10 +16,10 @@ from typing import Final
 from cluster.development.disks import FolderDisks, MemoryDisks
 from cluster.development.placing import Placing
 from cluster.development.status import Status
-from cluster.disk.journal_file import JournalFile
 from cluster.driver import now_ms
 from cluster.identity import Identity
 from cluster.master.root_reads import read_root
+from cluster.slave.journal_file import JournalFile
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import RuleChange

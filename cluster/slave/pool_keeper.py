@@ -19,8 +19,8 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.journal_file import JournalFile
 from cluster.driver import now_ms
+from cluster.slave.journal_file import JournalFile
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.pooled import to_pooled, to_stranded
 from cluster.slave.replicas import Peers

@@ -7,7 +7,7 @@ import signal
 
 import pytest
 
-from cluster.disk.journal_file import JOURNAL_FILE
+from cluster.slave.journal_file import JOURNAL_FILE
 from quarkparsec.codec.quantities import data
 from tests.cluster.one_loop import BOB, KEYS, transfer
 from tests.patience import wait_for

@@ -10,9 +10,9 @@ import pytest
 from cluster.development import service as service_module
 from cluster.development.disks import FolderDisks
 from cluster.development.service import ChainService
-from cluster.disk.journal_file import JOURNAL_FILE
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
+from cluster.slave.journal_file import JOURNAL_FILE
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt

@@ -9,9 +9,8 @@ from contextlib import ExitStack, closing
 import pytest
 
 from cluster import driver
-from cluster.disk import journal_file
-from cluster.disk.journal_file import CRASHES_MAX, JOURNAL_FILE
-from cluster.slave import down_shards, pool_keeper
+from cluster.slave import down_shards, journal_file, pool_keeper
+from cluster.slave.journal_file import CRASHES_MAX, JOURNAL_FILE
 from cluster.slave.process import Slave
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
