@@ -6,6 +6,7 @@ import os
 import signal
 
 import pytest
+import requests
 
 from cluster.slave.journal_file import JOURNAL_FILE
 from quarkparsec.codec.quantities import data
@@ -15,8 +16,11 @@ from tests.processes.failover import leader
 from tests.processes.json_rpc import JsonRpc, Refused
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
+from tests.processes.test_reshard import archive_without_heartbeats
 
 pytestmark = pytest.mark.processes
+
+NEVER_MS = str(10**11)
 
 
 def send(cluster, nonces):
@@ -31,7 +35,7 @@ def stages(cluster, hashes):
     rpc = JsonRpc(cluster.url)
     try:
         found = [rpc.request("qp_getTransactionStatus", each) for each in hashes]
-    except Refused:
+    except (Refused, requests.RequestException):
         return set()
     return {each and each["stage"] for each in found}
 
@@ -41,15 +45,14 @@ def journals(cluster):
 
 
 def wait_until_committed(cluster, hashes):
-    assert None not in stages(cluster, hashes)
+    assert None not in wait_for(lambda: stages(cluster, hashes), "no shard answers")
     wait_for(lambda: stages(cluster, hashes) == {"committed"}, "some have no receipt")
 
 
 def test_a_backlog_outlives_a_stop_and_a_journal_fits_after_a_split(tmp_path):
-    with RunningCluster(tmp_path / "data", "--shards", "2", "--min-epoch-ms", "3600000") as slow:
-        first = send(slow, [0])
-        wait_for(lambda: "committed" in stages(slow, first), "the hour's only block doesn't come")
-        backlog, gapped = send(slow, range(1, 4)), send(slow, [5])
+    flags = "--shards", "2", "--genesis", str(archive_without_heartbeats(tmp_path))
+    with RunningCluster(tmp_path / "data", *flags, "--min-epoch-ms", NEVER_MS) as slow:
+        backlog, gapped = send(slow, range(4)), send(slow, [5])
         assert stages(slow, backlog) == {"admitted"}
     before_the_split = journals(slow)
     with RunningCluster(tmp_path / "data") as cluster:
@@ -87,12 +90,16 @@ def test_waiting_transactions_outlive_a_kill_and_a_rolling_restart(tmp_path):
                 os.kill(pid, signal.SIGTERM)
                 wait_for(lambda: is_away(cluster, name), "it doesn't stop")  # noqa: B023
                 wait_for(is_known, f"{name} has taken some with it")
-            wait_for(lambda: not is_away(cluster, name), "it doesn't return")  # noqa: B023
+            wait_for(lambda: is_away(cluster, name) is False, "it stays away")  # noqa: B023
         wait_for(is_known, "a handover has lost some")
         send(cluster, [0])
         wait_for(lambda: stages(cluster, gapped) == {"committed"}, "some have no receipt")
 
 
 def is_away(cluster, name):
-    slaves = cluster.rpc("qp_getCluster")["slaves"]
+    """None if the cluster doesn't say."""
+    try:
+        slaves = JsonRpc(cluster.url).request("qp_getCluster")["slaves"]
+    except (Refused, requests.RequestException):
+        return None
     return not next(each["connected"] for each in slaves if each["name"] == name)
