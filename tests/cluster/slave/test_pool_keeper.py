@@ -311,7 +311,7 @@ async def test_a_slave_that_stops_leaves_a_copy_with_another_replica(scene):
     before, _ = scene.shard(), scene.moved()
     scene.follow(scene.topology.moved(Move(SHARD, "slave-1", is_more=True)))
     await until(lambda: scene.shard() is not before and scene.pool())
-    await scene.slaves["slave-0"].registry.pools.hand_on()
-    scene.stop()
+    with closing(scene.slaves.pop("slave-0")) as stopping:  # its port closes first
+        await stopping.registry.pools.hand_on()
     scene.follow(scene.topology.led(SHARD, "slave-1"))
     await until(lambda: scene.pool("slave-1") == {LATER})
