@@ -9,6 +9,7 @@ in the pool whose accounts belong to the new half are handed over to it.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any, Final, Protocol
 
