@@ -69,7 +69,7 @@ class BlockDraft:
         self.wants_turn = False
         """Whether a transaction of this shard's pool still waits for a turn."""
         self.turn_gas = 0
-        """The highest gas limit among the transactions that want a turn, as far as lane 1 has seen them."""
+        """The highest gas limit among the transactions that want a turn, as far as the lanes have seen them."""
         self.ranks: Final[dict[Recipient, tuple[int, int]]] = {}
         """By sender, the pool's rank and sequence number of its first transaction that wants a turn or is ranked."""
         self.kept_gas = kept_gas
@@ -157,7 +157,9 @@ class BlockDraft:
     def learn(self, candidate: Candidate) -> None:
         """Record new knowledge about a transaction, for the pool."""
         self.learned[candidate.transaction.hash] = candidate
-        self.wants_turn |= candidate.wants_turn
+        if candidate.wants_turn:
+            self.wants_turn = True
+            self.turn_gas = max(self.turn_gas, candidate.transaction.gas_limit)
 
     def newest(self, candidate: Candidate) -> Candidate:
         """The candidate with everything that the lanes have learned about it."""

@@ -39,7 +39,7 @@ BATCH_MAX: Final = 256
 BATCH_MIN: Final = 4
 """Enough to show whether the next batch can be larger."""
 
-CHANGED_PATHS_MAX: Final = 4
+CHANGED_PATHS_MAX: Final = 2
 """If this many calls of a contract have missed on a changed path, batches give up on its calls that have missed."""
 
 
