@@ -8,7 +8,8 @@ a block is late (quarkparsec/gateway/backpressure.py).
 
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
 leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
-because its pool may be gone (quarkparsec/gateway/resubmission.py). So is the new producer after a handover.
+because its pool may be gone (quarkparsec/gateway/resubmission.py). After a handover, the new producer is offered
+those, and all that the pools have.
 
 A follower only checks the form of a transaction, and forwards it.
 """
@@ -17,6 +18,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 from collections import defaultdict, deque
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -33,16 +35,23 @@ from cluster.limits import (
 )
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import UNPROTECTED, Transaction, decode_transaction
-from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
+from quarkparsec.errors import QuarkparsecError, Rejected, TooManyResults, Unavailable
 from quarkparsec.gateway.backpressure import Backpressure
 from quarkparsec.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.node import Acknowledged
-from quarkparsec.limits import SHARDS_MAX
+from quarkparsec.limits import FRAME_BYTES_MAX, RESEND_MS, SHARDS_MAX
+from quarkparsec.queries.pool import ReadWaiting
+from quarkparsec.queries.table import read_response
 from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardId
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
 _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """Stands in for the sender, so that only the producer recovers it."""
+
+HAND_ON_TRIES: Final = 30
+"""How often a former producer's gateway asks again for a pool whose shard doesn't answer."""
+
+log = logging.getLogger("gateway")
 
 Verdict = Acknowledged | QuarkparsecError
 
@@ -146,7 +155,7 @@ class Admission:
         """Tasks that offer transactions again."""
         self.forwarder: Final = Forwarder(router.root, router.genesis.chain_id)
         router.on_new_pools = self._resubmit
-        router.root.on_new_role = lambda: self._resubmit(list(map(ShardId, range(SHARDS_MAX))))
+        router.root.on_new_role = self._take_new_role
         router.on_way_back = self._local.clear
 
     async def submit(self, raws: Sequence[bytes]) -> list[Verdict]:
@@ -196,8 +205,37 @@ class Admission:
         """The pools of these shards may lack the transactions that were waiting."""
         self._offer(self._local.of(shards))
 
+    def _take_new_role(self) -> None:
+        self._resubmit(list(map(ShardId, range(SHARDS_MAX))))
+        if self.forwarder.is_needed:
+            self._begin(self._hand_on_pools())
+
+    async def _hand_on_pools(self) -> None:
+        """Give the new producer what waits in this cluster's pools. The gateways remember only the latest."""
+        shard_id, tries = ShardId(0), HAND_ON_TRIES
+        while self.forwarder.is_needed and tries:
+            query = ReadWaiting(shard_id, None, FRAME_BYTES_MAX // 2)
+            try:
+                if shard_id == self._router.root.head().shard_count:
+                    return
+                answer = await self._router.request(query)
+                waiting = await asyncio.to_thread(read_response, query, answer)
+            except Unavailable:
+                tries -= 1
+                await asyncio.sleep(RESEND_MS / 1000)
+                continue
+            except TooManyResults:
+                log.warning("shard %d has too many waiting transactions to hand on", shard_id)
+            else:
+                by_nonce = sorted(waiting, key=lambda each: each.transaction.nonce)
+                await self._repeat([each.transaction.raw for each in by_nonce])
+            shard_id = ShardId(shard_id + 1)
+
     def _offer(self, raws: Sequence[bytes]) -> None:
-        task = asyncio.get_running_loop().create_task(self._repeat(raws))
+        self._begin(self._repeat(raws))
+
+    def _begin(self, offering: Coroutine[None, None, None]) -> None:
+        task = asyncio.get_running_loop().create_task(offering)
         self._repeated.add(task)
         task.add_done_callback(self._repeated.discard)
 

@@ -17,7 +17,9 @@ from tests.followers.clusters import (
     network_of,
     pay_at,
     paying,
+    rich,
     run_script,
+    sign,
     succeeds,
     wait_for_more,
 )
@@ -51,6 +53,18 @@ def test_the_chain_is_handed_over_and_back_under_load(tmp_path):
                 wait_for_more(receipts)
         catch_up(second, first)
         check_kept(receipts, first, second)
+
+
+def test_a_waiting_transaction_that_no_gateway_remembers_goes_to_the_new_producer(tmp_path):
+    with cluster_in(tmp_path, "first", *devnet_with(tmp_path)) as first:
+        waiting = first.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 1))
+        first.stop()
+        first.start()
+        with follower_of(first, tmp_path) as second:
+            until_ready(second)
+            succeeds(first, "handover", second.url)
+            second.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
+            wait_for(lambda: second.rpc("eth_getTransactionReceipt", waiting), "it is left behind")
 
 
 def test_the_owner_appoints_a_follower_once_the_producer_is_lost(tmp_path):
