@@ -198,9 +198,9 @@ class ChainService:
         return journal
 
     def _forget_dropped(self) -> None:
-        """What the chain's owner has taken out of the pools must not come back after a kill."""
+        """A kill must not undo what the chain's owner has taken out of the pools, or put back."""
         if self._journal is not None:
-            self._journal.forget_now()
+            self._journal.save_now()
 
     def _mines(self, message: Message) -> bool:
         is_mined = isinstance(message, queries.Admit) and self._chain.settings.at_once

@@ -106,9 +106,9 @@ class JournalFile:
                 await asyncio.shield(loop.run_in_executor(self._thread, self._write, write))
             return not self._has_failed
 
-    def forget_now(self) -> None:
-        """Take out what waits no more, and let the event loop wait for that."""
-        self._flush(-math.inf, self._crashes_if_killed())
+    def save_now(self) -> None:
+        """Save what waits, and let the event loop wait for that."""
+        self._flush(math.inf, self._crashes_if_killed())
 
     def close(self) -> None:
         """Save everything for the last time. A file that wasn't started stays as it is."""

@@ -27,7 +27,7 @@ from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.stranded import Stranded
 from quarkparsec.types import Hash32, Recipient, ShardKey
 
-FRAME_TRANSACTIONS_MAX: Final = 64
+FRAME_TRANSACTIONS_MAX: Final = 8
 """Transactions that share a checksum, and are lost together if it fails."""
 
 JOURNAL_SLACK_BYTES: Final = 2**20

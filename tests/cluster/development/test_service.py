@@ -106,3 +106,19 @@ def test_waiting_transactions_outlive_a_restart_but_not_a_revert_or_a_drop(tmp_p
 
     apply(identity, admit(kept), admit(dropped), TakeSnapshot(), admit(reverted))
     assert asyncio.run(work()) == [[kept, dropped, reverted], [kept, dropped], [kept]]
+
+
+def test_what_a_revert_has_put_back_is_saved_at_once(tmp_path):
+    identity, raw = new_chain(tmp_path), transfer(ALICE, BOB, 1)
+    admit = Admit(1, [Submission(ShardId(0), raw, recipient_of(ALICE), 0, False)])
+
+    async def work():
+        with (
+            closing(FolderDisks(tmp_path, "master-0")) as disks,
+            closing(ChainService(identity, disks, print)) as host,
+        ):
+            for order in (admit, TakeSnapshot(), Drop(ShardId(0), keccak(raw)), Rewind(1)):
+                host.answer("master-0", order)
+            assert raw in (tmp_path / JOURNAL_FILE).read_bytes()
+
+    asyncio.run(work())
