@@ -108,7 +108,8 @@ class VisibleAccounts:
         entry = self._known(recipient)
         code_hash = entry.code_hash
         if code_hash == EMPTY_HASH:
-            if recipient in self._borrowed.stand_ins:
+            # A new contract has the frames' key by now, which isn't where its address must be locked.
+            if recipient in self._borrowed.stand_ins and not entry.is_new_contract:
                 self.missing.note(Need(code_key_of(recipient), entry.shard_key))
             return b""
         code = (

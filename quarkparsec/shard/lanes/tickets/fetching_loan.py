@@ -68,6 +68,8 @@ class FetchingLoan(Loan):
         if self._is_in_use(recipient):
             return super().account(recipient, shard_key)
         key = self._places.get(recipient, home_key(recipient)) if shard_key is None else shard_key
+        if shard_key is None and self._lane_router.shard_of_key(key) == self._lane_router.shard_id:
+            key = home_key(recipient)  # a run on stand-ins has guessed wrong
         keys: list[bytes] = [recipient] if slot is None else [recipient, recipient + slot]
         found: list[ShardKey] = []
         while key not in found and (self._has(recipient, key) or self._fetch_at(key, keys)):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.lanes.tickets import fetching_loan, participant
 from quarkparsec.shard.lanes.tickets.turn_run import FETCHES, KEPT_KEYS_MAX, TOO_MUCH_CODE
@@ -20,7 +21,7 @@ from tests.shard.lanes.tickets.test_turn import (
     in_turn,
     walking,
 )
-from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign
+from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, home_of, sign
 from tests.shard.programs import calling, word_of
 from tests.simulation.contracts import labelled, words
 
@@ -103,6 +104,17 @@ def test_a_turn_waits_for_no_absent_shard_that_only_a_stand_in_has_led_to():
     ask = f"32 0 32 32 0 {word_of(TABLE)} GAS CALL POP"
     code = labelled(f"{2**255} 32 MSTORE {ask} 0 MLOAD 1 EQ @done JUMPI 1003 BALANCE :done")
     in_one_turn(Neighbours({TABLE: VISITING, CALLER: code}), present=(0, 1, 2))
+
+
+@pytest.mark.parametrize("turn", [None, 0])
+def test_the_code_of_an_empty_contract_is_read_after_its_creation_at_a_foreign_address(turn, runs):
+    creator = next(
+        each for each in map(contract_at, range(0, 99, 4)) if home_of(create_address(each, 1))
+    )
+    shards = Neighbours({creator: assemble("0 0 0 CREATE EXTCODESIZE")})
+    call = sign(ALICE, 0, creator)
+    settled = shards.run(call if turn is None else in_turn(shards, call), turn=turn)
+    assert (settled.done(call).receipt.status, runs.total()) == (1, 2)
 
 
 def fanning_out(count: int) -> Neighbours:
