@@ -55,7 +55,7 @@ TURN_PAUSE_GAS: Final = 2_000_000
 that counts, because on a slow host all turns are long."""
 
 TURN_PAUSES_MAX: Final = 8
-"""So turns still get a tenth of the time."""
+"""The most such pauses after a turn. With these, turns still get a tenth of the time."""
 
 LONG_EPOCH_MS: Final = 500
 """An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long."""
