@@ -2,16 +2,16 @@
 
 Two processes work together if neither is too old for the other, and both write the same rows: replicas copy each
 other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`), shorter rows and pruning.
-Format 7 is format 6 with revision 1 of the rules. A database keeps its mark until it gets such a block, and a chain
-makes none while a process is too old for them. From then on, its master refuses such processes. Data of format 2 is
-migrated (`quarkparsec.migration`). Any other format is refused and left alone. It isn't damaged.
+Formats 7 and 8 add revisions 1 and 2 of the rules. A database keeps its mark until it gets such a block,
+and a chain makes none while a process is too old for them. From then on, its master refuses such processes. Data of
+format 2 is migrated (`quarkparsec.migration`). Any other format is refused and left alone. It isn't damaged.
 
 What a change means for these numbers:
 
     a new message, or a new last field with a default    nothing; but expect peers that don't know it
     the next release will rely on such an addition       raise PROTOCOL; that release raises PROTOCOL_MIN to it
-    a new revision of the rules                          raise PROTOCOL, UPGRADED_PROTOCOL and DATA_FORMAT, and
-                                                         store a chain of the new format in tests/releases
+    a new revision of the rules                          raise PROTOCOL and DATA_FORMAT, add to REVISION_PROTOCOLS,
+                                                         and store a chain of the new format in tests/releases
     any other change of a message, or of its meaning     raise PROTOCOL, and PROTOCOL_MIN to the same number
     rows or files that the last release would misread    raise DATA_FORMAT, add a migration, and store a chain of
                                                          the new format in tests/releases
@@ -25,16 +25,19 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import Incompatible
 
-RELEASE: Final = "0.5.0"
+RELEASE: Final = "0.6.0"
 
-PROTOCOL: Final = 8
+PROTOCOL: Final = 9
 PROTOCOL_MIN: Final = 7
 """The oldest protocol that a peer may speak."""
 
-UPGRADED_PROTOCOL: Final = 8
+REVISION_PROTOCOLS: Final = (7, 8, 9)
+"""For each revision of the rules, the oldest protocol of a process that knows it."""
+
+UPGRADED_PROTOCOL: Final = REVISION_PROTOCOLS[-1]
 """The oldest protocol of a process that knows the latest revision of the rules."""
 
-DATA_FORMAT: Final = 7
+DATA_FORMAT: Final = 8
 """The format of databases, root logs and backups with the latest revision of the rules."""
 
 TRUE_BLOCKS_FORMAT: Final = 6

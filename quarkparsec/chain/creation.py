@@ -18,10 +18,14 @@ from __future__ import annotations
 from ipaddress import IPv6Address, ip_address
 from typing import Final, Literal
 
+from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
-from quarkparsec.types import SHARD_KEY_BYTES, Recipient, ShardKey
+from quarkparsec.types import RECIPIENT_BYTES, SHARD_KEY_BYTES, Recipient, ShardKey
+
+PLACEMENT: Final = Recipient((0x5150).to_bytes(RECIPIENT_BYTES, "big"))
+"""An access list names this address to choose the shard key of the contracts that its transaction creates."""
 
 
 def create_address(creator: Recipient, nonce: int) -> Recipient:
@@ -38,6 +42,19 @@ def create2_address(creator: Recipient, salt: int, initcode: bytes) -> Recipient
 KeyChoice = Literal["random", "recipient", "network"]
 
 KEY_CHOICES: Final[tuple[KeyChoice, ...]] = ("random", "recipient", "network")
+
+
+def requested_key(transaction: Transaction) -> ShardKey | None:
+    """The key that a transaction's access list asks for its new contracts; None if it doesn't name PLACEMENT.
+
+    That is the end of the entry's first storage key, so an address there stands for its home key. Without a storage
+    key it is the end of the transaction's hash, which divides contracts evenly among the shards.
+    """
+    for recipient, slots in transaction.access_list:
+        if recipient == PLACEMENT:
+            word = slots[0] if slots else transaction.hash
+            return ShardKey(int.from_bytes(word[-SHARD_KEY_BYTES:], "big"))
+    return None
 
 
 def random_key(entropy: bytes) -> ShardKey:

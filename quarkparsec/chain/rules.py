@@ -52,7 +52,10 @@ ONLY_GAS_DECIDES: Final = 1
 SHARED_CALLS: Final = 1
 """The revision from which a call of lane 2 may have several transactions (`legs`)."""
 
-LATEST_REVISION: Final = ONLY_GAS_DECIDES
+RUNS_ANYWHERE: Final = 2
+"""The revision from which a call may run in any shard, and a shard keeps references to the code that it borrows."""
+
+LATEST_REVISION: Final = RUNS_ANYWHERE
 """The revision to which this release takes a chain."""
 
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))

@@ -11,6 +11,7 @@ from tests.processes.running_cluster import ROOT
 
 LAST, OLD = "0.4.0", "0.3.0"
 """The last release, and the last one that knows only revision 0 of the rules."""
+REVISIONS = {LAST: 1, OLD: 0}
 COMMITS = {
     LAST: "cecdfec96e95888a17d56879d18cc6839809308e",
     OLD: "edd686bed4cee2a14d6b28c5097cf4e32c8bbad5",
@@ -27,6 +28,7 @@ def check_out(folder, commit):
     except (FileNotFoundError, subprocess.CalledProcessError):
         pytest.skip(f"needs git, and a clone that has commit {commit[:8]}")
     with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-        archive.extractall(folder, filter="data")
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        archive.extractall(folder)  # noqa: S202
     compileall.compile_dir(folder, quiet=1)  # or else each of twelve processes does it
     return folder

@@ -49,7 +49,8 @@ PERMIT2 = "0x000000000022d473030f116ddee9f6b43ac78ba3"
 def unpack(name, folder):
     """The data directory of a stored chain; it doesn't exist if the chain is a backup."""
     with tarfile.open(FOLDER / f"{name}.tar.xz") as archive:
-        archive.extractall(folder, filter="data")
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
+        archive.extractall(folder)  # noqa: S202
     return folder / "data"
 
 

@@ -19,7 +19,7 @@ from tests.patience import wait_for
 from tests.processes.operator import Operator
 from tests.processes.running_cluster import RunningCluster
 from tests.processes.test_pruning import first_kept
-from tests.releases.last_release import LAST, OLD
+from tests.releases.last_release import LAST, OLD, REVISIONS
 from tests.releases.stored import unpack
 
 pytestmark = pytest.mark.processes
@@ -29,57 +29,39 @@ def revision_of(cluster, number):
     return int(cluster.rpc("qp_getRules", hex(number))["revision"], 16)
 
 
-def test_this_release_and_the_last_one_follow_each_other(tmp_path, last_code):
-    chain, last = devnet_with(tmp_path), launcher_of(last_code)
-    producer = cluster_in(tmp_path, "producer", *chain, installed=last)
-    following = *chain, "--follow", producer.url
-    new = cluster_in(tmp_path, "new", *following)
-    old = cluster_in(tmp_path, "old", *following, installed=last)
-    with producer, new, old:
-        assert all(LAST in each.rpc("web3_clientVersion") for each in (producer, old))
-        pay_at(new, 2)
-        before = catch_up(new, producer)
-        producer.stop()
-        with cluster_in(tmp_path, "producer", port=producer.port) as producer:
-            assert LAST not in producer.rpc("web3_clientVersion")
-            pay_at(producer)
-            catch_up(old, producer)  # so it has a source again
-            pay_at(old)
-            assert min(catch_up(each, producer) for each in (old, new)) > before
-
-
+@pytest.mark.parametrize(("release", "code"), [(OLD, "old_code"), (LAST, "last_code")])
 def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_upgraded(
-    tmp_path, old_code
+    tmp_path, request, release, code
 ):
-    chain, old = devnet_with(tmp_path), launcher_of(old_code)
+    chain, old = devnet_with(tmp_path), launcher_of(request.getfixturevalue(code))
     producer = cluster_in(tmp_path, "producer", *chain, installed=old)
     following = *chain, "--follow", producer.url
     new = cluster_in(tmp_path, "new", *following)
     with producer, new:
-        assert OLD in producer.rpc("web3_clientVersion")
-        pay_at(producer, 2)
-        assert revision_of(new, catch_up(new, producer)) == 0
+        assert release in producer.rpc("web3_clientVersion")
+        pay_at(new if release == LAST else producer, 2)
+        assert revision_of(new, catch_up(new, producer)) == REVISIONS[release]
         producer.stop()
         with cluster_in(tmp_path, "producer", port=producer.port) as producer:
             pay_at(producer, 2)
             last = catch_up(new, producer)
             rise = int(new.rpc("qp_getRules", hex(last))["since"], 16)
-            assert [revision_of(new, each) for each in (rise - 1, rise)] == [0, 1]
+            assert [revision_of(new, each) for each in (rise - 1, rise)] == [REVISIONS[release], 2]
             with cluster_in(
                 tmp_path, "old", *following, "--follow", new.url, installed=old
             ) as follower:
+                assert release in follower.rpc("web3_clientVersion")
                 check_that_it_stops_before(rise, follower)
             with cluster_in(tmp_path, "old") as follower:
                 catch_up(follower, producer)
 
 
 def check_that_it_stops_before(rise, follower):
-    words = f"from block {rise} on, the chain goes on with revision 1"
+    words = f"from block {rise} on, the chain goes on with revision 2"
 
     def has_stopped():
         return words in (network_of(follower)["trouble"] or "") and head_of(follower) == rise - 1
 
-    assert OLD in follower.rpc("web3_clientVersion")
     wait_for(has_stopped, "the old follower doesn't get that far, or doesn't say why it stops")
     wait_for(lambda: "this node must be upgraded" in log_of(follower), "the console says nothing")
     code, said = Operator(follower).run_script("status")

@@ -27,7 +27,7 @@ from tests.processes.mixed_cluster import MixedCluster, rows
 from tests.processes.operator import Operator
 from tests.processes.payers import ask
 from tests.processes.running_cluster import ROOT, RunningCluster
-from tests.releases.last_release import LAST, LAUNCH, OLD
+from tests.releases.last_release import LAST, LAUNCH, OLD, REVISIONS
 from tests.releases.test_reopen import holds
 from tests.settings import amount
 
@@ -172,12 +172,12 @@ def log_of(cluster, pattern):
 def switches(cluster):
     """The first block of the new revision, as often as a master has logged it."""
     said = re.findall(
-        r"from block (\d+) on, the chain has revision 1 of the rules", log_of(cluster, "master-*")
+        r"from block (\d+) on, the chain has revision 2 of the rules", log_of(cluster, "master-*")
     )
     return list(map(int, said))
 
 
-def check_blocks(upgrade, rpc, switch):
+def check_blocks(upgrade, rpc, old, switch):
     """What was shown stays, and the revision rises once, at block `switch`."""
     queries = [("eth_getTransactionReceipt", [each]) for each in upgrade.load.sent]
     assert holds(upgrade.receipts, rpc.request_all(queries))
@@ -185,7 +185,8 @@ def check_blocks(upgrade, rpc, switch):
         assert holds(list(was), list(Shown.read(rpc, was.number)))
     rules = rpc.request_all([("qp_getRules", [hex(each.number)]) for each in upgrade.blocks])
     after = upgrade.blocks[switch:]
-    assert [each["revision"] for each in rules] == ["0x0"] * switch + ["0x1"] * len(after)
+    before = [0] + [REVISIONS[old]] * (switch - 1)
+    assert [int(each["revision"], 16) for each in rules] == before + [2] * len(after)
     assert any(shown.is_interleaved for shown in after)
     for shown in upgrade.blocks[1:]:
         readers.check_is_true(shown)
@@ -194,14 +195,15 @@ def check_blocks(upgrade, rpc, switch):
     readers.check_searches(rpc, upgrade.blocks)
 
 
-def check_that_old_processes_are_refused(cluster, old_code):
+def check_that_old_processes_are_refused(cluster, old, old_code):
     cluster.stop("gateway-2")
     cluster.start("gateway-2", old_code)
-    refusal = f"this process release {OLD} with protocol version 7. They can't work together: upgrade this"
+    protocol = {OLD: 7, LAST: 8}[old]
+    refusal = f"this process release {old} with protocol version {protocol}. They can't work together: upgrade this"
     wait_for(lambda: refusal in log_of(cluster, "gateway-2"), "the old gateway doesn't say why")
 
 
-def check_that_the_old_release_leaves_the_data_alone(cluster, old_code):
+def check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code):
     data_dir = cluster.directory.path
     databases = [
         path for path in (*data_dir.glob("*"), *data_dir.glob("*/*")) if is_database(path)
@@ -215,36 +217,32 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old_code):
         command, cwd=old_code, capture_output=True, text=True, timeout=PATIENCE_S
     )
     assert ended.returncode == INCOMPATIBLE, ended.stdout + ended.stderr
-    assert f"has data format 7, from a newer release; release {OLD} reads only" in ended.stderr
+    assert f"has data format 8, from a newer release; release {old} reads only" in ended.stderr
     assert list(map(rows, databases)) == before
 
 
 @pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
-def test_the_last_release_is_upgraded_under_load_and_can_come_back(tmp_path, last_code, seed):
-    with cluster_of(LAST, last_code, tmp_path) as cluster:
-        upgrade = Upgrade(cluster, LAST, seed)
+@pytest.mark.parametrize(("old", "code"), [(OLD, "old_code"), (LAST, "last_code")])
+def test_a_release_is_upgraded_under_load_and_raises_its_revision(
+    tmp_path, request, old, code, seed
+):
+    old_code = request.getfixturevalue(code)
+    with cluster_of(old, old_code, tmp_path) as cluster:
+        upgrade = Upgrade(cluster, old, seed)
         last = upgrade.replace_all_but_one(seed)
         upgrade.operator(0).request("admin_changeRules", CHANGE)
-        upgrade.replace(last)
-        for name in ("slave-0", cluster.view()["master"]):
-            upgrade.replace(name, LAST, last_code)
-        upgrade.finish()
-        check_blocks(upgrade, JsonRpc(cluster.urls[0]), switch=1)
-    check_books(cluster.directory.path, whole=True)
-
-
-@pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
-def test_a_release_with_older_rules_is_upgraded_and_raises_its_revision(tmp_path, old_code, seed):
-    with cluster_of(OLD, old_code, tmp_path) as cluster:
-        upgrade = Upgrade(cluster, OLD, seed)
-        last = upgrade.replace_all_but_one(seed)
-        upgrade.operator(0).request("admin_changeRules", CHANGE)
+        # Until the last process is new, the others can go back.
+        back = sorted({"slave-0", cluster.view()["master"]} - {last}) if old == LAST else []
+        for name in back:
+            upgrade.replace(name, old, old_code)
+        for name in back:
+            upgrade.replace(name)
         assert switches(cluster) == []
         upgrade.replace(last)
         (switch,) = upgrade.work_until(lambda: switches(cluster))
         assert switch >= len(upgrade.blocks)
         upgrade.finish()
-        check_blocks(upgrade, JsonRpc(cluster.urls[0]), switch)
-        check_that_old_processes_are_refused(cluster, old_code)
-    check_that_the_old_release_leaves_the_data_alone(cluster, old_code)
+        check_blocks(upgrade, JsonRpc(cluster.urls[0]), old, switch)
+        check_that_old_processes_are_refused(cluster, old, old_code)
+    check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code)
     check_books(cluster.directory.path, whole=True)
