@@ -19,7 +19,7 @@ def to_pooled(waiting: Waiting) -> PooledTransaction:
     return PooledTransaction(
         candidate.transaction.raw,
         candidate.transaction.sender,
-        candidate.frame_key,
+        candidate.lasting_key,
         candidate.runs_code,
         candidate.needs,
         waited_ms=now_ms() - waiting.arrived_ms,

@@ -16,6 +16,7 @@ from quarkparsec.chain.commitments import list_roots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.legs import Call, Intervention, WriteSet
 from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.transaction import Transaction
 from quarkparsec.development.amendments import Amendment
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.root.blocks import build_root_block
@@ -104,7 +105,9 @@ class Sequencer:
 
     def run(self, candidate: Candidate) -> Failed | None:
         """Add a transaction. Returns why that isn't possible, if it isn't."""
-        transaction, key = candidate.transaction, self._frame_key(candidate)
+        return self._run(candidate.transaction, self._frame_key(candidate))
+
+    def _run(self, transaction: Transaction, key: ShardKey) -> Failed | None:
         if transaction.gas_limit > self._gas_left:
             return Failed("gas limit reached", False)
         shard_id, draft, places = self._shard_of(key), self._draft_at(key), dict(transaction.named)
@@ -129,6 +132,10 @@ class Sequencer:
                 if isinstance(outcome, Failed)
                 else Failed("its accounts aren't under the keys that it names", True)
             )
+        if (due_key := draft.due_key(transaction)) is not None:
+            draft.journal.rollback(0)
+            del self._printed[printed:]
+            return self._run(transaction, due_key)
         self._position += 1
         include_in_call(draft, transaction, outcome)
         end_call(draft, Call(self._position, self._position, lender.borrowed()))

@@ -7,6 +7,7 @@ transaction's frames:
    contract. If the contract's code is portable, the shard takes the sender's key instead.
 2. A creation has the key of the first contract in its access list, or else the key that the genesis file says. The
    same applies to a call of a contract that can run in every shard, because it has no storage.
+   Under `any_key`, a key that the list requests (`chain.creation`) comes first.
    Under `any_key` with `contract_key: home`, the sender counts as a contract in that list, with its home key. If the
    list decides nothing there, a creation has the key of the first *anchor* that its init code mentions
    (`mentions.py`): a contract that only runs where it lives, and isn't well-known.
@@ -38,7 +39,7 @@ from typing import Final
 
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.creation import create_address, requested_key
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
@@ -146,7 +147,9 @@ class Placement:
             to, key, sender = transaction.to, transaction.to_key, transaction.sender
             if to is not None and to not in self._everywhere:
                 frame_key, runs_code = known[to] if key is None else self._called(known[to], key)
-            elif key is not None:
+            elif key is not None or (
+                self._any_key and (key := requested_key(transaction)) is not None
+            ):
                 frame_key, runs_code = key, True
             else:
                 anchors = self._anchors(to, transaction.data, created)

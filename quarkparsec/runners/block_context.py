@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import Fork
-from quarkparsec.chain.rules import LATEST_REVISION, USUAL_PERMISSIONS, Permissions
+from quarkparsec.chain.rules import LATEST_REVISION, RUNS_ANYWHERE, USUAL_PERMISSIONS, Permissions
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.history_contract import HistoryContract
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
@@ -62,6 +62,11 @@ class BlockContext(NamedTuple):
 
     console: Callable[[bytes], None] | None = None
     """Gets the input of each call of console.log, on a development chain."""
+
+    @property
+    def runs_anywhere(self) -> bool:
+        """Whether a call may run under another key than its contract's (shard/lanes/routes.py)."""
+        return self.any_key and self.revision >= RUNS_ANYWHERE
 
     @property
     def header_gas_limit(self) -> Gas:

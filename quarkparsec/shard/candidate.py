@@ -64,6 +64,24 @@ class Candidate(Struct, frozen=True, gc=False):
     """The time that its abandoned runs and its turns have taken."""
     is_ranked: bool = False
     """Whether it may never pay, so that its rank in the pool counts instead of its tip (`txpool.ranking`)."""
+    usual_key: ShardKey | None = None
+    """The key that it had before it took a route (`lanes.routes`). If that equals `frame_key`, its key is final."""
+
+    @property
+    def lasting_key(self) -> ShardKey:
+        """The key with which it enters another pool, which knows nothing of its route."""
+        return self.frame_key if self.usual_key is None else self.usual_key
+
+    def pinned(self, key: ShardKey) -> Candidate:
+        """The candidate with its final key. What it has lacked under another one says nothing there."""
+        return replace(
+            self,
+            frame_key=key,
+            usual_key=key,
+            runs_code=True,
+            needs=(),
+            misses=min(self.misses, 1),
+        )
 
     @property
     def keeps_missing(self) -> bool:

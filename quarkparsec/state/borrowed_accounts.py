@@ -18,9 +18,18 @@ from typing import Final, NamedTuple
 
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.state.account import UNSEALED_ROOT, Account
+from quarkparsec.state.account import UNSEALED_ROOT, Account, delegate_of
 from quarkparsec.state.entry import Entry
-from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Slot, Wei, home_key
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    Hash32,
+    Nonce,
+    Recipient,
+    ShardKey,
+    Slot,
+    Wei,
+    home_key,
+)
 from quarkparsec.wire.borrowing import EntryCopy
 
 CodeOf = Callable[[Entry], bytes]
@@ -149,6 +158,16 @@ class BorrowedAccounts:
 
     # --- the way back
 
+    def has_changed(self, key: bytes) -> bool:
+        """Whether a borrowed account, or a recipient ‖ slot of one, is different from what was lent."""
+        recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
+        if (copy := self.borrowed.get(recipient)) is None:
+            return False
+        entry = self._entries[recipient]
+        if slot:
+            return entry.storage.get(slot) != entry.loaded.get(slot)
+        return (entry.to_account() if entry.exists else None) != _seen(copy.account)
+
     def returned(self, code_of: CodeOf) -> tuple[EntryCopy, ...]:
         """What has changed about the entries since they were borrowed."""
         if not self.borrowed:
@@ -195,6 +214,12 @@ def _seen(encoded: bytes) -> Account | None:
         return account
     is_taken_anyway = account.nonce or account.has_code
     return account._replace(storage_root=EMPTY_TRIE_ROOT if is_taken_anyway else UNSEALED_ROOT)
+
+
+def has_final_code(copy: EntryCopy) -> bool:
+    """Whether a copy has its account's code, and that can never change, as a delegation (EIP-7702) can."""
+    account = account_of(copy) if copy.code and delegate_of(copy.code) is None else None
+    return account is not None and account.code_hash == keccak(copy.code)
 
 
 def account_of(copy: EntryCopy) -> Account | None:

@@ -20,13 +20,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import repeat
-from operator import attrgetter
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvariantBroken, invariant
 from quarkparsec.state.account import Account, Spread, is_portable
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.borrowed_accounts import account_of, has_final_code
 from quarkparsec.state.entry import Entry, EntryChange
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_NONCE
 from quarkparsec.state.place import Place
@@ -471,21 +470,25 @@ class Journal(VisibleAccounts):
         if self.spread_slots:
             self._spread_in_call.update(self.spread_slots.values())
 
-    def keep_codes(self, borrowed: Sequence[EntryCopy]) -> None:
+    def keep_codes(self, borrowed: Sequence[EntryCopy], *, refers_to_all: bool = False) -> None:
         """End a call that has borrowed these copies. Their codes stay in this shard.
 
         If a code can run anywhere, its contract gets a reference, too. So the next call needn't borrow it. A spread
-        contract gets one if its storage was used, because then every replay has its code.
+        contract gets one if its storage was used, because then every replay has its code. With `refers_to_all`, so
+        does each contract whose copy has brought its code.
         """
         codes = {keccak(copy.code): copy.code for copy in borrowed if copy.code}
         self.codes.update(codes)
         self.borrowed_codes.update(codes)
         self._borrowed.codes.clear()  # some may be those of a run that was undone, which no replay has
-        for recipient in map(attrgetter("recipient"), borrowed):
-            contract = self._borrowed.contract(recipient)
+        for copy in borrowed:
+            contract = self._borrowed.contract(recipient := copy.recipient)
             if (
                 contract
-                and self._is_referable(recipient, contract)
+                and (
+                    (refers_to_all and has_final_code(copy))
+                    or self._is_referable(recipient, contract)
+                )
                 and not (row := self._row(recipient)).exists
             ):
                 self.codes[contract.code_hash] = self._known_code(contract.code_hash)
@@ -506,10 +509,6 @@ class Journal(VisibleAccounts):
     def _is_referable(self, recipient: Recipient, contract: Account) -> bool:
         is_spread = bool(contract.spread) and recipient in self._spread_in_call
         return is_spread or is_portable(self._known_code(contract.code_hash))
-
-    def _known_code(self, code_hash: Hash32) -> bytes:
-        code = self.codes.get(code_hash) or self._borrowed.codes.get(code_hash)
-        return code or self.source.code(code_hash) or b""
 
     def take_back(self, copy: EntryCopy) -> None:
         """Adopt what a call in another shard has changed about an account that it borrowed here."""

@@ -38,7 +38,6 @@ UNSEEN_AMOUNT: Final = 2**96
 """Stands in for a value of a mapping. Most are balances and allowances, and this much is enough for most calls."""
 
 _SMALL_SLOT: Final = bytes(24)
-"""The start of a slot that is a variable's position, and not a hash."""
 
 
 class KeysNeeded(QuarkparsecError):
@@ -91,6 +90,11 @@ class Missing:
         )
 
 
+def is_variable(slot: Slot) -> bool:
+    """Whether a slot is a variable's position, and not a hash, as that of an entry of a mapping is."""
+    return slot.startswith(_SMALL_SLOT)
+
+
 def was_stopped(lacking: Iterable[Need]) -> bool:
     """Whether a run that has lacked all this was stopped at MISSING_MAX."""
     return sum(not is_code(need.key) for need in lacking) > MISSING_MAX
@@ -130,5 +134,5 @@ class StaleCopies:
         """The word in a slot, or a guess if it has never been seen."""
         word = self._words.get(recipient + slot)
         if word is None:
-            return 0 if slot.startswith(_SMALL_SLOT) else UNSEEN_AMOUNT
+            return 0 if is_variable(slot) else UNSEEN_AMOUNT
         return int.from_bytes(word, "big")

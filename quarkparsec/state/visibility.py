@@ -5,8 +5,7 @@ also have entries of others, which are *foreign*:
 
 - A *reference* says where a contract lives, and what its code is. The home of a contract's address has one, so
   whoever looks for the contract finds it, and nobody can create another one there. Code never changes, so any shard
-  with a reference can run it. If it runs in its callers' shards (`account`, `spreading`), each shard that has called
-  the contract keeps one.
+  with a reference can run it. A shard that borrows a contract's code keeps one, too (`Journal.keep_codes`).
 - Of a user, only the nonce is left, so that no old transaction is accepted again.
 
 After a split, both halves have all entries. Those whose keys belong to the other half are visible only in this

@@ -154,6 +154,10 @@ class VisibleAccounts:
         """The shard key of an account with code."""
         return self._known(recipient).shard_key
 
+    def runs_with_caller(self, recipient: Recipient) -> bool:
+        """Whether the code of an account that the transaction has called is portable."""
+        return self._known(recipient).spread is Spread.STORAGE or is_portable(self.code(recipient))
+
     def storage(self, recipient: Recipient, slot: Slot) -> int:
         """The current word in a slot. Raises KeysNeeded."""
         if recipient == HISTORY_ADDRESS and self.history:
@@ -315,7 +319,23 @@ class VisibleAccounts:
             return b""
         return self.codes.get(row.code_hash) or self.source.code(row.code_hash) or b""
 
+    def _known_code(self, code_hash: Hash32) -> bytes:
+        code = self.codes.get(code_hash) or self._borrowed.codes.get(code_hash)
+        return code or self.source.code(code_hash) or b""
+
     # --- between shards
+
+    def code_without_reference(self, recipient: Recipient) -> bytes:
+        """The code of a borrowed contract, if this shard has it, but no reference to the contract. Else empty."""
+        contract = self._borrowed.contract(recipient)
+        if contract is None or self._row(recipient).exists:
+            return b""
+        code = self._known_code(contract.code_hash)
+        return code if delegate_of(code) is None else b""
+
+    def has_changed(self, key: bytes) -> bool:
+        """Whether a borrowed account, or a recipient ‖ slot of one, is different from what was lent."""
+        return self._borrowed.has_changed(key)
 
     def returned(self) -> tuple[EntryCopy, ...]:
         """What has changed about the entries of other shards since they were borrowed."""

@@ -27,8 +27,9 @@ and attempt or by their number, lane 3 by the version of the plan. No message ou
 from __future__ import annotations
 
 from enum import IntEnum
+from typing import Annotated, Final
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from quarkparsec.types import ShardId
 from quarkparsec.wire.amounts import AmountField
@@ -44,6 +45,9 @@ from quarkparsec.wire.epoch import CountField, Round
 from quarkparsec.wire.queries import DecodedFields
 
 Needs = tuple[Need, ...]
+
+ROUTE_OFFSETS_MAX: Final = 4
+"""The contracts by which a route tells calls apart: the tokens of a swap over three pools."""
 
 
 class Submitted(Struct, frozen=True, array_like=True):
@@ -64,6 +68,7 @@ class Submitted(Struct, frozen=True, array_like=True):
     fields: DecodedFields | None = None
     """The decoded fields of the transaction; None from release 0.3.0."""
     unpaid_ms: CountField = 0
+    usual_key: ShardKeyField | None = None
 
 
 class Submit(Struct, frozen=True, tag=True, array_like=True):
@@ -87,7 +92,7 @@ class Obstacle(IntEnum):
     """The transaction's runs have lacked something too often, or it hasn't finished in its turn."""
     SHARD_AWAY = 5
     ELSEWHERE = 6
-    """The transaction's contract has another key."""
+    """The transaction's contract has another key, or the contracts that it creates must get one."""
 
 
 class NotExecuted(Struct, frozen=True, array_like=True):
@@ -101,11 +106,19 @@ class NotExecuted(Struct, frozen=True, array_like=True):
     reason: str = ""
     """Why it is invalid, or why this node can't run it."""
     shard_key: ShardKeyField | None = None
-    """Where its contract is."""
+    """The key under which it must run."""
     misses: CountField = 0
     progress: CountField = 0
     """How many of the keys that were known before its turn it has used again in that turn."""
     unpaid_ms: CountField = 0
+
+
+class Route(Struct, frozen=True, array_like=True):
+    """Where a call should have run (shard.lanes.routes)."""
+
+    shard_key: ShardKeyField
+    offsets: Annotated[tuple[CountField, ...], Meta(max_length=ROUTE_OFFSETS_MAX)]
+    """Where its data names contracts that it has written."""
 
 
 class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
@@ -115,6 +128,8 @@ class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
     gas_left: CountField
     """The gas that is left in the block of the shard that has executed them."""
     refusals: tuple[NotExecuted, ...]
+    routes: tuple[tuple[CountField, Route], ...] = ()
+    """By their indexes, the executed transactions for which another shard would have been better."""
 
 
 class TryLock(Struct, frozen=True, tag=True, array_like=True):

@@ -7,7 +7,7 @@ from typing import Final
 
 import pytest
 
-from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.creation import PLACEMENT, create_address
 from quarkparsec.gateway.placement import Placement
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Address, Epoch, Recipient, ShardKey, home_key
@@ -72,6 +72,12 @@ def test_an_admitted_creations_location_is_remembered_until_it_is_in_a_block() -
     assert placement.keys_of(creation.hash) == (home_key(ALICE.recipient), KEY)
     placement.take(root_block(1, summary(0, Address(created, KEY)), summary(1)))
     assert key_and_code() == (home_key(created), False)
+
+
+def test_a_creation_gets_the_key_that_its_access_list_requests() -> None:
+    creation = ALICE.sign(0, None, data=b"\x00", listed=(PLACEMENT,), slots=(KEY.to_bytes(32),))
+    (submission,) = placement_at(0).submissions([creation], {}, 2)
+    assert submission.frame_key == KEY
 
 
 def test_an_unsigned_call_goes_to_its_contracts_current_location() -> None:

@@ -84,6 +84,14 @@ RELAY: Final = labelled(
 )
 """(target, data …): calls the target with the data and the value. Returns its answer plus the caller's balance."""
 
+ROUTER: Final = assemble(
+    """
+    32 CALLDATASIZE SUB 32 0 CALLDATACOPY
+    32 0 32 CALLDATASIZE SUB 0 CALLVALUE 0 CALLDATALOAD GAS CALL 32 0 LOG1
+    """
+)
+"""(target, data …): a relay without storage, so its calls can run where the target lives. Logs the answer."""
+
 BY_NONCE: Final = 1
 
 FACTORY: Final = labelled(

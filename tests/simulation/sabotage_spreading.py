@@ -23,9 +23,11 @@ def _omits_slots_of_parts(self: Journal, warm_before: Iterable[bytes]) -> dict[b
     return {key: lock_type for key, lock_type in found.items() if key not in self.spread_slots}
 
 
-def _keeps_references_without_the_flag(self: Journal, borrowed: tuple[EntryCopy, ...]) -> None:
+def _keeps_references_without_the_flag(
+    self: Journal, borrowed: tuple[EntryCopy, ...], **terms
+) -> None:
     new = [each.recipient for each in borrowed if not self._row(each.recipient).exists]
-    _KEEP_CODES(self, borrowed)
+    _KEEP_CODES(self, borrowed, **terms)
     for recipient in new:
         self._row(recipient).spread = Spread.NOTHING
 

@@ -46,15 +46,16 @@ class Wallet:
         chain_id: int = CHAIN_ID,
         authorizations: tuple[rlp.Item, ...] = (),
         listed: tuple[Recipient, ...] = (),
+        slots: tuple[bytes, ...] = (),
     ) -> Transaction:
-        """A signed and decoded transaction. `listed`: the accounts of its access list."""
+        """A signed and decoded transaction. `listed`: the accounts of its access list, each with `slots`."""
         scalars = map(rlp.scalar_bytes, (chain_id, nonce, tip, fee_cap, gas_limit))
         fields: list[rlp.Item] = [
             *scalars,
             to or b"",
             rlp.scalar_bytes(value),
             data,
-            [[each, []] for each in listed],
+            [[each, [*slots]] for each in listed],
         ]
         if authorizations:
             fields.append([*authorizations])

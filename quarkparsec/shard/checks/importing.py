@@ -98,6 +98,8 @@ class _Import:
         """The money of lane 3."""
         self._contracts: set[Recipient] = set()
         """What the present call has borrowed away from its home, and is taken for a contract."""
+        self._last: Due | None = None
+        """The transaction that has just run, until its new contracts are checked."""
 
     def run(self, given: GivenBlock) -> BuiltBlock:
         state, draft = self._state, self._draft
@@ -116,7 +118,9 @@ class _Import:
         sweep(draft, state)
         watch = partial(self._watch, loans.of_shard(state.shard_id, _refuse))
         for due in run_lanes(draft, block, watch, recovers=not self._is_development):
+            self._check_creations()
             self._check(due)
+            self._last = due
         LegAgreement(legs, {state.shard_id: self._sent}, state.shard_count).check(_refuse)
         self._take_credits(block.legs)
         built = build_block(state, draft, fees, self._opening)
@@ -127,6 +131,7 @@ class _Import:
         return built._replace(tickets=None)
 
     def _watch(self, loans: ShardLoans, journal: Journal, leg: TicketLeg | None) -> None:
+        self._check_creations()
         loans.watch(journal, leg)
         for copy in leg.returned if isinstance(leg, WriteSet) else ():
             account, before = account_of(copy), self._state.account(copy.recipient)
@@ -157,12 +162,19 @@ class _Import:
             return True
         if transaction.to is None:
             return transaction.to_key in (None, frame_key)
+        if draft.can_route(transaction):
+            return True
         contract = draft.journal.contract(transaction.to)
         if contract is None or not contract.has_code:
             return True
         # A reference to portable code may have come after the producer chose the key.
         is_open = draft.context.any_key and not draft.journal.owns(contract.shard_key)
         return is_open or draft.true_key(transaction, frame_key) == frame_key
+
+    def _check_creations(self) -> None:
+        last, self._last = self._last, None
+        if last is not None and self._draft.due_key(last.signed.transaction) is not None:
+            _blame(last, "created a contract under another key than its own")
 
     def _check_transfer(self, due: Due) -> None:
         transaction, frame_key, _ = due.signed

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.block_order import outline_of
+from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, TicketLeg
 from quarkparsec.chain.log import EMPTY_BLOOM, bloom
@@ -169,7 +170,7 @@ class BlockDraft:
     def rerouted(self, candidate: Candidate) -> Candidate:
         """The candidate with the right key, in case this shard knows better where its contract is."""
         key = self.true_key(candidate.transaction, candidate.frame_key)
-        if key == candidate.frame_key:
+        if key == candidate.frame_key or candidate.usual_key is not None:
             return candidate
         rerouted = replace(candidate, frame_key=key, runs_code=True)
         self.learn(rerouted)
@@ -197,6 +198,31 @@ class BlockDraft:
         if not self.journal.is_delegated(contract):
             self._contract_keys[to] = contract.shard_key
         return contract.shard_key
+
+    def can_route(self, transaction: Transaction) -> bool:
+        """Whether a transaction is a call that may run under any key, as long as it creates no contract."""
+        is_plain_call = transaction.to is not None and transaction.from_key is None
+        return is_plain_call and self.context.runs_anywhere
+
+    def due_key(
+        self, transaction: Transaction, usual_key: ShardKey | None = None
+    ) -> ShardKey | None:
+        """The key that the last run should have had, if it has created a contract under another one.
+
+        New contracts get the key of the frames, and where they live mustn't depend on a route. `usual_key`: the key
+        that the transaction had before it took one.
+        """
+        journal, to = self.journal, transaction.to
+        if not journal.newborn or to is None or not self.can_route(transaction):
+            return None
+        key = requested_key(transaction)
+        if key is None:
+            key = journal.frame_key if usual_key is None else usual_key
+            # Portable code runs in its caller's shard, but only once that shard knows it to be portable.
+            is_with_caller = key == transaction.origin_key and journal.runs_with_caller(to)
+            if not (is_with_caller or to in self.context.everywhere):
+                key = journal.key_of_code(to)
+        return None if key == journal.frame_key else key
 
     def defer(self, candidate: Candidate) -> None:
         """Leave a transaction to a later lane."""

@@ -11,7 +11,8 @@ which keys are resolved. When it is taken, a transaction is
   and so do the later ones of its sender, because nonces stay in order;
 - *invalid*: the runner refuses it. The pool drops it once the block is committed;
 - *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards;
-- *rerouted*, because its contract has another key than was known when it was sent, or has portable code;
+- *rerouted*, because its contract has another key than was known when it was sent, or has portable code, or
+  because similar calls have written in another shard (`routes`);
 - *given another place*, because it touched a key outside its label. It is rolled back, and runs again with a larger
   label. The later ones of its sender follow it. If it misses again, its label becomes the whole shard.
 
@@ -25,11 +26,13 @@ a replay needs neither numbers nor labels.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from typing import Final
 
 from msgspec.structs import replace
 
+from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault
@@ -58,11 +61,15 @@ from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
-from quarkparsec.types import Epoch, Hash32, Recipient, shard_of
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, shard_of
 
 STRAND_LENGTH: Final = 1_024
 """Transactions in lane 1 that share an executor and its messages. This many cost hardly more than one. All of them
 work on one journal in order anyway, and within a strand nothing waits for an account."""
+
+HOPS_MAX: Final = 4
+"""How often routes may change the destination of one sender's calls in a round. Each change waits for a whole batch,
+so its further calls go to their usual shard, where they share one."""
 
 IN_JOURNAL: Final = None
 """The timeline's value for every key: the real one is in the journal."""
@@ -122,11 +129,14 @@ class Taker:
         """By sender, the nonces of transactions that get another place."""
         self._missed: set[Hash32] = set()
         """Transactions that have touched keys outside their label once."""
+        self._hops: Final = Counter[Recipient]()
 
     def take(self, pooled: Pooled, _: Values) -> Ending:
         """Execute a transaction at its place. All keys of its label are resolved."""
         draft = self._draft
         candidate = draft.newest(pooled.candidate)
+        if candidate.usual_key is not None and self._has_failed_route(candidate):
+            candidate = self._pin(candidate, candidate.usual_key)
         transaction = candidate.transaction
         if transaction.sender in self._passed_over:
             return PASSED_OVER
@@ -141,15 +151,54 @@ class Taker:
             if ruling is Ruling.REFUSE:
                 draft.refuse(transaction, ALWAYS_FAILS)
             return self._pass_over(transaction)
+        return self._choose_key(candidate, pooled.label)
+
+    def _choose_key(self, candidate: Candidate, label: Label) -> Ending:
+        """Give a call the key of the shard that is to execute it, and go on."""
+        draft, transaction = self._draft, candidate.transaction
         to = transaction.to
         may_be_call = candidate.runs_code or self._is_here(candidate)
         if to is not None and may_be_call and draft.journal.runs_code(to):
-            if is_payment(pooled.label):
+            if is_payment(label):
                 return self._give_another_place(transaction, WHOLE_SHARD)
             candidate = draft.rerouted(candidate)
-            if self._will_borrow(candidate):
-                return self._defer(candidate)
-        return self._choose_lane(candidate, pooled.label)
+        elif not candidate.runs_code:
+            return self._choose_lane(candidate, label)
+        if candidate.usual_key is None and draft.can_route(transaction):
+            candidate = self._routed(candidate)
+        if self._will_borrow(candidate):
+            return self._defer(candidate)
+        return self._choose_lane(candidate, label)
+
+    def _routed(self, candidate: Candidate) -> Candidate:
+        """A call with the key that it requests for new contracts, or else with that of its route."""
+        transaction, router = candidate.transaction, self._lane_router
+        if transaction.access_list and (key := requested_key(transaction)) is not None:
+            return candidate.pinned(key)
+        key = self._hints.routes.key_of(transaction)
+        if key is None or candidate.keeps_missing or candidate.wants_turn:
+            return candidate
+        destination, earlier = (
+            router.shard_of_key(key),
+            self._draft.deferred.get(transaction.sender),
+        )
+        if earlier:
+            self._hops[transaction.sender] += router.destination_of(earlier[-1]) != destination
+            if self._hops[transaction.sender] > HOPS_MAX:
+                return candidate
+        if destination == router.destination_of(candidate) or destination not in router.present:
+            return candidate
+        return replace(candidate, frame_key=key, usual_key=candidate.frame_key, runs_code=True)
+
+    def _has_failed_route(self, candidate: Candidate) -> bool:
+        """Whether a call's route would make it wait for a turn, or for an absent shard."""
+        is_routed = candidate.frame_key != candidate.usual_key
+        return is_routed and (candidate.wants_turn or not self._lane_router.can_serve(candidate))
+
+    def _pin(self, candidate: Candidate, key: ShardKey) -> Candidate:
+        self._hints.routes.forget(candidate.transaction)
+        self._draft.learn(pinned := candidate.pinned(key))
+        return pinned
 
     def _line_up(self, candidate: Candidate, pooled: Pooled) -> NoEffect | None:
         """Note a transaction's rank, and ask for the turn of lane 2 or take it if it wants one.
@@ -212,6 +261,11 @@ class Taker:
         if beyond:
             return self._miss(candidate, outcome.gas_used, with_keys(label, beyond))
         if isinstance(outcome, Done):
+            if (key := draft.due_key(transaction, candidate.usual_key)) is not None:
+                draft.journal.rollback(0)
+                undone = candidate.abandoned(outcome.gas_used, took_ms=self._time.abandon_run())
+                self._pin(undone, key)
+                return self._pass_over(transaction)
             if not outcome.row_credits or self._can_send(outcome):
                 draft.include(transaction, candidate.frame_key, outcome)
                 return INCLUDED

@@ -48,8 +48,11 @@ class LaneRouter(NamedTuple):
 
     def elsewhere(self, needs: Iterable[Need]) -> tuple[Need, ...]:
         """What other present shards have. No transaction waits for an absent one because of a hint."""
-        others = self.present - {self.shard_id}
-        return tuple([need for need in needs if self.shard_of_key(need.shard_key) in others])
+        return tuple([need for need in needs if self.is_other(self.shard_of_key(need.shard_key))])
+
+    def is_other(self, shard_id: ShardId) -> bool:
+        """Whether a shard is present, and isn't this one."""
+        return shard_id != self.shard_id and shard_id in self.present
 
     def is_local(self, candidate: Candidate) -> bool:
         """Whether lane 1 can try the transaction."""

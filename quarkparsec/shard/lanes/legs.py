@@ -79,7 +79,7 @@ def can_share_call(draft: BlockDraft, transaction: Transaction) -> bool:
 
 def end_call(draft: BlockDraft, call: Call) -> None:
     """Record the leg of the transactions that were included last. The journal still says what they have returned."""
-    draft.journal.keep_codes(call.borrowed)
+    draft.journal.keep_codes(call.borrowed, refers_to_all=draft.context.runs_anywhere)
     draft.ticket_legs.append(call)
 
 

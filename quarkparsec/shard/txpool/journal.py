@@ -193,7 +193,7 @@ def _saved(waiting: Waiting, clock_ahead_ms: int) -> _Saved:
         waiting.hash,
         candidate.transaction.raw,
         candidate.transaction.sender,
-        candidate.frame_key,
+        candidate.lasting_key,
         candidate.runs_code,
         waiting.arrived_ms + clock_ahead_ms,
         waiting.replaced,

@@ -11,7 +11,7 @@ from itertools import permutations
 import rlp
 
 from cluster.commands.loadtest import token
-from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.creation import PLACEMENT, create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
 from quarkparsec.runners.evm.instructions import opcodes as op
@@ -157,7 +157,7 @@ class Load:
         """Let every sender swap, until a block lists the swaps of several shards in turn. Returns that block."""
 
         def swap():
-            self._send([self._swap(sender) for sender in self._senders])
+            self._send([self._swap(sender, at_home=True) for sender in self._senders])
             numbers = sorted({int(receipt["blockNumber"], 16) for receipt in self.settle()})
             blocks = (Shown.read(self.rpc, number) for number in numbers)
             return next((shown for shown in blocks if shown.is_interleaved), None)
@@ -199,10 +199,10 @@ class Load:
         to, data = self._dice.choice(self._targets), self._generator.data()
         return self._sign(sender, to, data, 150_000, self._dice.choice((0, 5)))
 
-    def _swap(self, sender):
+    def _swap(self, sender, *, at_home=False):
         used = self._dice.choice(self.exchanges)
         data = used.swap_call(0, self._dice.randint(10**15, 10**16))
-        return self._sign(sender, used.router, data, exchange.SWAP_GAS)
+        return self._sign(sender, used.router, data, exchange.SWAP_GAS, at_home=at_home)
 
     def _token_transfer(self, sender):
         """Whether the sender has enough depends on the transfers before it."""
@@ -232,7 +232,7 @@ class Load:
     def _sign(
         self, sender, to, data=b"", gas=21_000, value=0, authorizations=None, *, at_home=False
     ):
-        """A transaction of a random type. `at_home`: a creation stays in its sender's shard, whatever it mentions."""
+        """A transaction of a random type. `at_home`: it runs in its sender's shard, whatever it mentions or writes."""
         kind = 4 if authorizations else self._dice.choice((1 if at_home else 0, 1, 2, 2))
         prices = [FEE_CAP] if kind < 2 else [self._dice.randint(0, 10**9), FEE_CAP]
         fields = [sender.nonce, *prices, gas, to, value, data]
@@ -241,7 +241,10 @@ class Load:
             parity, r, s = sender.signature(rlp.encode([*fields, self._chain_id, 0, 0]))
             return rlp.encode([*fields, 2 * self._chain_id + 35 + parity, r, s])
         listed = [[to, [bytes(32)]]] if kind == 1 and to and gas > 21_000 else []
-        listed += [[sender.address, []]] if at_home else []
+        if at_home:
+            listed += [
+                [PLACEMENT, [sender.address.rjust(32, b"\0")]] if to else [sender.address, []]
+            ]
         listed += [[SPREAD_ADDRESS, []]] if at_home and sender in self._asking else []
         fields = [self._chain_id, *fields, listed, *([authorizations] if authorizations else [])]
         prefix = bytes((kind,))

@@ -5,7 +5,7 @@ from functools import cache
 from msgspec.structs import replace
 
 from quarkparsec.chain.chain_ids import key_chain_id
-from quarkparsec.chain.creation import create2_address, create_address
+from quarkparsec.chain.creation import PLACEMENT, create2_address, create_address
 from quarkparsec.chain.genesis import sum_up
 from quarkparsec.chain.rows import row_of
 from quarkparsec.runners.lua.machine import PREFIX
@@ -16,7 +16,7 @@ from quarkparsec.state.spreading import part_of
 from quarkparsec.types import home_key
 from tests.runners.assembler import assemble
 from tests.simulation.clusters.node import address_of
-from tests.simulation.contracts import CHILD, words
+from tests.simulation.contracts import CHILD, ROUTER, words
 from tests.simulation.lockstep.cluster import Cluster, new_disks
 from tests.simulation.scenery import WALLETS_PER_SHARD, factory_of, genesis_of, ledger_of, relay_of
 from tests.simulation.tokens import SOURCE, order
@@ -27,6 +27,8 @@ GOLD = b"\x60" * 16 + bytes(4)
 """A token in Lua."""
 TABLE = b"\x5b" * 16 + bytes(4)
 """(slot, word): a spread contract that stores the word."""
+ENTRANCE = b"\xe7" * 16 + bytes(4)
+"""A router in shard 0."""
 
 
 def user(shard_id, index=0):
@@ -49,7 +51,7 @@ def _child(salt):
 
 
 OLD_SLOT, NEW_SLOT, FLEETING_SLOT, SHARED_SLOT, *_ = _slots_in(2)
-FUNDED_SALT, TAKEN_SALT, FREE_SALT, *_ = _salts_for(2)
+FUNDED_SALT, TAKEN_SALT, FREE_SALT, PLACED_SALT, ROUTED_SALT, *_ = _salts_for(2)
 
 
 @cache
@@ -61,6 +63,7 @@ def genesis_with(shard_count):
     more = {
         GOLD: GenesisEntry(0, 1, 0, PREFIX + SOURCE, {}),
         TABLE: GenesisEntry(0, 1, 0, stores, {}, Spread.STORAGE),
+        ENTRANCE: GenesisEntry(0, 1, 0, ROUTER, {}),
         funded: GenesisEntry(home_key(funded), 0, 5, b"", {}),
         taken: GenesisEntry(home_key(taken), 0, 5, b"", {words(1): 1}),
     }
@@ -134,13 +137,22 @@ def _scenes(clients):
     yield ("a delegation", [call(user(1), relay_of(1), to_delegate, authorizations=(permission,))])
     named = call(user(1, 1), relay_of(2), far, key=home_key(user(1, 1).recipient))
     yield "a named key", [named]
+    for name in ("a call through a router", "a routed call", "a call on a reference"):
+        yield name, [call(user(3), ENTRANCE, far)]
+    yield (
+        "a creation off its route",
+        [call(user(3), ENTRANCE, words(factory_of(1), ROUTED_SALT, 1))],
+    )
+    request = {"listed": (PLACEMENT,), "slots": (words(7),)}
+    yield "a requested key", [call(user(1), factory_of(1), words(PLACED_SALT, 1), **request)]
 
 
 class Scene:
-    """One honest block, and a follower's disks before it."""
+    """One honest block, and the disks of its producer and of a follower before it."""
 
     def __init__(self, producer, follower, candidates):
         self.genesis, self.candidates = producer.genesis, candidates
+        self.producer_disks = {name: disk.snapshot() for name, disk in producer.disks.items()}
         producer.send(candidates)
         last = producer.chain.head_number()  # a turn is asked for in the block before
         assert len(producer.results(last)) == len(candidates)

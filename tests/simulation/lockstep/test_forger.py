@@ -110,6 +110,34 @@ def test_a_lie_is_proved_although_another_shard_fails_on_the_block(monkeypatch, 
         verdict(scene.block)
 
 
+def test_the_scenes_of_a_router_run_in_the_shards_that_their_names_say():
+    names = (
+        "a call through a router",
+        "a routed call",
+        "a creation off its route",
+        "a requested key",
+    )
+    keys = [
+        [each.frame_key for body in epoch_of(scenes()[name]).bodies for each in body.entries]
+        for name in names
+    ]
+    assert keys == [[0], [2], [0], [7]]
+
+
+@pytest.mark.parametrize(
+    ("name", "verdict"), [("a batch", "harmless"), ("a free address", "evidence")]
+)
+def test_a_producer_may_move_a_call_to_another_shard_unless_it_creates(monkeypatch, name, verdict):
+    scene = scenes()[name]
+    with monkeypatch.context() as patch:
+        patch.setattr(BlockDraft, "due_key", lambda *_: None)
+        producer = Cluster(scene.genesis, scene.producer_disks)
+        producer.send([each.pinned(3) for each in scene.candidates])
+    number = scene.block.root.number
+    assert {entry.frame_key for entry, _ in producer.results(number)} == {3}
+    assert Court(scene).verdict(producer.block(number)) == verdict
+
+
 def test_a_new_field_is_forged_by_itself():
     class Part(NamedTuple):
         height: int
@@ -174,8 +202,14 @@ PLANTS = {
         FALSE_STATE,
     ),
     "any key of the shard will do": (
-        (importing._Import, "_may_choose_key", _skip),
+        (importing._Import, "_check_creations", _skip),
         "a free address",
+        "frame_key",
+        FALSE_STATE,
+    ),
+    "a requested key isn't checked": (
+        (importing._Import, "_check_creations", _skip),
+        "a requested key",
         "frame_key",
         FALSE_STATE,
     ),

@@ -293,7 +293,8 @@ class Batcher:
         for each in [each for each in self._open if each not in waiting]:
             if all(agent.stage is AgentStage.FINISHED for agent in each.commits):
                 refusals = tuple([task.refusal for task in each.tasks if task.refusal is not None])
-                answer = SubmitResponse(each.number, self._draft.gas_left, refusals)
+                routes = tuple([(task.index, task.route) for task in each.tasks if task.route])
+                answer = SubmitResponse(each.number, self._draft.gas_left, refusals, routes)
                 self._answers[each.source, each.number] = answer
                 self._open.remove(each)
                 said.append((each.source, answer))

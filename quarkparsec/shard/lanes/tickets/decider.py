@@ -20,7 +20,7 @@ In the lane's serial order, a transaction comes after everything that any of its
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from itertools import chain
 from typing import Final
@@ -37,13 +37,17 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import can_share_call, end_call, include_in_call, run_in_call
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
+from quarkparsec.shard.lanes.routes import better_route
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.task import Task
-from quarkparsec.types import LockType
-from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_code
+from quarkparsec.types import LockType, Recipient
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_code, is_slot
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
+
+REFERENCES_MAX: Final = 8
+"""Codes that a block carries although its shard has them, so that their contracts get references."""
 
 
 class Decision(Enum):
@@ -81,6 +85,7 @@ class Decider:
         self._take_number: Final = take_number
         self._has_recorded_preimages = False
         """Whether a run of this round has recorded its KECCAK inputs. One is enough, because such a run is slow."""
+        self._referred: Final[set[Recipient]] = set()
         self._call: Call | None = None
         """The position and the ticket of the call that the next transaction joins."""
 
@@ -129,6 +134,8 @@ class Decider:
 
     def _reroute(self, task: Task) -> bool:
         """Refuse a transaction whose contract has another key. Returns whether it has."""
+        if task.submitted.usual_key is not None:
+            return False
         key = self._draft.true_key(task.transaction, task.submitted.frame_key)
         if key != task.submitted.frame_key:
             task.refuse(Obstacle.ELSEWHERE, key=key)
@@ -176,10 +183,16 @@ class Decider:
             )
             return Decision.REFUSED
         lacking = self._lacking(outcome, loan) if isinstance(outcome, Done) else outcome.needs
-        if isinstance(outcome, Done) and not lacking:
-            return self._judge(task, ticket, loan, outcome, wounds)
+        due_key = None
+        if isinstance(outcome, Done):
+            due_key = self._draft.due_key(task.transaction, task.submitted.usual_key)
+            if due_key is None and not lacking:
+                return self._judge(task, ticket, loan, outcome, wounds)
         self._draft.journal.rollback(0)
         task.unpaid_ms += self._time.abandon_run(is_repeated=task.is_likely_unpaid)
+        if due_key is not None:
+            task.refuse(Obstacle.ELSEWHERE, key=due_key)
+            return Decision.REFUSED
         # Callers of a popular contract change what the next one needs. That needs no turn: each will be first once.
         misses = misses_of(outcome.gas_used, lacking, task.misses)
         if is_first or not task.has_missed:
@@ -220,9 +233,8 @@ class Decider:
             if not self._lane_router.can_reach(credited):
                 return credited
         journal = self._draft.journal
-        if loan.may_write(chain(journal.touched, journal.originals)):
-            return ()
-        return loan.unlocked(journal.returned())  # it may have written what was there
+        written = loan.read_only(chain(journal.touched, journal.originals))
+        return loan.unlocked(journal.returned()) if any(map(journal.has_changed, written)) else ()
 
     def _after_miss(self, task: Task, *, is_costly: bool) -> None:
         """Refuse a transaction of a batch, unless the next batch should try it again."""
@@ -258,9 +270,31 @@ class Decider:
         locks.use_position()
         include_in_call(self._draft, transaction, done)
         self._learn(task, loan)
+        if done.status:
+            self._find_route(task, loan)
         loan.keep()
         task.is_executed = True
         return Decision.EXECUTED
+
+    def _find_route(self, task: Task, loan: Loan) -> None:
+        """Note where a call should have run, if it has written to other shards, or a route has made it miss."""
+        transaction, journal, usual_key = (
+            task.transaction,
+            self._draft.journal,
+            task.submitted.usual_key,
+        )
+        if usual_key == journal.frame_key or journal.newborn or transaction.to is None:
+            return
+        may_be_wrong = loan.has_lent(journal.originals) or (
+            task.has_missed and usual_key is not None
+        )
+        if (
+            may_be_wrong
+            and self._draft.can_route(transaction)
+            and not journal.runs_with_caller(transaction.to)
+        ):
+            key = journal.frame_key if usual_key is None else usual_key
+            task.route = better_route(journal, transaction, key, self._lane_router.shard_count)
 
     def _learn(self, task: Task, loan: Loan) -> None:
         """Correct the hint for the sender's next call, unless it has just been good enough."""
@@ -271,12 +305,35 @@ class Decider:
             if journal.spread_slots or has_borrowed == bool(self._hints.of(transaction)):
                 return
         accessed, parts = self._accessed_by(transaction), journal.used_parts()
+        # What a call puts back as it was, such as a guard against reentrancy, can be shared with other tickets.
+        changed = {
+            key: lock
+            for key, lock in accessed.items()
+            if lock is LockType.WRITE and journal.has_changed(key)
+        }
         needs = [
             need
-            for need in loan.used(accessed, accessed)
+            for need in loan.used(accessed, changed)
             if need.recipient not in parts and self._will_be_needed(need, transaction)
         ]
-        self._hints.learn(transaction, tuple(needs))
+        self._hints.learn(transaction, self._keep_references(needs, loan))
+
+    def _keep_references(self, needs: Sequence[Need], loan: Loan) -> Needs:
+        """Let this shard keep references to the contracts of which a call has only needed the code. Returns the other
+        needs."""
+        journal, referred = self._draft.journal, set[bytes]()
+        with_state = {need.recipient for need in needs if is_slot(need.key)} | journal.touched
+        for need in needs if self._draft.context.runs_anywhere else ():
+            has_room = len(self._referred) < REFERENCES_MAX or need.recipient in self._referred
+            if (
+                has_room
+                and need.recipient not in with_state
+                and (code := journal.code_without_reference(need.recipient))
+            ):
+                loan.add_code(need.recipient, code)
+                self._referred.add(need.recipient)
+                referred.add(need.key)
+        return tuple([need for need in needs if need.key not in referred])
 
     def _will_be_needed(self, need: Need, transaction: Transaction) -> bool:
         """Whether a need belongs in a hint. The sender is known anyway, and a new contract and all code stay here."""

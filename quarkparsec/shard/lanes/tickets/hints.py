@@ -18,6 +18,7 @@ from quarkparsec.cache import Cache
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.prediction import Called, predictor
 from quarkparsec.shard.candidate import Kind, kind_of
+from quarkparsec.shard.lanes.routes import Routes, function_of
 from quarkparsec.state.missing import StaleCopies
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Hash32, LockType, Recipient, Slot, home_key
@@ -33,8 +34,6 @@ HINT_NEEDS_MAX: Final = 64
 FUNCTIONS_MAX: Final = 64
 """Functions of spread contracts for which a shard has formulas."""
 
-_SELECTOR_BYTES: Final = 4
-
 
 class _Formulas(NamedTuple):
     """The slots of spread contracts that a function uses."""
@@ -46,10 +45,11 @@ class _Formulas(NamedTuple):
 
 
 class Hints:
-    """The hints of one shard, its stale copies, and the round-trip times that it has measured."""
+    """The hints of one shard, its stale copies, its routes, and the round-trip times that it has measured."""
 
     def __init__(self) -> None:
         self.stale: Final = StaleCopies()
+        self.routes: Final = Routes()
         self.round_trips: Final = RoundTrips()
         self._hints: Final[Cache[bytes, tuple[Needs, Needs]]] = Cache(HINTS_MAX)
         """What the last call needed, and that together with what the one before needed: buying and selling differ."""
@@ -66,20 +66,20 @@ class Hints:
         if transaction.to not in self._targets:
             return ()
         found = self._hints.get(_call(transaction))
-        formulas = self._formulas.get(_function_of(transaction))
+        formulas = self._formulas.get(function_of(transaction))
         last = () if found is None else found[1]
         return last if formulas is None else last + _predict(formulas, transaction)
 
     def doubt_formulas(self, transaction: Transaction) -> None:
         """Note that a run has lacked slots of a spread contract, so its function's formulas are missing or wrong."""
-        self._doubted.put(_function_of(transaction), True)
+        self._doubted.put(function_of(transaction), True)
 
     def wants_preimages(self, transaction: Transaction) -> bool:
         """Whether a run should record its KECCAK inputs, for `learn_formulas`.
 
         Recording needs the plain interpreter, which is too slow for a heavy transaction.
         """
-        is_doubted = self._doubted.get(_function_of(transaction)) is not None
+        is_doubted = self._doubted.get(function_of(transaction)) is not None
         return is_doubted and kind_of(transaction) is not Kind.HEAVY
 
     def learn_formulas(
@@ -87,7 +87,7 @@ class Hints:
     ) -> None:
         """Find a function's formulas, from the slots (contract ‖ slot) that a call has used and what it has
         hashed."""
-        function = _function_of(transaction)
+        function = function_of(transaction)
         self._doubted.pop(function)
         if 0 < len(used) <= HINT_NEEDS_MAX:
             self._add_target(transaction)
@@ -117,13 +117,8 @@ class Hints:
         self._targets.add(transaction.to)
 
 
-def _function_of(transaction: Transaction) -> bytes:
-    """The contract and the selector."""
-    return (transaction.to or b"") + transaction.data[:_SELECTOR_BYTES]
-
-
 def _call(transaction: Transaction) -> bytes:
-    return transaction.sender + _function_of(transaction)
+    return transaction.sender + function_of(transaction)
 
 
 def _predict(formulas: _Formulas, transaction: Transaction) -> Needs:

@@ -58,7 +58,7 @@ class TicketLane:
         self._turn: Final = Turn(
             draft, lane_router, broker, participant.locks, decider, time, lane_ms
         )
-        self._submitter: Final = Submitter(draft, lane_router, lane_ms)
+        self._submitter: Final = Submitter(draft, lane_router, lane_ms, hints.routes)
         self._now_ms = 0
 
     @property

@@ -142,9 +142,14 @@ class Loan:
         keys = dict.fromkeys([*own, *[key[:RECIPIENT_BYTES] for key in shared], *shared])
         return tuple([Need(key, taken[key].shard_key, locks.get(key, _READ)) for key in keys])
 
-    def may_write(self, keys: Iterable[bytes]) -> bool:
-        """Whether none of these keys is locked only for reading."""
-        return self._read_only.isdisjoint(keys)
+    def add_code(self, recipient: Recipient, code: bytes) -> None:
+        """Let the call's leg have the code of an account that it has taken, although the shard knows that code."""
+        self._taken[recipient].code = code
+        self.code(recipient)
+
+    def read_only(self, keys: Iterable[bytes]) -> set[bytes]:
+        """Which of these keys are locked only for reading."""
+        return self._read_only.intersection(keys)
 
     def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
         """What the call has changed without a lock for writing."""
@@ -264,10 +269,11 @@ class Wanted:
         """What to lock in each other shard that is present. A copy always has its account, so that is locked, too."""
         router, places = self._lane_router, self._places
         lenders = {recipient: router.shard_of_key(key) for recipient, key in places.items()}
-        found: dict[ShardId, list[Need]] = {shard: [] for shard in sorted(router.present)}
+        found: dict[ShardId, list[Need]] = {
+            shard: [] for shard in sorted(set(lenders.values())) if router.is_other(shard)
+        }
         for key, lock_type in sorted((dict.fromkeys(places, _READ) | self._locks).items()):
             recipient = Recipient(key[:RECIPIENT_BYTES])
             if (needs := found.get(lenders[recipient])) is not None:
                 needs.append(Need(key, places[recipient], lock_type))
-        del found[router.shard_id]
-        return {shard: tuple(needs) for shard, needs in found.items() if needs}
+        return {shard: tuple(needs) for shard, needs in found.items()}

@@ -28,7 +28,8 @@ from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
 from quarkparsec.shard.candidate import MISSES_MAX, Candidate, Kind, kind_of
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.types import Recipient, ShardId
+from quarkparsec.shard.lanes.routes import Routes
+from quarkparsec.types import Recipient, ShardId, ShardKey
 from quarkparsec.wire.lanes import (
     NotExecuted,
     Obstacle,
@@ -67,7 +68,10 @@ class _Sent:
 class Submitter:
     """The submissions of one shard in a round."""
 
-    def __init__(self, draft: BlockDraft, lane_router: LaneRouter, lane_ms: int) -> None:
+    def __init__(
+        self, draft: BlockDraft, lane_router: LaneRouter, lane_ms: int, routes: Routes
+    ) -> None:
+        self._routes: Final = routes
         self._draft: Final = draft
         self._lane_router: Final = lane_router
         self._lane_ms: Final = lane_ms
@@ -142,6 +146,8 @@ class Submitter:
                 if index not in refused
             ]
         )
+        for index, route in answer.routes:
+            self._routes.learn(sent.candidates[index].transaction, route)
         for refusal in answer.refusals:
             self._put_off(source, sent, refusal)
         for sender in dict.fromkeys([each.transaction.sender for each in sent.candidates]):
@@ -226,6 +232,7 @@ class Submitter:
             misses=candidate.misses,
             fields=fields_of(transaction),
             unpaid_ms=candidate.unpaid_ms,
+            usual_key=candidate.usual_key,
         )
 
     def _put_off(self, source: ShardId, sent: _Sent, refusal: NotExecuted) -> None:
@@ -253,7 +260,7 @@ class Submitter:
         elif obstacle is Obstacle.SHARD_AWAY:
             draft.stuck.add(transaction.hash)
         elif refusal.shard_key is not None:
-            known = replace(known, frame_key=refusal.shard_key, runs_code=True)
+            known = self._with_key(known, refusal.shard_key)
         is_dropped = known.setbacks >= SETBACKS_MAX
         ending = TicketEnding.DROPPED if is_dropped else _ENDINGS.get(obstacle, TicketEnding.LATER)
         draft.tickets.endings[ending] += 1
@@ -261,6 +268,13 @@ class Submitter:
             draft.refuse(transaction, refusal.reason or ALWAYS_NEW)
         elif known != candidate:
             draft.learn(known)
+
+    def _with_key(self, candidate: Candidate, key: ShardKey) -> Candidate:
+        """The candidate with the key that its destination has named. That ends its route, if it has taken one."""
+        if candidate.usual_key is None:
+            return replace(candidate, frame_key=key, runs_code=True)
+        self._routes.forget(candidate.transaction)
+        return candidate.pinned(key)
 
 
 def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> list[Recipient]:

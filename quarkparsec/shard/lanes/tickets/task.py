@@ -9,7 +9,7 @@ from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.shard.candidate import REPEATED_MISSES, Kind, kind_by_gas
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
-from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Submitted
+from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Route, Submitted
 
 _NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
 """What every run accesses. So none begins while a turn has locked the shard."""
@@ -46,6 +46,8 @@ class Task:
         self.unpaid_ms = submitted.unpaid_ms
         """The time that its abandoned runs and its turns have taken, those of earlier epochs included."""
         self.is_executed = False
+        self.route: Route | None = None
+        """Where it should have been executed, if not here."""
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
 

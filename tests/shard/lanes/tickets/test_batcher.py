@@ -187,9 +187,10 @@ def pair_of(token: Recipient) -> bytes:
 def test_a_swap_over_three_shards_runs_twice_for_a_new_sender_and_then_once(
     runs: Counter[bytes], home: int
 ) -> None:
-    """Only the pair's storage says which token it calls."""
+    """Only the pair's storage says which token it calls. The exchange counts, so the swaps stay in its shard."""
     pair, first, new = contract_at(1), PEOPLE[3][1], PEOPLE[home][0]
-    shards = Neighbours({EXCHANGE: calling(pair), pair: pair_of(TOKEN), TOKEN: LEDGER})
+    counting = assemble("9 SLOAD 1 ADD 9 SSTORE") + calling(pair)
+    shards = Neighbours({EXCHANGE: counting, pair: pair_of(TOKEN), TOKEN: LEDGER})
     shards.run(sign(first, 0, pair, data=b"open"))
     shards.run(sign(first, 1, EXCHANGE))
     swaps = [sign(new, nonce, EXCHANGE) for nonce in range(3)]

@@ -27,5 +27,5 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
     draft = BlockDraft(shards.states[0].journal(), shards.context())
     router = LaneRouter(ShardId(0), 4, frozenset(shards.states))
     run_in_shard(draft, offered, router, BlockTime(), Hints())
-    ((_, item),) = Submitter(draft, router, 200).submit(0)
+    ((_, item),) = Submitter(draft, router, 200, Hints().routes).submit(0)
     assert [each.unpaid_ms for each in item.transactions] == [1, 4, 3, 5, 2, 0]

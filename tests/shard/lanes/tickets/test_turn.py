@@ -189,7 +189,7 @@ def test_the_turn_goes_by_rank_and_then_by_arrival_whatever_others_pay(old_place
     draft = BlockDraft(shards.states[0].journal(), shards.context())
     draft.has_turn, router = True, LaneRouter(ShardId(0), 4, frozenset(shards.states))
     run_in_shard(draft, by_tip, router, BlockTime(), Hints())
-    submitter = Submitter(draft, router, 200)
+    submitter = Submitter(draft, router, 200, Hints().routes)
     ((destination, item),) = submitter.submit(0)
     assert (destination, item.is_turn) == (2, False)
     submitter.hear(destination, lanes.SubmitResponse(item.number, 0, ()))

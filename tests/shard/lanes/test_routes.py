@@ -1,0 +1,178 @@
+"""Calls through a router run where they write, and new contracts live where they would without routes."""
+
+import pytest
+from msgspec.structs import replace
+
+from quarkparsec.chain.creation import PLACEMENT, create2_address
+from quarkparsec.shard.candidate import MISSES_MAX
+from quarkparsec.shard.lanes.in_shard import HOPS_MAX
+from quarkparsec.shard.lanes.routes import LEFT_BEHIND_MAX
+from quarkparsec.types import LockType, home_key
+from quarkparsec.wire.lanes import TryLock
+from tests.runners.assembler import assemble
+from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign
+from tests.shard.programs import COUNTER
+from tests.simulation.contracts import CHILD, FACTORY, ROUTER, words
+
+ENTRANCE, MAKER = contract_at(0), contract_at(1, 3)
+MARKETS = [contract_at(shard, 2) for shard in range(4)]
+ALICE, BOB, CAROL = PEOPLE[2]
+
+
+def exchange(before="", more=(), **terms):
+    """A market in each shard, and a router in shard 0 that runs `before` first."""
+    contracts = {ENTRANCE: assemble(before) + ROUTER, MAKER: FACTORY}
+    return Neighbours(contracts | dict.fromkeys(MARKETS, COUNTER) | dict(more), **terms)
+
+
+def order(shards, sender, *arguments, to=ENTRANCE, **fields):
+    return sign(sender, shards.nonce(sender.recipient), to, data=words(*arguments), **fields)
+
+
+def shard_that_runs(shards, call, **terms):
+    settled = shards.run(call, **terms)
+    if not settled.places(call):
+        settled = shards.run(*settled.learned, **terms)
+    assert settled.done(call).receipt.status == 1
+    return settled.done(call).shard_id
+
+
+def trade(shards, sender, market, **fields):
+    return shard_that_runs(shards, order(shards, sender, MARKETS[market], **fields))
+
+
+def locks_in(settled):
+    items = [item for message in settled.network.delivered for item in message.items]
+    return {
+        need.key: need.lock_type for it in items if isinstance(it, TryLock) for need in it.needs
+    }
+
+
+def test_a_call_runs_at_its_market_once_any_sender_of_its_shard_has_traded_there():
+    shards = exchange()
+    assert [trade(shards, ALICE, 1), trade(shards, BOB, 3)] == [0, 0]
+    assert [trade(shards, CAROL, market) for market in (1, 3, 1)] == [1, 3, 1]
+    assert [shards.slot(each, 0) for each in MARKETS] == [0, 3, 0, 2]
+
+
+def test_a_market_that_the_data_does_not_name_is_remembered_by_sender():
+    by_number = assemble(f"0 0 0 0 0 0x{MARKETS[0].hex()} 0 CALLDATALOAD ADD GAS CALL")
+    shards = exchange(more={ENTRANCE: by_number})
+    numbers = 3, 3, 1, 1, 0, 0
+    ran = [shard_that_runs(shards, order(shards, ALICE, each)) for each in numbers]
+    assert ran == [0, 3, 3, 1, 1, 0]
+
+
+@pytest.mark.parametrize("twin", [{}, {contract_at(2, 9): ROUTER}], ids=["new code", "known code"])
+def test_a_router_is_borrowed_once_and_then_its_shard_may_be_away(twin):
+    shards = exchange(more=twin)
+    assert [trade(shards, ALICE, 2) for _ in range(2)] == [0, 2]
+    call = order(shards, ALICE, MARKETS[2])
+    settled = shards.run(call, present=(1, 2))
+    assert (settled.done(call).shard_id, settled.network.delivered) == (2, [])
+
+
+def test_an_account_that_delegates_gets_no_reference_because_its_code_can_change():
+    shards, owner = exchange(), PEOPLE[3][0]
+    for nonce, delegate in enumerate((MARKETS[1], MAKER)):
+        permission = owner.authorize(delegate, nonce)
+        shards.run(order(shards, PEOPLE[3][1], to=MARKETS[3], authorizations=(permission,)))
+        shard_that_runs(shards, order(shards, ALICE, owner.recipient))
+    assert [shards.account(owner.recipient, each) for each in range(3)] == [None] * 3
+    assert shards.slot(owner.recipient, 0) == 1
+    assert shards.slot(owner.recipient, 1), "the second code has run"
+
+
+def test_what_a_router_puts_back_is_locked_only_for_reading():
+    shards = exchange("2 5 SSTORE 0 5 SSTORE")
+    assert [trade(shards, ALICE, 2, value=9) for _ in range(2)] == [0, 2]
+    locks = locks_in(shards.run(order(shards, ALICE, MARKETS[2], value=9)))
+    assert locks == dict.fromkeys((ENTRANCE, ENTRANCE + words(5)), LockType.READ)
+    assert shards.slot(MARKETS[2], 0) == 3
+
+
+@pytest.mark.parametrize(
+    ("before", "shard"),
+    [
+        ("0 SLOAD 1 ADD 0 SSTORE", 0),
+        ("CALLER SLOAD 1 ADD CALLER SSTORE", 3),
+        (" ".join(f"{slot} SLOAD POP" for slot in range(LEFT_BEHIND_MAX + 1)), 0),
+        ("0 SLOAD POP", 3),
+    ],
+    ids=["counts all calls", "counts by caller", "reads much", "reads little"],
+)
+def test_calls_stay_with_a_router_whose_state_would_be_costly_to_borrow(before, shard):
+    shards = exchange(before)
+    assert [trade(shards, ALICE, 3) for _ in range(3)] == [0, shard, shard]
+
+
+@pytest.mark.parametrize("terms", [{"any_key": False}, {"revision": 1}], ids=str)
+def test_other_rules_have_no_routes_no_references_and_no_requested_keys(terms):
+    shards = exchange()
+    shards.context = lambda: Neighbours.context(shards)._replace(**terms)
+    assert [trade(shards, ALICE, 3) for _ in range(2)] == [0, 0]
+    assert shards.account(MARKETS[3], 0) is None
+    call = order(shards, ALICE, 7, to=MAKER, listed=(PLACEMENT,), slots=(words(3),))
+    assert shard_that_runs(shards, call) == 1
+
+
+def test_no_call_waits_for_an_absent_shard_because_of_a_route():
+    shards = exchange()
+    trade(shards, ALICE, 3)
+    assert shard_that_runs(shards, order(shards, ALICE, MARKETS[1]), present=(0, 1, 2)) == 0
+
+
+@pytest.mark.parametrize(("misses", "present"), [(MISSES_MAX, range(4)), (1, range(3))])
+def test_a_waiting_call_leaves_a_route_that_needs_a_turn_or_an_absent_shard(misses, present):
+    shards = exchange()
+    call = order(shards, ALICE, MARKETS[0])
+    routed = replace(shards.candidate(call), frame_key=3, usual_key=0, misses=misses)
+    assert shards.run(routed, present=present).done(call).shard_id == 0
+
+
+def test_a_sender_that_keeps_changing_markets_gets_one_batch_at_the_router():
+    shards = exchange()
+    trade(shards, ALICE, 1)
+    trade(shards, BOB, 3)
+    markets = [1, 3] * 10
+    calls = [sign(CAROL, at, ENTRANCE, data=words(MARKETS[it])) for at, it in enumerate(markets)]
+    settled = shards.run(*calls)
+    routed = markets[: HOPS_MAX + 1]
+    assert [settled.done(each).shard_id for each in calls] == routed + [0] * (20 - len(routed))
+
+
+# --- new contracts
+
+
+@pytest.mark.parametrize("market", [2, 3], ids=["lane 1", "lane 2"])
+def test_a_contract_gets_the_key_of_the_router_although_its_creation_had_a_route(market):
+    maker = contract_at(market, 3)
+    shards = exchange(more={maker: FACTORY})
+    assert [trade(shards, ALICE, market) for _ in range(2)] == [0, market]
+    salt = next(
+        it for it in range(99) if home_key(create2_address(maker, it, CHILD)) % 4 == market
+    )
+    assert shard_that_runs(shards, order(shards, ALICE, maker, salt)) == 0
+    assert shards.contracts[create2_address(maker, salt, CHILD)] == home_key(ENTRANCE)
+
+
+@pytest.mark.parametrize("is_known", [True, False], ids=["known factory", "new factory"])
+@pytest.mark.parametrize(
+    ("word", "key"), [(7, 7), (5, 5), (BOB.recipient, home_key(BOB.recipient))]
+)
+def test_a_factory_gives_its_child_the_requested_key(word, key, is_known):
+    shards = exchange()
+    if not is_known:
+        del shards.contracts[MAKER]
+    call = order(shards, ALICE, 1, 6, to=MAKER, listed=(PLACEMENT,), slots=(words(word),))
+    shard_that_runs(shards, call)
+    child = create2_address(MAKER, 1, CHILD)
+    assert (shards.contracts[child], shards.balance(child, key % 4)) == (key, 6)
+
+
+def test_a_request_without_a_key_divides_the_children_among_all_shards():
+    shards = exchange()
+    for salt in range(20):
+        shard_that_runs(shards, order(shards, ALICE, salt, to=MAKER, listed=(PLACEMENT,)))
+    children = [create2_address(MAKER, salt, CHILD) for salt in range(20)]
+    assert {shards.contracts[each] % 4 for each in children} == {0, 1, 2, 3}
