@@ -232,7 +232,7 @@ class Load:
     def _sign(
         self, sender, to, data=b"", gas=21_000, value=0, authorizations=None, *, at_home=False
     ):
-        """A transaction of a random type. `at_home`: it runs in its sender's shard, whatever it mentions or writes."""
+        """A transaction of a random type. `at_home`: it runs in its sender's shard, whatever it uses."""
         kind = 4 if authorizations else self._dice.choice((1 if at_home else 0, 1, 2, 2))
         prices = [FEE_CAP] if kind < 2 else [self._dice.randint(0, 10**9), FEE_CAP]
         fields = [sender.nonce, *prices, gas, to, value, data]
