@@ -191,8 +191,10 @@ class Batcher:
             else:
                 members.append(member)
                 shares[member.submission] -= task.submitted.gas_limit
-        for member in members:
-            wanted.suggest(self._hints.of(member.task.transaction))
+        # A sender's calls mostly have the very same hint, and its identity is cheaper than its hash.
+        hints = [self._hints.of(member.task.transaction) for member in members]
+        for hint in {id(each): each for each in hints}.values():
+            wanted.suggest(hint)
         if self._last_missed is not None:  # the others are often like it
             wanted.suggest(self._last_missed.known_needs()[:HINT_NEEDS_MAX])
         return members, wanted

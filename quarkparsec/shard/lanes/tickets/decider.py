@@ -44,7 +44,10 @@ from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.types import LockType, Recipient
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_code, is_slot
-from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
+from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Route
+
+ROUTE_SAMPLING: Final = 32
+"""Of the calls that went as their hints said, one in so many has its route checked. That costs a tenth of a swap."""
 
 REFERENCES_MAX: Final = 8
 """Codes that a block carries although its shard has them, so that their contracts get references."""
@@ -269,41 +272,39 @@ class Decider:
             self._call = Call(locks.position + 1, number, ())
         locks.use_position()
         include_in_call(self._draft, transaction, done)
-        self._learn(task, loan)
-        if done.status:
-            self._find_route(task, loan)
+        if is_surprise := self._is_surprise(task, loan):
+            self._learn(transaction, loan)
+        if done.status and (is_surprise or task.index % ROUTE_SAMPLING == 0):
+            task.route = self._route_of(task)
         loan.keep()
         task.is_executed = True
         return Decision.EXECUTED
 
-    def _find_route(self, task: Task, loan: Loan) -> None:
-        """Note where a call should have run, if it has written to other shards, or a route has made it miss."""
-        transaction, journal, usual_key = (
-            task.transaction,
-            self._draft.journal,
-            task.submitted.usual_key,
-        )
-        if usual_key == journal.frame_key or journal.newborn or transaction.to is None:
-            return
-        may_be_wrong = loan.has_lent(journal.originals) or (
-            task.has_missed and usual_key is not None
-        )
-        if (
-            may_be_wrong
-            and self._draft.can_route(transaction)
-            and not journal.runs_with_caller(transaction.to)
-        ):
-            key = journal.frame_key if usual_key is None else usual_key
-            task.route = better_route(journal, transaction, key, self._lane_router.shard_count)
-
-    def _learn(self, task: Task, loan: Loan) -> None:
-        """Correct the hint for the sender's next call, unless it has just been good enough."""
+    def _is_surprise(self, task: Task, loan: Loan) -> bool:
+        """Whether the hint for an executed transaction wasn't good enough."""
+        if task.has_missed:
+            return True
         transaction, journal = task.transaction, self._draft.journal
-        if not task.has_missed:
-            # The sender comes first, and is borrowed in any case.
-            has_borrowed = loan.has_lent(chain(journal.accessed, transaction.warm_from_start[1:]))
-            if journal.spread_slots or has_borrowed == bool(self._hints.of(transaction)):
-                return
+        # The sender comes first, and is borrowed in any case.
+        has_borrowed = loan.has_lent(chain(journal.accessed, transaction.warm_from_start[1:]))
+        return not journal.spread_slots and has_borrowed != bool(self._hints.of(transaction))
+
+    def _route_of(self, task: Task) -> Route | None:
+        """Where an executed call should have run, if not here."""
+        call, journal, usual_key = task.transaction, self._draft.journal, task.submitted.usual_key
+        is_free = usual_key != journal.frame_key and self._draft.can_route(call)
+        if (
+            not (call.to and is_free and journal.originals)
+            or journal.newborn
+            or journal.runs_with_caller(call.to)
+        ):
+            return None
+        key = journal.frame_key if usual_key is None else usual_key
+        return better_route(journal, call, key, self._lane_router.shard_count)
+
+    def _learn(self, transaction: Transaction, loan: Loan) -> None:
+        """Correct the hint for the sender's next call."""
+        journal = self._draft.journal
         accessed, parts = self._accessed_by(transaction), journal.used_parts()
         # What a call puts back as it was, such as a guard against reentrancy, can be shared with other tickets.
         changed = {
