@@ -6,7 +6,7 @@ the same draft from a block's body.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -16,6 +16,7 @@ from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.fees import effective_gas_price
+from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, TicketLeg
 from quarkparsec.chain.log import EMPTY_BLOOM, bloom
 from quarkparsec.chain.receipt import Receipt
@@ -28,8 +29,8 @@ from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.quarantine import Probation
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.sweeping import Piece
-from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, Recipient, ShardId, ShardKey
-from quarkparsec.wire.borrowing import RowCredit
+from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, LockType, Recipient, ShardId, ShardKey
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, RowCredit
 
 
 class Extent(NamedTuple):
@@ -150,6 +151,14 @@ class BlockDraft:
         for credit in done.row_credits:
             key = credit.need.key
             self._row_credits[key] = (self._row_credits.get(key, 0) + credit.amount) & WORD_MAX
+
+    def accessed_by(self, transaction: Transaction) -> Mapping[bytes, LockType]:
+        """Everything that the last run has read or written, even in frames that failed."""
+        context, journal = self.context, self.journal
+        # Precompiled contracts are always warm, too. Nobody has read the balance of one that isn't loaded.
+        loaded = [each for each in PRECOMPILES[context.fork] if each in journal.entries]
+        always = WHOLE_SHARD_KEY, context.coinbase, *sorted(loaded)
+        return journal.touches((*always, *transaction.warm_from_start))
 
     def refuse(self, transaction: Transaction, reason: str) -> None:
         """Record a transaction that no block can include at present."""

@@ -9,7 +9,8 @@ The way of a transaction that lane 1 has deferred:
                            batcher    commits what the batch has changed  ──→  participant   adopts the changes
     submitter ←─ answer ─  batcher    says which weren't executed, and why
 
-Lane 1 has chosen the executing shard, by what similar calls have written (`lanes.routes`).
+Lane 1 has chosen the executing shard, by what similar calls have written (`lanes.routes`). The `learner` corrects
+such routes, and the hints, after a run.
 
 Every shard plays all these roles at once, and `lane` passes the messages between them. A transaction that batches
 can't finish goes to `turn` instead of the batcher, and runs on a `fetching_loan`.

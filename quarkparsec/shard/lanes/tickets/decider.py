@@ -20,15 +20,13 @@ In the lane's serial order, a transaction comes after everything that any of its
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable
 from enum import Enum, auto
 from itertools import chain
 from typing import Final
 
 from quarkparsec.broker.lock_table import Verdict
-from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Call
-from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
 from quarkparsec.shard.candidate import MISSES_MAX, Kind, misses_of
@@ -37,20 +35,14 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import can_share_call, end_call, include_in_call, run_in_call
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
-from quarkparsec.shard.lanes.routes import better_route
 from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.tickets.learner import Learner
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.task import Task
-from quarkparsec.types import LockType, Recipient
-from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_code, is_slot
-from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Route
-
-ROUTE_SAMPLING: Final = 32
-"""Of the calls that went as their hints said, one in so many has its route checked. That costs a tenth of a swap."""
-
-REFERENCES_MAX: Final = 8
-"""Codes that a block carries although its shard has them, so that their contracts get references."""
+from quarkparsec.types import LockType
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY
+from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
 
 
 class Decision(Enum):
@@ -88,7 +80,7 @@ class Decider:
         self._take_number: Final = take_number
         self._has_recorded_preimages = False
         """Whether a run of this round has recorded its KECCAK inputs. One is enough, because such a run is slow."""
-        self._referred: Final[set[Recipient]] = set()
+        self._learner: Final = Learner(draft, hints, lane_router.shard_count)
         self._call: Call | None = None
         """The position and the ticket of the call that the next transaction joins."""
 
@@ -200,7 +192,7 @@ class Decider:
         misses = misses_of(outcome.gas_used, lacking, task.misses)
         if is_first or not task.has_missed:
             task.count_misses(misses)
-        task.miss(loan.used(self._accessed_by(task.transaction)), lacking)
+        task.miss(loan.used(self._draft.accessed_by(task.transaction)), lacking)
         if task.kind is not Kind.IN_TURN:
             self._after_miss(task, is_costly=misses > 1)
         return Decision.MISSED if task.refusal is None else Decision.REFUSED
@@ -256,7 +248,7 @@ class Decider:
         """Commit the run, unless another ticket holds something that it accessed."""
         transaction, locks = task.transaction, self._locks
         if not locks.is_empty:
-            accessed = self._accessed_by(transaction)
+            accessed = self._draft.accessed_by(transaction)
             verdict, replies = locks.judge(ticket, accessed)
             wounds += self._participant.answers(replies)
             if verdict is not Verdict.PROCEED:
@@ -272,93 +264,10 @@ class Decider:
             self._call = Call(locks.position + 1, number, ())
         locks.use_position()
         include_in_call(self._draft, transaction, done)
-        if is_surprise := self._is_surprise(task, loan):
-            self._learn(transaction, loan)
-        if done.status and (is_surprise or task.index % ROUTE_SAMPLING == 0):
-            task.route = self._route_of(task)
+        self._learner.learn(task, loan, done)
         loan.keep()
         task.is_executed = True
         return Decision.EXECUTED
-
-    def _is_surprise(self, task: Task, loan: Loan) -> bool:
-        """Whether the hint for an executed transaction wasn't good enough."""
-        if task.has_missed:
-            return True
-        transaction, journal = task.transaction, self._draft.journal
-        # The sender comes first, and is borrowed in any case.
-        has_borrowed = loan.has_lent(chain(journal.accessed, transaction.warm_from_start[1:]))
-        return not journal.spread_slots and has_borrowed != bool(self._hints.of(transaction))
-
-    def _route_of(self, task: Task) -> Route | None:
-        """Where an executed call should have run, if not here."""
-        call, journal, usual_key = task.transaction, self._draft.journal, task.submitted.usual_key
-        is_free = usual_key != journal.frame_key and self._draft.can_route(call)
-        if (
-            not (call.to and is_free and journal.originals)
-            or journal.newborn
-            or journal.runs_with_caller(call.to)
-        ):
-            return None
-        key = journal.frame_key if usual_key is None else usual_key
-        return better_route(journal, call, key, self._lane_router.shard_count)
-
-    def _learn(self, transaction: Transaction, loan: Loan) -> None:
-        """Correct the hint for the sender's next call."""
-        journal = self._draft.journal
-        accessed, parts = self._accessed_by(transaction), journal.used_parts()
-        # What a call puts back as it was, such as a guard against reentrancy, can be shared with other tickets.
-        changed = {
-            key: lock
-            for key, lock in accessed.items()
-            if lock is LockType.WRITE and journal.has_changed(key)
-        }
-        needs = [
-            need
-            for need in loan.used(accessed, changed)
-            if need.recipient not in parts and self._will_be_needed(need, transaction)
-        ]
-        self._hints.learn(transaction, self._keep_references(needs, loan))
-
-    def _keep_references(self, needs: Sequence[Need], loan: Loan) -> Needs:
-        """Let this shard keep references to the contracts of which a call has only needed the code. Returns the other
-        needs."""
-        journal, referred = self._draft.journal, set[bytes]()
-        with_state = {need.recipient for need in needs if is_slot(need.key)} | journal.touched
-        for need in needs if self._draft.context.runs_anywhere else ():
-            has_room = len(self._referred) < REFERENCES_MAX or need.recipient in self._referred
-            if (
-                has_room
-                and need.recipient not in with_state
-                and (code := journal.code_without_reference(need.recipient))
-            ):
-                loan.add_code(need.recipient, code)
-                self._referred.add(need.recipient)
-                referred.add(need.key)
-        return tuple([need for need in needs if need.key not in referred])
-
-    def _will_be_needed(self, need: Need, transaction: Transaction) -> bool:
-        """Whether a need belongs in a hint. The sender is known anyway, and a new contract and all code stay here."""
-        journal = self._draft.journal
-        entry = journal.entries.get(need.recipient)
-        if (
-            need.key == transaction.sender
-            or is_code(need.key)
-            or (entry is not None and entry.created)
-        ):
-            return False
-        return not (
-            need.key == need.recipient
-            and need.lock_type is LockType.READ
-            and journal.has_portable_code(need.recipient)
-        )
-
-    def _accessed_by(self, transaction: Transaction) -> Mapping[bytes, LockType]:
-        """Everything that the run has read or written, even in frames that failed."""
-        context, journal = self._draft.context, self._draft.journal
-        # Precompiled contracts are always warm, too. Nobody has read the balance of one that isn't loaded.
-        loaded = [each for each in PRECOMPILES[context.fork] if each in journal.entries]
-        always = WHOLE_SHARD_KEY, context.coinbase, *sorted(loaded)
-        return journal.touches((*always, *transaction.warm_from_start))
 
 
 _HELD_BACK: Final = {Verdict.RETRY: Decision.GAVE_WAY, Verdict.WAIT: Decision.WAITS}
