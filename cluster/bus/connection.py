@@ -27,11 +27,12 @@ import asyncio
 import contextlib
 import logging
 import secrets
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final, Protocol, cast
 
 from cluster.bus.complaints import Complaints
+from cluster.bus.open_requests import OpenRequests
 from cluster.bus.tls import Tunnel
 from cluster.driver import now_ms
 from cluster.limits import (
@@ -89,6 +90,11 @@ class PeerHandler(Protocol):
         """The connection was lost. Its requests have failed."""
 
 
+AnswerAtOnce = Callable[["Connection", Message], Message | None]
+"""Answers a request as `PeerHandler.handle` would, if that needs no waiting, and so no task. Otherwise None.
+It only reads: after an error, `handle` gets the request."""
+
+
 class Credentials:
     """What this process needs to prove that it belongs to the cluster."""
 
@@ -127,15 +133,17 @@ class Connection(asyncio.Protocol):
         self._address = ""
         self._handler: Final = handler
         self._transport: asyncio.Transport | None = None
-        self._requests: Final[dict[int, asyncio.Future[Message]]] = {}
+        self._at_once: AnswerAtOnce | None = None
+        self._requests: Final = OpenRequests(self._give_up)
         self._answers: Final[dict[int, asyncio.Task[None]]] = {}
         """Tasks that answer the peer's requests, by request id. NOTICE is the id of the task that calls `opened`."""
-        self._next_id = 1
         self._outgoing: Final[list[bytes]] = []
         """Frames that leave at the end of this turn of the event loop."""
         self._outgoing_bytes = 0
         self._timer: asyncio.TimerHandle | None = None
         """Ends the handshake, and later sends the beats."""
+        self._came_alone = False
+        """Whether the bytes that arrived last had only one message."""
         self._heard_s = 0.0
         """When the peer last sent anything, by the loop's clock."""
         self._fault: QuarkparsecError = Unavailable("the peer disconnected during the handshake")
@@ -172,18 +180,13 @@ class Connection(asyncio.Protocol):
         """Send a request and wait for its answer. Raises the peer's error, or Unavailable."""
         if self._transport is None or self.lost.is_set():
             raise Unavailable("the connection is closed")
-        if len(self._requests) >= CONNECTION_REQUESTS_MAX:
-            raise Unavailable("too many requests in flight, try again in a moment")
-        request_id, self._next_id = self._next_id, self._next_id + 2
-        answer: asyncio.Future[Message] = self._loop.create_future()
-        self._requests[request_id] = answer
-        timer = self._loop.call_later(timeout_ms / 1000, self._give_up, request_id, timeout_ms)
+        request_id, answer = self._requests.add(timeout_ms)
+        waiting = self._requests.waiting
         try:
-            self._send(Envelope(request_id, message))
+            self._send(Envelope(request_id, message), is_alone=len(waiting) == 1)
             return raise_failure(await answer)
         finally:
-            timer.cancel()
-            del self._requests[request_id]
+            del waiting[request_id]
             if answer.cancelled():
                 self.notify(Withdraw(request_id))
 
@@ -213,6 +216,7 @@ class Connection(asyncio.Protocol):
                     self._open()
             elif self._tunnel is not None:
                 self._write(b"")  # TLS may have something of its own to answer
+            self._came_alone = len(payloads) == 1
             for payload in payloads:
                 self._read(payload)
         except (InvalidInput, Rejected) as error:
@@ -225,9 +229,7 @@ class Connection(asyncio.Protocol):
         self._cancel_timer()
         for task in self._answers.values():
             task.cancel()
-        for answer in self._requests.values():
-            if not answer.done():
-                answer.set_exception(Unavailable("the connection was lost"))
+        self._requests.close()
         if self.is_open:
             self._handler.closed(self)
         elif not self.ready.done():
@@ -238,11 +240,9 @@ class Connection(asyncio.Protocol):
 
     def _give_up(self, request_id: int, timeout_ms: int) -> None:
         """Fail a request that wasn't answered in time, and withdraw it."""
-        answer = self._requests[request_id]
-        if not answer.done():
-            message = f"{self.peer.name} didn't answer within {timeout_ms} ms"
-            answer.set_result(to_failure(Unavailable(message)))
-            self.notify(Withdraw(request_id))
+        message = f"{self.peer.name} didn't answer within {timeout_ms} ms"
+        self._requests.answer(request_id, to_failure(Unavailable(message)))
+        self.notify(Withdraw(request_id))
 
     def _open(self) -> None:
         peer = self._session.peer
@@ -326,11 +326,19 @@ class Connection(asyncio.Protocol):
                 raise InvalidInput("the peer has too many requests in flight")
             if envelope.id in self._answers:
                 raise InvalidInput("the peer used a request id twice")
-            self._spawn(envelope.id, self._handle(envelope))
+            # No request overtakes an earlier one.
+            if not self._answers and (answer := self._answer_at_once(envelope.message)):
+                self._send(Envelope(envelope.id + 1, answer), is_alone=self._came_alone)
+            else:
+                self._spawn(envelope.id, self._handle(envelope))
         else:
-            waiting = self._requests.get(envelope.id - 1)
-            if waiting is not None and not waiting.done():
-                waiting.set_result(envelope.message)
+            self._requests.answer(envelope.id - 1, envelope.message)
+
+    def _answer_at_once(self, message: Message) -> Message | None:
+        try:
+            return None if self._at_once is None else self._at_once(self, message)
+        except Exception:  # noqa: BLE001 the handler meets it again, and deals with it
+            return None
 
     async def _handle(self, envelope: Envelope) -> None:
         answer: Message = _BUG
@@ -339,7 +347,7 @@ class Connection(asyncio.Protocol):
         except QuarkparsecError as error:
             answer = to_failure(error)
         finally:
-            self._send(Envelope(envelope.id + 1, answer))
+            self._send(Envelope(envelope.id + 1, answer), is_alone=len(self._answers) == 1)
 
     def _spawn(self, request_id: int, work: Coroutine[Any, Any, None]) -> None:
         task = self._loop.create_task(work)
@@ -353,11 +361,17 @@ class Connection(asyncio.Protocol):
                 {"message": "a bus handler failed", "exception": task.exception(), "task": task}
             )
 
-    def _send(self, envelope: Envelope) -> None:
-        """Small frames leave together. So a slave is woken once for the orders to all its shards."""
-        if not self._outgoing:
-            self._loop.call_soon(self._flush)
+    def _send(self, envelope: Envelope, *, is_alone: bool = False) -> None:
+        """Small frames leave together. So a slave is woken once for the orders to all its shards.
+
+        The only open request, or its answer, leaves at once: that saves a turn of the event loop.
+        """
         frame = self._session.send(encode_envelope(envelope))
+        if not self._outgoing:
+            if is_alone:
+                self._write(frame)
+                return
+            self._loop.call_soon(self._flush)
         self._outgoing.append(frame)
         self._outgoing_bytes += len(frame)
         if self._outgoing_bytes > GATHERED_BYTES_MAX:
@@ -386,7 +400,10 @@ class Connection(asyncio.Protocol):
 class Listener:
     """Accepts connections on one port, and limits the number of unauthenticated ones."""
 
-    def __init__(self, credentials: Credentials, handler: PeerHandler) -> None:
+    def __init__(
+        self, credentials: Credentials, handler: PeerHandler, at_once: AnswerAtOnce | None = None
+    ) -> None:
+        self.at_once: Final = at_once
         self._credentials: Final = credentials
         self._handler: Final = handler
         self._unauthenticated: Final[ConnectionLimiter[Connection]] = ConnectionLimiter(
@@ -446,6 +463,7 @@ class _Accepted(Connection):
         super().__init__(session, tunnel, self._paced)
         self._unauthenticated: Final = unauthenticated
         self._listener: Final = listener
+        self._at_once = listener.at_once
         self.ready.add_done_callback(lambda _: unauthenticated.leave(self))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -462,14 +480,16 @@ class _Accepted(Connection):
 
     def data_received(self, data: bytes) -> None:
         super().data_received(data)
-        if self._session.phase is Phase.PROOF:
+        if not self.ready.done() and self._session.phase is Phase.PROOF:
             self._unauthenticated.begin_work(self, now_ms())  # silent peers are displaced first
 
     def pause_writing(self) -> None:
         self._paced.has_read.clear()
+        self._at_once = None
 
     def resume_writing(self) -> None:
         self._paced.has_read.set()
+        self._at_once = self._listener.at_once
 
 
 class _PacedHandler:
@@ -507,9 +527,15 @@ class _PacedHandler:
             await self.has_read.wait()
 
 
-async def listen(host: str, port: int, credentials: Credentials, handler: PeerHandler) -> Listener:
+async def listen(
+    host: str,
+    port: int,
+    credentials: Credentials,
+    handler: PeerHandler,
+    at_once: AnswerAtOnce | None = None,
+) -> Listener:
     """Accept peers on host:port. Raises Unavailable if the port isn't available."""
-    listener = Listener(credentials, handler)
+    listener = Listener(credentials, handler, at_once)
     try:
         await listener.start(host, port)
     except OSError as error:

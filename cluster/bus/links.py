@@ -8,7 +8,8 @@ slave only answers over such a link. Its own messages to other processes go over
 from __future__ import annotations
 
 import asyncio
-from typing import Final, NamedTuple
+from collections.abc import Coroutine
+from typing import Any, Final, NamedTuple
 
 from cluster.bus.connection import Connection, Credentials, stay_connected
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -28,11 +29,11 @@ class PeerLink:
     def connected(self) -> bool:
         return self._connection is not None
 
-    async def request(self, message: Message) -> Message:
+    def request(self, message: Message) -> Coroutine[Any, Any, Message]:
         """Ask the slave. Raises Unavailable while it is away."""
         if self._connection is None:
             raise Unavailable(f"{self.name} can't be reached")
-        return await self._connection.request(message)
+        return self._connection.request(message)
 
     def notify(self, message: Message) -> None:
         """Send the slave a notice. It is dropped while the slave is away."""

@@ -57,6 +57,7 @@ class LocalRoot(RootTracker):
 class _Link(NamedTuple):
     cluster: LocalCluster
     name: str
+    connected: bool = True
 
     async def request(self, message: Message) -> Message:
         return await self.cluster.ask(self.name, message)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Collection
+from collections.abc import Awaitable, Callable, Collection
 from typing import Final, Protocol, TypeVar
 
 from cluster.bus.lease_tracker import RECOVERY_MS
@@ -22,7 +22,10 @@ _POLL_S: Final = 0.01
 
 
 class Link(Protocol):
-    async def request(self, message: Message) -> Message:
+    @property
+    def connected(self) -> bool: ...
+
+    def request(self, message: Message) -> Awaitable[Message]:
         """Ask one slave. Raises its error, or Unavailable."""
 
 
@@ -91,13 +94,15 @@ class Slaves:
         self, shard_id: ShardId, message: Message, kind: type[Response]
     ) -> Response:
         """Ask the leader of a shard, or another replica if the leader can't answer. Raises Unavailable."""
-        await self._start.until_shards((shard_id,))
-        group = self.group(shard_id)
-        others = [name for name in group.replicas if name != group.leader]
-        *first, last = group.leader, *others
-        for name in first:
-            with contextlib.suppress(Unavailable):
-                return await self._ask(name, message, kind)
+        if self._start.lasts:
+            await self._start.until_shards((shard_id,))
+        group = self.topology.groups[shard_id]
+        last = group.leader
+        for following in group.replicas:
+            if following != group.leader:
+                with contextlib.suppress(Unavailable):
+                    return await self._ask(last, message, kind)
+                last = following
         try:
             return await self._ask(last, message, kind)
         except Unavailable:
@@ -120,9 +125,10 @@ class Slaves:
         return self.topology.shards_of(name)
 
     async def _ask(self, name: str, message: Message, kind: type[Response]) -> Response:
-        if not self.is_connected(name):
-            await self._until_reconnected(name)
         link = self._links.link(name)
+        if link is None or not link.connected:
+            await self._until_reconnected(name)
+            link = self._links.link(name)
         if link is None:
             raise Unavailable(f"there is no slave {name} any more")
         return answer_of(name, await link.request(message), kind)

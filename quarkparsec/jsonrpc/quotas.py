@@ -158,7 +158,8 @@ class ResponseBytes:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._budget.give_back(self._network, self._held_bytes)
+        if self._held_bytes:
+            self._budget.give_back(self._network, self._held_bytes)
 
     def add(self, size_bytes: int) -> bool:
         """Make room for more bytes. Once there is none, the answer is dropped, and this always returns False."""

@@ -71,7 +71,8 @@ class FrameAuthenticator:
 
     def seal(self, payload: bytes) -> bytes:
         """Make the frame for a payload."""
-        return frame(self._next_tag(payload) + payload)
+        length = (TAG_BYTES + len(payload)).to_bytes(LENGTH_BYTES, "big")
+        return length + self._next_tag(payload) + payload
 
     def open(self, body: bytes) -> bytes:
         """Return the payload of a received frame. Raises FrameForged."""

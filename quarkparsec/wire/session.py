@@ -72,6 +72,11 @@ class HandshakeRefused(Rejected):
     """The peer belongs to another cluster, chain or release, or doesn't know the secret."""
 
 
+_OPEN: Final = Phase.OPEN
+_CLOSED: Final = Phase.CLOSED
+"""Every message needs these two, and Python 3.11 is slow to look up the members of an enumeration."""
+
+
 class Session:
     """One end of one connection."""
 
@@ -123,7 +128,8 @@ class Session:
 
         Raises HandshakeRefused, or InvalidInput for malformed bytes. Both close the session.
         """
-        invariant(self.phase is not Phase.CLOSED, "a closed session receives nothing")
+        if self.phase is _CLOSED:
+            raise InvariantBroken("a closed session receives nothing")
         self._buffer.feed(received)
         try:
             return self._take_frames()
@@ -134,7 +140,7 @@ class Session:
     def _take_frames(self) -> list[bytes]:
         payloads = []
         while (body := self._buffer.next_frame()) is not None:
-            if self._receiver is not None and self.phase is Phase.OPEN:
+            if self._receiver is not None and self.phase is _OPEN:
                 payloads.append(self._receiver.open(body))
             elif self.phase is Phase.HELLO:
                 self._on_hello(body)

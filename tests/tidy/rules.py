@@ -27,6 +27,7 @@ BANNED_MODULES: Final = {"pickle", "marshal", "shelve"}
 NESTING_NODES: Final = (ast.If, ast.For, ast.While, ast.With, ast.Try, ast.AsyncFor, ast.AsyncWith)
 
 BROAD_EXCEPT_FILES: Final = {
+    "cluster/bus/connection.py",  # a request that fails at once is handled again, in a task
     "quarkparsec/jsonrpc/service.py",  # a request must never stop the server
     "quarkparsec/runners/evm/runner.py",  # a transaction must never stop the shard
     "quarkparsec/runners/lua/bridge.py",  # no exception passes through Lua: it goes around

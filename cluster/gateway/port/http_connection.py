@@ -104,7 +104,12 @@ class HttpConnection(asyncio.BufferedProtocol):
         self._received: Final = bytearray()
         self._head: PlainHead | None = None
         """The head of the request whose body or answer is awaited."""
-        self._work: asyncio.Task[None] | None = None
+        self._work: tuple[PlainHead, bytes] | None = None
+        """The request that is being answered."""
+        self._worker: asyncio.Task[None] | None = None
+        """Answers all plain requests. A task for each would cost more."""
+        self._has_work: asyncio.Future[None] | None = None
+        """What the worker waits for."""
         self._has_read: Final = asyncio.Event()
         """Set while the client has read nearly everything."""
         self._has_read.set()
@@ -160,11 +165,11 @@ class HttpConnection(asyncio.BufferedProtocol):
         return buffer[:HTTP_READ_BYTES] if self.on_socket_data is None else buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        data = bytes(self._port.read_buffer[:nbytes])
+        data = self._port.read_buffer[:nbytes]
         if self._general is not None:
             if self.on_socket_data is not None:
                 self.on_socket_data(len(data))
-            self._general.data_received(data)
+            self._general.data_received(bytes(data))
             return
         self._received.extend(data)
         if self._work is None:
@@ -202,9 +207,11 @@ class HttpConnection(asyncio.BufferedProtocol):
             self._half_closed.cancel()
         self.on_socket_data = None
         self._port.forget(self)
-        if self._work is not None:
-            self._work.cancel()
-            self._work = None  # a cancelled task keeps its frames, and so the answer
+        if self._worker is not None:
+            self._worker.cancel()
+            self._worker = self._work = (
+                None  # a cancelled task keeps its frames, and so the answer
+            )
         if self._general is not None:
             self._general.connection_lost(exc)
 
@@ -226,7 +233,11 @@ class HttpConnection(asyncio.BufferedProtocol):
             body = bytes(received[: head.body_bytes])
             del received[: head.body_bytes]
             self._allow(HTTP_RESPONSE_TIMEOUT_MS)
-            self._work = self._loop.create_task(self._handle(head, body))
+            self._work = head, body
+            if self._worker is None:
+                self._worker = self._loop.create_task(self._keep_working())
+            elif self._has_work is not None and not self._has_work.done():
+                self._has_work.set_result(None)
 
     def _hand_over(self) -> None:
         self.transport.resume_reading()
@@ -235,11 +246,22 @@ class HttpConnection(asyncio.BufferedProtocol):
         self._general.data_received(bytes(self._received))
         self._received.clear()
 
-    async def _handle(self, head: PlainHead, body: bytes) -> None:
-        try:
-            await self._port.serve(self, head, body)
-        except Unavailable as error:
-            await self._write(unavailable(str(error), http_date()))
+    async def _keep_working(self) -> None:
+        while self._work is not None:
+            try:
+                await self._port.serve(self, *self._work)
+            except Unavailable as error:
+                await self._write(unavailable(str(error), http_date()))
+            if (
+                self._worker is None
+            ):  # the client has left, and a method has swallowed the cancellation
+                return
+            self._has_work = self._loop.create_future()
+            self._end_request()
+            # After a pipelined request, other connections get their turn.
+            await (asyncio.sleep(0) if self._has_work.done() else self._has_work)
+
+    def _end_request(self) -> None:
         self._work = None
         self._allow(HTTP_KEEPALIVE_MS)
         if self.ending.is_set():

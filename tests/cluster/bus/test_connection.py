@@ -88,9 +88,9 @@ def credentials(me: Peer, secret: bytes = SECRET, genesis: Hash32 = GENESIS) -> 
 
 
 @asynccontextmanager
-async def listening(service: Recorder, me: Peer = MASTER) -> AsyncIterator[int]:
+async def listening(service: Recorder, me: Peer = MASTER, at_once=None) -> AsyncIterator[int]:
     """A port on loopback that `service` handles."""
-    server = await listen(LOOPBACK, 0, credentials(me), service)
+    server = await listen(LOOPBACK, 0, credentials(me), service, at_once)
     try:
         yield server.port
     finally:
@@ -100,9 +100,9 @@ async def listening(service: Recorder, me: Peer = MASTER) -> AsyncIterator[int]:
 
 
 @asynccontextmanager
-async def connected(service: Recorder) -> AsyncIterator[Connection]:
+async def connected(service: Recorder, at_once=None) -> AsyncIterator[Connection]:
     """A connection to `service`."""
-    async with listening(service) as port:
+    async with listening(service, at_once=at_once) as port:
         connection = await connect(LOOPBACK, port, credentials(SLAVE), Recorder())
         try:
             yield connection
@@ -291,6 +291,7 @@ def test_requests_fail_when_the_connection_is_lost() -> None:
 
 def test_requests_over_the_limit_are_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(bus, "CONNECTION_REQUESTS_MAX", 3)
+    monkeypatch.setattr("cluster.bus.open_requests.CONNECTION_REQUESTS_MAX", 3)
 
     async def scene() -> None:
         async with connected(Recorder(never)) as connection:
@@ -486,3 +487,18 @@ async def read_until_cut(reader: asyncio.StreamReader) -> None:
             pass
     except ConnectionResetError:
         pass
+
+
+def test_a_request_is_answered_at_once_unless_that_fails_or_an_earlier_one_is_open() -> None:
+    quick, failing, slow, at_once = (Encoded(bytes([each])) for each in range(4))
+
+    async def scene() -> None:
+        service = Recorder(lambda message: never(message) if message == slow else echo(message))
+        async with connected(service, lambda _, it: {quick: at_once, slow: None}[it]) as peer:
+            assert [await peer.request(each) for each in (failing, quick)] == [failing, at_once]
+            waiting = asyncio.create_task(peer.request(slow))
+            await asyncio.sleep(0)
+            assert await peer.request(quick) == quick
+            waiting.cancel()
+
+    asyncio.run(scene())

@@ -25,6 +25,10 @@ class Links:
     def link(self, name):
         return self
 
+    @property
+    def connected(self):
+        return self.is_connected("slave-0")
+
     def is_connected(self, name):
         return self.seems_connected or asyncio.get_running_loop().time() >= self.from_s
 
