@@ -294,7 +294,7 @@ FOLLOW_INTERVAL_MS: Final = 50
 
 # --- JSON-RPC
 
-FAST_PATH_CALL_MS: Final = 100
+LONG_CALL_MS: Final = 100
 """Twenty times an ordinary call. A call that takes longer is a long one, and is checked at this interval."""
 
 LONG_COMPUTING_MS: Final = 50

@@ -234,14 +234,14 @@ SIMULATED_BYTES_MAX: Final = 4 * 2**20
 CALL_TIME_MS_MAX: Final = 2_000
 """CPU time of one eth_call or eth_estimateGas, because gas doesn't measure time."""
 
-FAST_PATH_CALLS_MS: Final = 20
+SHARED_CALLS_MS: Final = 20
 """CPU time for all calls of one batch. Those that are left run on their own."""
 
-FAST_PATH_INPUT_BYTES_MAX: Final = 1_024
-"""Calls with more data are hardly quick, and aren't tried in a batch."""
+SMALL_INPUT_BYTES_MAX: Final = 1_024
+"""Calls with more data are hardly quick, and run alone in a sandbox."""
 
-FAST_PATH_OUTPUT_BYTES_MAX: Final = 4_096
-"""What a call in a batch may return. Larger answers need room in the gateway, one by one."""
+SMALL_OUTPUT_BYTES_MAX: Final = 4_096
+"""What the calls of a batch may return on average. Larger answers need room in the gateway, one by one."""
 
 READ_AHEAD_CALLS_MIN: Final = 3
 """Further calls of a function in a batch for which a prediction of their storage words pays off."""

@@ -20,7 +20,7 @@ from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
 from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.range_server import RangeServer
-from cluster.gateway.read_cache import ReadCache
+from cluster.gateway.read_cache import AccountCache, CallCache
 from cluster.gateway.remote_calls import RemoteCalls, error_of
 from cluster.gateway.remote_storage import RemoteStorage
 from cluster.gateway.remote_traces import RemoteTraces
@@ -104,6 +104,8 @@ class ClusterNode:
         self.chain_id = self.cluster_id = identity.genesis.chain_id
         self._replica_count: Final = identity.config.replicas
         self._router: Final = router
+        self.start: Final = router.start
+        self.until_led: Final = router.root.until_led
         self._admission: Final = admission
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search, admission.forwarder)
@@ -111,13 +113,14 @@ class ClusterNode:
         self.network: Final = RangeServer(router, self.request_all, self._workbench)
         self._version: Final = version
         self.turn_to_sign: Final = asyncio.Lock()
-        self.read_cache: Final = None if self.is_development else ReadCache(router)
-        """The user of a development chain changes accounts without a block."""
         calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
         traces = RemoteTraces(router, calls)
         self.submit, self.submissions = admission.submit, admission.submissions
         self.read_filter, self.write_filter = filters.read, filters.write
-        self.call, self.estimate_gas = calls.call, calls.estimate_gas
+        accounts, outputs = AccountCache(router, self.request), CallCache(router, calls)
+        self.account_info, self.account_infos = accounts.account_info, accounts.account_infos
+        self.call, self.call_together = outputs.call, outputs.call_together
+        self.estimate_gas = calls.estimate_gas
         self.list_accesses, self.simulate = calls.list_accesses, calls.simulate
         self.traces, self.trace_call = traces.of_block, traces.of_call
         self.storage_words = RemoteStorage(router).words
@@ -150,17 +153,9 @@ class ClusterNode:
     def entropy(self) -> bytes:
         return os.urandom(32)
 
-    async def until_led(self) -> None:
-        """Wait, but not for long, until the latest block is known, as after the loss of the master."""
-        await self._router.root.until_led()
-
-    async def until_started(self) -> None:
-        """Wait, but not for long, if the cluster is starting and no master has been heard yet."""
-        await self._router.start.until_master()
-
     def head(self) -> RootBlock:
         self._router.root.check_led()
-        return self.last_seen_head()
+        return self._router.root.head()
 
     def last_seen_head(self) -> RootBlock:
         return self._router.root.head()

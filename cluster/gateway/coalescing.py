@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Hashable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Final, Generic, TypeVar
 
@@ -112,12 +112,27 @@ class Coalescer(Generic[Route, Item, Found]):
         self._send: Final = send
         self._queues: Final[dict[Route, _Queue[Item, Found]]] = {}
         """The queues of the routes that have batches."""
+        self._is_sending_one = False
+
+    async def request_one(self, route: Route, item: Item) -> Found | None:
+        """The answer, if one came. While no other query is on its way, this needs no batch, and raises its error."""
+        if self._queues or self._is_sending_one:
+            return (await self.request([(route, item)])).get(item)
+        self._is_sending_one = True
+        try:
+            return (await self._send(route, [item]))[0]
+        finally:
+            self._is_sending_one = False
 
     async def request(self, queries: Iterable[tuple[Route, Item]]) -> dict[Item, Found]:
         """The answers that came. A batch is withdrawn if nobody waits for it any more."""
         by_route = defaultdict[Route, list[Item]](list)
         for route, item in queries:
             by_route[route].append(item)
+        return await self.request_routed(by_route)
+
+    async def request_routed(self, by_route: Mapping[Route, Iterable[Item]]) -> dict[Item, Found]:
+        """The answers that came, to queries that are sorted by their routes already."""
         packed: dict[Item, _Batch[Item, Found]] = {}
         for route, items in by_route.items():
             packed |= self._queue(route).pack(items)

@@ -228,10 +228,10 @@ def _public_server(
         methods = {**methods, faucet.name: faucet}
 
     def at_key(key: ShardKey) -> Handler:
-        return _after_start(node, _answer(KeyNode(node, key), methods, node, meter))
+        return _answer(KeyNode(node, key), methods, node, meter)
 
     return HttpServer(
-        _after_start(node, _answer(node, methods, node, meter)),
+        _answer(node, methods, node, meter),
         config.policy,
         at_key=at_key,
         connections_max=min(HTTP_CONNECTIONS_MAX, allow_open_files() // 2),
@@ -292,6 +292,7 @@ def _answer(
     cluster: ClusterNode,
     meter: GatewayMeter | None = None,
 ) -> Handler:
+    """Only the public port has a `meter`, and waits for the start. Operators are told at once what is missing."""
     service = Service(
         node,
         methods,
@@ -302,6 +303,8 @@ def _answer(
     )
 
     async def answer(body: bytes, client: Client) -> bytes:
+        if meter is not None and cluster.start.lasts:
+            await cluster.start.until_master()
         began_s = time.monotonic()
         try:
             await cluster.until_led()
@@ -309,16 +312,6 @@ def _answer(
         finally:
             if meter is not None:
                 meter.answers.add(time.monotonic() - began_s)
-
-    return answer
-
-
-def _after_start(node: ClusterNode, handler: Handler) -> Handler:
-    """A handler that waits for the start, for the public port only. Operators are told at once what is missing."""
-
-    async def answer(body: bytes, client: Client) -> bytes:
-        await node.until_started()
-        return await handler(body, client)
 
     return answer
 

@@ -1,206 +1,262 @@
-"""Read cache: the latest state, for the fast paths of JSON-RPC (quarkparsec/jsonrpc/fast_path.py).
+"""Read cache and request coalescing for the most frequent reads: balances, nonces and calls.
 
-What the gateway hasn't heard since the latest block travels to the shards in batches. Nearly all accounts live at
-home, so that is asked first. The master's directory is only needed for contracts. Calls of different clients never
-share a batch, because clients take turns in the sandboxes.
+A balance and a nonce stay known until the state root of their shard changes. The output of a call stays known until
+the next block, because a call can read its block. Both are exact, because a committed block never changes. Only the
+user of a development chain changes accounts without a block, so there nothing is kept or shared.
+
+What isn't known travels to the shards: at once if the gateway is idle, and otherwise in batches. Nearly all accounts
+live at home, so that is asked first. Calls of different clients never share a batch, because clients take turns.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from functools import partial
-from typing import Any, Final, TypeVar
+from collections.abc import Awaitable, Callable, Sequence
+from itertools import repeat
+from typing import Final
 
 from cluster.gateway.coalescing import Coalescer
-from cluster.gateway.remote_calls import environment_of
+from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.router import Router
 from cluster.limits import KNOWN_RESPONSES_MAX
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.queries.accounts import AccountInfo, ReadAccountInfos, ReadAccountInfosAtHome
-from quarkparsec.queries.query import ShardQuery
+from quarkparsec.errors import Elsewhere, QuarkparsecError
+from quarkparsec.jsonrpc.node import CallOutcome
+from quarkparsec.limits import SMALL_INPUT_BYTES_MAX, SMALL_OUTPUT_BYTES_MAX
+from quarkparsec.queries.accounts import AccountInfo, ReadAccount, ReadAccountInfos, info_of
 from quarkparsec.queries.table import encode_query, read_response
-from quarkparsec.types import Recipient, ShardId, ShardKey, home_key, shard_of
-from quarkparsec.wire.queries import BatchCalls, Outputs, QueryRequest, Response, SimpleCall
-from quarkparsec.wire.root_queries import Location
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.state.account import Account
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.types import Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
+from quarkparsec.wire.overrides import NO_OVERRIDES
+from quarkparsec.wire.queries import QueryRequest, Response, SimpleCall
 
-Asked = TypeVar("Asked")
-Known = TypeVar("Known")
+ShardAt = tuple[ShardId, int, Epoch]
+"""A shard, the number of shards, and the epoch whose state is read."""
 
-CallRoute = tuple[ShardId, str]
-"""A shard and a client."""
-KeyedCall = tuple[SimpleCall, ShardKey]
-"""A call and the key of its frames."""
-
-
-class _Away:
-    """What its home says of a contract that lives elsewhere."""
+CallRoute = tuple[ShardAt, str, bool]
+"""Where calls run, their client, and whether they are members of a JSON-RPC batch."""
 
 
-class ReadCache:
-    """A `CachedReader` for one gateway."""
+class AccountCache:
+    """The balances and nonces that one gateway reads."""
 
-    def __init__(self, router: Router) -> None:
+    def __init__(
+        self, router: Router, read: Callable[[ReadAccount], Awaitable[Account | None]]
+    ) -> None:
+        """`read` finds any account, and waits for shards that move."""
         self._router: Final = router
-        self._state: _StateAfter | None = None
+        self._read: Final = read
+        self._known: Final[Cache[Recipient, tuple[AccountInfo, ShardId, object]]] = Cache(
+            KNOWN_RESPONSES_MAX
+        )
+        """Each with the shard that has answered, and the version of its state."""
+        self._versions: _Versions | None = None
+        self._batches: Final[Coalescer[ShardAt, Recipient, AccountInfo]] = Coalescer(self._ask)
+
+    async def account_info(self, recipient: Recipient, epoch: Epoch) -> AccountInfo:
+        """The balance and the nonce of an account after an epoch. Raises Unavailable, PrunedHistory."""
+        versions = self._latest(epoch)
+        if versions is not None and recipient != HISTORY_ADDRESS:
+            known = self._known.get(recipient)
+            if known is not None and epoch == versions.epoch and known[2] == versions[known[1]]:
+                return known[0]
+            count = versions.shard_count
+            home = shard_of(home_key(recipient), count), count, epoch
+            try:
+                found = await self._batches.request_one(home, recipient)
+                found = found or (await self._away([recipient], count, epoch)).get(recipient)
+            except Elsewhere:
+                found = None
+            if found is not None:
+                return found
+        return info_of(await self._read(ReadAccount(recipient, epoch)))
 
     async def account_infos(
-        self, recipients: Sequence[Recipient]
-    ) -> Mapping[Recipient, AccountInfo]:
-        return await self._latest().account_infos(recipients)
+        self, recipients: Sequence[Recipient], epoch: Epoch
+    ) -> Sequence[AccountInfo | None]:
+        """The balance and the nonce of each account; None if it has to be read alone. Raises Unavailable."""
+        versions = self._latest(epoch)
+        if versions is None:
+            return [None] * len(recipients)
+        known = self._known.get_all(recipients if epoch == versions.epoch else ()).items()
+        found = {
+            each: info for each, (info, shard, version) in known if version == versions[shard]
+        }
+        if missing := [each for each in recipients if each not in found]:
+            count = versions.shard_count
+            found |= await self._batches.request(
+                [((shard_of(home_key(each), count), count, epoch), each) for each in missing]
+            )
+            found |= await self._away(
+                [each for each in missing if each not in found], count, epoch
+            )
+        found.pop(HISTORY_ADDRESS, None)  # no shard stores its nonce
+        return list(map(found.get, recipients))
 
-    async def outputs(
-        self, client: str, calls: Sequence[SimpleCall]
-    ) -> Mapping[SimpleCall, bytes]:
-        return await self._latest().outputs(client, calls)
+    def _latest(self, epoch: Epoch) -> _Versions | None:
+        """The versions of the shards. None if homes may not know where accounts were after this epoch."""
+        genesis, head = self._router.genesis, self._router.root.head()
+        if genesis.development or epoch < genesis.first_block:
+            return None
+        if self._versions is None or self._versions.block is not head:
+            self._versions = _Versions(head)
+        return self._versions
 
-    def _latest(self) -> _StateAfter:
-        """The state after the latest block. Raises Unavailable if nobody can be sure which one that is."""
-        self._router.root.check_led()
-        head = self._router.root.head()
-        if self._state is None or self._state.block is not head:
-            self._state = _StateAfter(self._router, head, self._state)
-        return self._state
-
-
-class _StateAfter:
-    """What is known, and what is being asked, of the state after one block."""
-
-    def __init__(self, router: Router, block: RootBlock, before: _StateAfter | None) -> None:
-        """Account infos stay known if the state is the same as `before`. Outputs don't: a call can read its block."""
-        self.block: Final[RootBlock] = block
-        self._router: Final = router
-        self._account_infos: Cache[Recipient, AccountInfo] = Cache(KNOWN_RESPONSES_MAX)
-        if before is not None and _have_same_state(before.block, block):
-            self._account_infos = before._account_infos
-        self._outputs: Final[Cache[SimpleCall, bytes]] = Cache(KNOWN_RESPONSES_MAX)
-        self._locating: Final[Coalescer[None, Recipient, Location]] = Coalescer(
-            partial(_ask_directory, router)
-        )
-        self._reading: Final[Coalescer[ShardId, Recipient, AccountInfo]] = Coalescer(
-            partial(_ask_shard, router, block)
-        )
-        self._visiting: Final[Coalescer[ShardId, Recipient, AccountInfo | _Away]] = Coalescer(
-            partial(_ask_home, router, block)
-        )
-        self._calling: Final[Coalescer[CallRoute, KeyedCall, bytes]] = Coalescer(
-            partial(_ask_sandbox, router, block)
-        )
-
-    async def account_infos(
-        self, recipients: Sequence[Recipient]
-    ) -> Mapping[Recipient, AccountInfo]:
-        found, missing = _look_up(self._account_infos, recipients)
-        if missing:
-            count, away = self.block.shard_count, []
-            homes = [(shard_of(home_key(each), count), each) for each in missing]
-            for recipient, account_info in (await self._visiting.request(homes)).items():
-                if isinstance(account_info, _Away):
-                    away.append(recipient)
-                else:
-                    self._account_infos.put(recipient, account_info)
-                    found[recipient] = account_info
-            if away:
-                found |= await self._account_infos_away(away)
-        return found
-
-    async def outputs(
-        self, client: str, calls: Sequence[SimpleCall]
-    ) -> Mapping[SimpleCall, bytes]:
-        found, missing = _look_up(self._outputs, calls)
-        if missing:
-            answers = await self._calling.request(await self._routed(client, missing))
-            outputs = {call: output for (call, _), output in answers.items()}
-            self._outputs.put_all(outputs)
-            found |= outputs
-        return found
-
-    async def _routed(
-        self, client: str, calls: Sequence[SimpleCall]
-    ) -> list[tuple[CallRoute, KeyedCall]]:
-        """The calls whose contracts were found, each with its route and its key."""
-        by_parties = defaultdict[tuple[Recipient, Recipient], list[SimpleCall]](list)
-        for call in calls:
-            by_parties[call.to, call.sender].append(call)
-        located = await self._locate([to for to, _ in by_parties])
-        routed = []
-        for (to, sender), alike in by_parties.items():
-            if to in located:
-                key = self._router.placement.key_of_call(to, None, sender, (), located)
-                route = self._shard_of(key), client
-                routed += [(route, (call, key)) for call in alike]
-        return routed
-
-    async def _account_infos_away(
-        self, contracts: Sequence[Recipient]
+    async def _away(
+        self, recipients: Sequence[Recipient], count: int, epoch: Epoch
     ) -> dict[Recipient, AccountInfo]:
-        located = (await self._locate(contracts)).items()
-        routed = [(self._shard_of(location.shard_key), each) for each, location in located]
-        found = await self._reading.request(routed)
-        self._account_infos.put_all(found)
-        return found
+        """Ask the shards of those recipients that the directory knows as contracts away from home."""
+        located = (await self._router.locate(recipients)).items()
+        return await self._batches.request(
+            ((shard_of(key, count), count, epoch), each)
+            for each, (key, _) in located
+            if key != home_key(each)
+        )
 
-    async def _locate(self, recipients: Sequence[Recipient]) -> dict[Recipient, Location]:
-        known = self._router.placement.known(recipients)
-        unknown = [(None, each) for each in recipients if each not in known]
-        return known | await self._locating.request(unknown) if unknown else known
-
-    def _shard_of(self, key: ShardKey) -> ShardId:
-        return shard_of(key, self.block.shard_count)
-
-
-def _have_same_state(one: RootBlock, other: RootBlock) -> bool:
-    """Whether all shards have the same state roots. Decoding takes time, so the first difference ends it."""
-    return len(one.summaries) == len(other.summaries) and all(
-        ours.header == theirs.header
-        or ours.shard_header().state_root == theirs.shard_header().state_root
-        for ours, theirs in zip(one.summaries, other.summaries, strict=True)
-    )
+    async def _ask(self, route: ShardAt, recipients: list[Recipient]) -> list[AccountInfo | None]:
+        (shard_id, count, epoch), versions = route, self._versions
+        query = ReadAccountInfos(shard_id, epoch, recipients)
+        asked = QueryRequest(shard_id, count, encode_query(query))
+        answer = await self._router.slaves.request_replica(shard_id, asked, Response)
+        infos = read_response(query, answer.value)
+        if versions is not None and versions.epoch == epoch:
+            version = versions[shard_id]
+            for recipient, info in zip(recipients, infos, strict=True):
+                if info is not None:
+                    self._known.put(recipient, (info, shard_id, version))
+        return infos
 
 
-def _look_up(
-    cache: Cache[Asked, Known], queries: Sequence[Asked]
-) -> tuple[dict[Asked, Known], list[Asked]]:
-    """The known answers, and the other queries."""
-    found = cache.get_all(queries)
-    return found, [each for each in queries if each not in found]
+class _Versions(dict[ShardId, object]):
+    """What tells the state of each shard after a block from all its others. Only wanted headers are decoded."""
+
+    def __init__(self, block: RootBlock) -> None:
+        self.block: Final = block
+        self.epoch: Final = block.number
+        self.shard_count: Final = block.shard_count
+
+    def __missing__(self, shard_id: ShardId) -> object:
+        # A split takes accounts from a shard before its root changes.
+        summaries = self.block.summaries
+        root = summaries[shard_id % len(summaries)].shard_header().state_root
+        return self.setdefault(shard_id, (self.shard_count, root))
 
 
-async def _ask_directory(router: Router, _: None, recipients: list[Recipient]) -> list[Location]:
-    located = await router.locate(recipients)
-    return [located[each] for each in recipients]
+class CallCache:
+    """The calls that one gateway runs."""
+
+    def __init__(self, router: Router, remote: RemoteCalls) -> None:
+        self._router: Final = router
+        self._remote: Final = remote
+        self._head: RootBlock | None = None
+        self._outputs: Cache[SimpleCall, bytes] = Cache(KNOWN_RESPONSES_MAX)
+        """What calls have returned after `_head`."""
+        self._postponed: Final[Cache[SimpleCall, bool]] = Cache(KNOWN_RESPONSES_MAX)
+        """Calls that a batch has just postponed. They don't join another."""
+        self._running = 0
+        self._batches: Final[Coalescer[CallRoute, tuple[SimpleCall, ShardKey], CallOutcome]] = (
+            Coalescer(self._ask)
+        )
+
+    async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
+        """Run a call and return its output. Raises the same errors as `Node.call`."""
+        simple = None if is_next or self._router.genesis.development else _simple(request)
+        if simple is None:
+            return await self._remote.call(request, epoch, is_next=is_next)
+        outputs = self._outputs_after(epoch)
+        outcome: CallOutcome | None = outputs.get(simple)
+        self._running += 1
+        try:
+            if outcome is None and self._running > 1 and not self._postponed.pop(simple):
+                shared = await self._share(
+                    request.client, {simple: request}, epoch, are_members=False
+                )
+                outcome = shared.get(simple)
+            if outcome is None:
+                outcome = await self._remote.call(request, epoch)
+        finally:
+            self._running -= 1
+        if not isinstance(outcome, bytes):
+            raise outcome
+        if len(outcome) <= SMALL_OUTPUT_BYTES_MAX:
+            outputs.put(simple, outcome)
+        return outcome
+
+    async def call_together(
+        self, client: str, requests: Sequence[CallMessage], epoch: Epoch
+    ) -> Sequence[CallOutcome | None]:
+        """The output or the error of each call; None if it has to run alone. Raises Unavailable."""
+        if self._router.genesis.development:
+            return [None] * len(requests)
+        outputs, simples = self._outputs_after(epoch), list(map(_simple, requests))
+        found: dict[SimpleCall, CallOutcome] = {**outputs.get_all(filter(None, simples))}
+        pairs = zip(simples, requests, strict=True)
+        if missing := {each: request for each, request in pairs if each and each not in found}:
+            fresh = await self._share(client, missing, epoch, are_members=True)
+            outputs.put_all(
+                {
+                    call: each
+                    for call, each in fresh.items()
+                    if type(each) is bytes and len(each) <= SMALL_OUTPUT_BYTES_MAX
+                }
+            )
+            self._postponed.put_all(dict.fromkeys(missing.keys() - fresh, True))
+            found |= fresh
+        return [found.get(each) if each else None for each in simples]
+
+    def _outputs_after(self, epoch: Epoch) -> Cache[SimpleCall, bytes]:
+        """The known outputs. Only those after the latest block are kept."""
+        head = self._router.root.head()
+        if self._head is not head:
+            self._head, self._outputs = head, Cache(KNOWN_RESPONSES_MAX)
+        return self._outputs if epoch == head.number else Cache(0)
+
+    async def _share(
+        self, client: str, calls: dict[SimpleCall, CallMessage], epoch: Epoch, *, are_members: bool
+    ) -> dict[SimpleCall, CallOutcome]:
+        """Let calls travel in batches. Returns the outcomes of those that weren't postponed."""
+        # Only for a contract that runs everywhere can the data decide the key.
+        everywhere = self._router.genesis.everywhere
+        alike = defaultdict[object, list[SimpleCall]](list)
+        for call in calls:
+            alike[call if call.to in everywhere else call.to + call.sender].append(call)
+        keys = await self._router.keys_of_calls([calls[some[0]] for some in alike.values()])
+        count = self._router.root.head().shard_count
+        routed = defaultdict[CallRoute, list[tuple[SimpleCall, ShardKey]]](list)
+        for some, key in zip(alike.values(), keys, strict=True):
+            routed[(shard_of(key, count), count, epoch), client, are_members] += zip(
+                some, repeat(key)
+            )
+        found = await self._batches.request_routed(routed)
+        return {call: outcome for (call, _), outcome in found.items()}
+
+    async def _ask(
+        self, route: CallRoute, calls: list[tuple[SimpleCall, ShardKey]]
+    ) -> Sequence[CallOutcome | None]:
+        (_, count, epoch), client, are_members = route
+        (call, key), *others = calls
+        first = CallMessage(
+            call.sender, call.to, call.gas_limit, data=call.data, frame_key=key, client=client
+        )
+        # Thousands of members may be on their way, so none of them may take long or return much.
+        if others or are_members:
+            return await self._remote.call_with(first, others, count, epoch)
+        try:
+            return [await self._remote.call(first, epoch)]
+        except QuarkparsecError as error:
+            return [error]
 
 
-async def _ask_shard(
-    router: Router, block: RootBlock, shard_id: ShardId, recipients: list[Recipient]
-) -> list[AccountInfo]:
-    return await _ask(router, block, ReadAccountInfos(shard_id, block.number, recipients))
-
-
-async def _ask_home(
-    router: Router, block: RootBlock, shard_id: ShardId, recipients: list[Recipient]
-) -> list[AccountInfo | _Away]:
-    account_infos = await _ask(
-        router, block, ReadAccountInfosAtHome(shard_id, block.number, recipients)
-    )
-    return [account_info or _Away() for account_info in account_infos]
-
-
-async def _ask(router: Router, block: RootBlock, query: ShardQuery[Any, Known]) -> Known:
-    shard_id = query.shard_id
-    asked = QueryRequest(shard_id, block.shard_count, encode_query(query))
-    return read_response(
-        query, (await router.slaves.request_replica(shard_id, asked, Response)).value
-    )
-
-
-async def _ask_sandbox(
-    router: Router,
-    block: RootBlock,
-    route: CallRoute,
-    calls: list[KeyedCall],
-) -> list[bytes | None]:
-    shard_id, client = route
-    query = BatchCalls(shard_id, block.shard_count, calls, environment_of(block), client)
-    return (await router.slaves.request_replica(shard_id, query, Outputs)).outputs
+def _simple(request: CallMessage) -> SimpleCall | None:
+    """The call, unless it says more than who calls whom with what."""
+    sender, to, gas_limit, value, data, cap, tip, listed, signed, key, _, _, overrides = request
+    if value or cap or tip or listed or signed or key is not None:
+        return None
+    if overrides is not NO_OVERRIDES and overrides != NO_OVERRIDES:  # comparing takes time
+        return None
+    if to is None or len(data) > SMALL_INPUT_BYTES_MAX:
+        return None
+    return SimpleCall(sender, to, gas_limit, data)

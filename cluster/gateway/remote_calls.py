@@ -13,10 +13,11 @@ from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Rejected, Unavailable, answer_of
 from quarkparsec.jsonrpc.node import (
     Accesses,
     CallFailed,
+    CallOutcome,
     ContractElsewhere,
     ExecutionReverted,
     Simulation,
@@ -30,10 +31,13 @@ from quarkparsec.wire.amounts import Amount, to_amount
 from quarkparsec.wire.queries import (
     AccessesResponse,
     BlockEnvironment,
+    BusMessage,
     CallResponse,
+    CallResponses,
     EstimateGas,
     ListAccesses,
     ReadOnlyCall,
+    SimpleCall,
 )
 from quarkparsec.wire.simulation import (
     PlannedBlock,
@@ -54,11 +58,41 @@ class RemoteCalls:
 
     def __init__(self, router: Router) -> None:
         self._router: Final = router
+        self._last: tuple[RootBlock, BlockEnvironment] | None = None
+        """The block that the last call saw."""
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         """Run a call and return its output. Raises the same errors as `Node.call`."""
         environment = await self._environment(epoch, is_next=is_next)
         return (await self._run(ReadOnlyCall, request, environment)).output
+
+    async def call_with(
+        self,
+        first: CallMessage,
+        others: list[tuple[SimpleCall, ShardKey]],
+        shard_count: int,
+        epoch: Epoch,
+    ) -> list[CallOutcome | None]:
+        """Run calls of one shard in one message; None for each postponed one. Raises Elsewhere, Unavailable."""
+        environment = await self._environment(epoch, is_next=False)
+        shard_id, call = (
+            shard_of(first.frame_key, shard_count),
+            encode_call(first, first.frame_key),
+        )
+        query = ReadOnlyCall(shard_id, shard_count, call, environment, first.client, others=others)
+        answer = await self._router.slaves.request_replica(shard_id, query, BusMessage)
+        if isinstance(
+            answer, CallResponse
+        ):  # up to release 0.4.0, a slave sees only the first call
+            answer = CallResponses(
+                [answer if answer.error else answer.output, *[None] * len(others)]
+            )
+        outcomes = answer_of("a slave", answer, CallResponses).outcomes
+        keys = [first.frame_key, *[key for _, key in others]]
+        return [
+            self._error_of(each, key) if isinstance(each, CallResponse) else each
+            for each, key in zip(outcomes, keys, strict=True)
+        ]
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         """The lowest gas limit with which a call succeeds. Raises the same errors as `Node.call`."""
@@ -117,10 +151,13 @@ class RemoteCalls:
     ) -> CallResponse:
         answer, key = await self._ask(kind, CallResponse, request, environment)
         if answer.error:
-            raise error_of(
-                answer, _elsewhere(answer, key), development=self._router.genesis.development
-            )
+            raise self._error_of(answer, key)
         return answer
+
+    def _error_of(self, answer: CallResponse, key: ShardKey) -> Rejected:
+        return error_of(
+            answer, _elsewhere(answer, key), development=self._router.genesis.development
+        )
 
     async def _ask(
         self,
@@ -146,7 +183,9 @@ class RemoteCalls:
         block = await self._root_block(epoch)
         if is_next and block.number <= self._router.root.head().number:
             return await self._following(block)
-        return environment_of(block)
+        if self._last is None or self._last[0] is not block:
+            self._last = block, environment_of(block)
+        return self._last[1]
 
     async def _following(self, block: RootBlock) -> BlockEnvironment:
         if block.number < self._router.root.head().number:

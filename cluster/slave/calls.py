@@ -1,4 +1,7 @@
-"""Calls, gas estimates and log searches in a slave. Each runs in a sandbox when it gets a turn.
+"""Calls, gas estimates and log searches in a slave. All but small calls run in a sandbox when they get a turn.
+
+Small calls (quarkparsec/calls/small_calls.py) run on the event loop, for no more time than the process has lately
+been idle. So a slave that is busy with blocks, or is flooded with calls, leaves them to its sandboxes.
 
 If a call takes too long, or its caller disconnects, its sandbox is killed. So code from clients never has to
 cooperate, and a new sandbox takes only milliseconds. Calls only read. If one has to stop, it starts over, and its
@@ -8,28 +11,93 @@ caller only notices the delay.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
-from functools import partial
-from typing import Final
+from functools import cached_property, partial
+from time import monotonic, process_time
+from typing import TYPE_CHECKING, Final
 
 from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, REQUEST_TIMEOUT_MS, SANDBOXES_MAX
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server
+from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_on
 from quarkparsec.calls.fair_queue import FairQueue
-from quarkparsec.calls.messages import SandboxQuery, SandboxResponse, TraceQuery, parameters_of
+from quarkparsec.calls.messages import (
+    ChainParameters,
+    SandboxQuery,
+    SandboxResponse,
+    TraceQuery,
+    parameters_of,
+)
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import Unavailable, answer_of
 from quarkparsec.limits import CALL_WAIT_MS_MAX, TRACE_WAIT_MS_MAX
+from quarkparsec.store import Source
 from quarkparsec.wire.envelope import Message, raise_failure
-from quarkparsec.wire.queries import ReadLogs
+from quarkparsec.wire.queries import QueryRequest, ReadLogs, ReadOnlyCall, Response
+
+if TYPE_CHECKING:
+    from quarkparsec.calls.small_calls import Lent
 
 SEARCHES: Final = "searches"
 """Log searches take turns with the clients' calls as if they all came from one more client."""
 
 Turn = asyncio.Future[None]
 """A call's place in the queue. It is done when the call may run."""
+
+RUN_S: Final = 0.005
+"""A message that has held the loop for so long is given up. A cold disk or the plain interpreter can cause that."""
+
+SAVED_S_MAX: Final = 0.005
+"""Idle time that can be saved up, and so for how long calls can begin without a break."""
+
+FETCHES_MAX: Final = 4
+"""Calls that wait for an account of another shard at once, as many as in sandboxes."""
+
+
+class LoopCalls:
+    """The calls that one slave runs itself."""
+
+    def __init__(self, chain: ChainParameters, ask: AskCluster) -> None:
+        from quarkparsec.calls.small_calls import SmallCalls
+
+        self._small: Final = SmallCalls(chain)
+        self._ask: Final = ask
+        self._fetches = 0
+        self._saved_s = SAVED_S_MAX
+        self._idle_s = monotonic() - process_time()
+        """A clock that stands still while the process works, as it was at the last call."""
+        self._end_s = 0.0
+
+    async def answer(self, store: Source, query: ReadOnlyCall) -> Message | None:
+        """The answer, or None if a sandbox has to give it. Raises the same errors as a sandbox."""
+        lent: Lent = {}
+        while isinstance(answer := self._attempt(store, query, lent), QueryRequest):
+            if self._fetches >= FETCHES_MAX:
+                return None
+            self._fetches += 1
+            try:
+                fetched = raise_failure(await pass_on(self._ask, answer))
+            finally:
+                self._fetches -= 1
+            lent[answer] = answer_of("a shard", fetched, Response).value
+        return answer
+
+    def _attempt(self, store: Source, query: ReadOnlyCall, lent: Lent) -> Message | None:
+        began_s = monotonic()
+        before_s, self._idle_s = self._idle_s, began_s - process_time()
+        self._saved_s = min(self._saved_s + max(self._idle_s - before_s, 0), SAVED_S_MAX)
+        if self._saved_s <= 0:
+            return None
+        self._end_s = began_s + RUN_S
+        try:
+            return self._small.answer(store.snapshot(), query, lent, self._is_over)
+        finally:
+            ended_s = monotonic()
+            self._saved_s -= ended_s - began_s
+            self._idle_s = ended_s - process_time()  # a call's wait for the disk is no idle time
+
+    def _is_over(self) -> bool:
+        return monotonic() > self._end_s
 
 
 class Calls:
@@ -44,6 +112,7 @@ class Calls:
     def start(self) -> None:
         """Load the EVM before the first call arrives."""
         fork_server().start()
+        _ = self._on_loop
 
     async def handle(self, shard: OpenShard, query: SandboxQuery) -> Message:
         """Answer from the state of the requested epoch. Raises the sandbox's errors, and Unavailable."""
@@ -54,6 +123,10 @@ class Calls:
             is_trace = isinstance(query, TraceQuery)
             time_ms = (TRACE_WAIT_MS_MAX if is_trace else CALL_WAIT_MS_MAX) + CALL_GRACE_MS
         await shard.reached(last)
+        if isinstance(query, ReadOnlyCall) and (
+            small := await self._on_loop.answer(shard.store, query)
+        ):
+            return small
         is_long = False
         while True:
             async with self._turn(client, is_long=is_long) as turn:
@@ -68,6 +141,11 @@ class Calls:
             self._end(sandbox)
 
     # --- within
+
+    @cached_property
+    def _on_loop(self) -> LoopCalls:
+        """The small calls. They load the EVM, which the fork server should do at the same time."""
+        return LoopCalls(self._chain, self._ask)
 
     @asynccontextmanager
     async def _turn(self, client: str, *, is_long: bool) -> AsyncIterator[Turn]:
@@ -140,4 +218,4 @@ class Calls:
 
 
 def _now_ms() -> float:
-    return time.monotonic() * 1000
+    return monotonic() * 1000

@@ -34,6 +34,9 @@ from quarkparsec.wire.replication import ReplicaState
 
 Result = TypeVar("Result")
 
+_KEPT_S: Final = 0.1
+"""How long queries share a snapshot at most. It keeps the database from deleting old rows."""
+
 
 class OpenShard(ABC):
     """A replica with its database. The driver's machine writes to it."""
@@ -54,6 +57,8 @@ class OpenShard(ABC):
         self._heavy_turn: Final = asyncio.Lock()
         self._heavy_count = 0
         """The heavy queries that have the turn, or wait for it."""
+        self._kept: Shard | None = None
+        """The data of the last answer, with its snapshot, until the machine's next step."""
         self._rested_s = 0.0
         """When the next one may begin."""
 
@@ -70,6 +75,16 @@ class OpenShard(ABC):
     @abstractmethod
     def shard(self, shard_count: int) -> Shard:
         """The data for an answer."""
+
+    def answer_at_once(self, asked: QueryRequest) -> Response | None:
+        """Answer a query, unless it has to wait for a block, a split or a thread. Raises the query's errors."""
+        query = decode_query(asked.query)
+        if query.since > self.epoch or asked.shard_count != self.shard_count:
+            return None
+        if (shard := self._kept) is None:
+            shard = self._kept = self.shard(asked.shard_count)
+            asyncio.get_running_loop().call_later(_KEPT_S, self._drop_kept)
+        return None if query.is_heavy(shard) else Response(encode_response(query, shard))
 
     async def handle(self, asked: QueryRequest) -> Response:
         """Answer a query. Raises the query's errors, and Unavailable."""
@@ -131,6 +146,7 @@ class OpenShard(ABC):
         """Stop the machine and close the database."""
         self.driver.stop()
         self._thread.shutdown(wait=True, cancel_futures=True)
+        self._kept = None
         self.store.close()
 
     def has(self) -> ReplicaState:
@@ -180,8 +196,12 @@ class OpenShard(ABC):
                 f"shard {self.shard_id} is catching up, try again in a moment"
             ) from error
 
+    def _drop_kept(self) -> None:
+        self._kept = None
+
     def _wake(self) -> None:
         """The machine has taken a step: continue the requests that have waited for it."""
+        self._kept = None
         if not self._waiting:
             return
         for holds, waiter in self._waiting:

@@ -173,6 +173,14 @@ class Slave:
             return await self._handle_for_shard(message)
         raise InvalidInput(f"a slave doesn't answer {type(message).__name__}")
 
+    def answer_at_once(self, connection: Connection, message: Message) -> Message | None:
+        """The answer to a query that a leading shard can give without waiting."""
+        if not isinstance(message, queries.QueryRequest):
+            return None
+        self._check_belongs(connection.peer)
+        shard = self.registry.led.get(ShardId(message.shard_id))
+        return None if shard is None else shard.answer_at_once(message)
+
     def closed(self, connection: Connection) -> None:
         """Slaves and gateways come and go."""
 
@@ -235,6 +243,7 @@ class Slave:
                 self._filters.read(now_ms(), it.name)
             ),
             queries.WriteFilter: lambda it: queries.Written(self._filters.write(now_ms(), it)),
+            queries.BatchCalls: lambda it: queries.Outputs([None] * len(it.calls)),
             ReadMeasurements: lambda _: self.registry.measure(),
             MakeReady: self._make_ready,
             PoolPassedOn: self.registry.pools.answer,
@@ -325,7 +334,7 @@ async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
     config = identity.config.slave(name)
     credentials = identity.credentials(Role.SLAVE, name)
     slave = Slave(identity, name)
-    server = await listen(config.host, config.port, credentials, slave)
+    server = await listen(config.host, config.port, credentials, slave, slave.answer_at_once)
     masters = LeadingMaster(slave)
     link = asyncio.create_task(masters.follow(identity.config.masters, credentials))
     reporting = asyncio.create_task(slave.keep_reporting())

@@ -36,8 +36,8 @@ import psutil
 from cluster import ROOT
 from cluster.limits import (
     ASKING_TIMEOUT_MS,
-    FAST_PATH_CALL_MS,
     FORK_ORDER_BYTES,
+    LONG_CALL_MS,
     LONG_COMPUTING_MS,
     SCANNED_BYTES_MAX,
     START_TIMEOUT_MS,
@@ -151,7 +151,7 @@ class Sandbox(asyncio.Protocol):
         work = asyncio.create_task(self._work(query, snapshot))
         end_ms, use = _now_ms() + time_ms, _CpuUse(self._pid)
         try:
-            while not await _is_done(work, min(FAST_PATH_CALL_MS, end_ms - _now_ms())):
+            while not await _is_done(work, min(LONG_CALL_MS, end_ms - _now_ms())):
                 if _now_ms() >= end_ms:
                     raise Unavailable(WAITED_TOO_LONG)
                 if not may_go_on():
@@ -234,20 +234,9 @@ class Sandbox(asyncio.Protocol):
     ) -> tuple[Value | Words | Scanned | Message, float]:
         """The answer, and the milliseconds that it has taken from others."""
         if isinstance(query, PassedOn):
-            answer = await self._pass_on(query)
+            answer = await pass_on(self._ask_cluster, query)
             return answer, asking_ms(query, answer)
         return await _read(snapshot, query)
-
-    async def _pass_on(self, query: PassedOn) -> Message:
-        """The answer of another shard or the master, or its error."""
-        try:
-            async with asyncio.timeout(ASKING_TIMEOUT_MS / 1000):
-                return await self._ask_cluster(query)
-        except TimeoutError:
-            who = f"shard {query.shard_id}" if isinstance(query, QueryRequest) else "the master"
-            return to_failure(Unavailable(f"{who} didn't answer in time, try again in a moment"))
-        except QuarkparsecError as error:
-            return to_failure(error)
 
     async def _ask(self, message: Any) -> FromSandbox:
         """Send a message and return the next one from the sandbox."""
@@ -318,6 +307,18 @@ class ForkServerLink:
         if self._control is not None:
             with contextlib.suppress(OSError):  # the server has died, and every sandbox with it
                 self._control.send(_padded(order))
+
+
+async def pass_on(ask: AskCluster, query: PassedOn) -> Message:
+    """The answer of another shard or the master, or its error."""
+    try:
+        async with asyncio.timeout(ASKING_TIMEOUT_MS / 1000):
+            return await ask(query)
+    except TimeoutError:
+        who = f"shard {query.shard_id}" if isinstance(query, QueryRequest) else "the master"
+        return to_failure(Unavailable(f"{who} didn't answer in time, try again in a moment"))
+    except QuarkparsecError as error:
+        return to_failure(error)
 
 
 def _padded(order: str) -> bytes:

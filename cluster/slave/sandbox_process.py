@@ -31,7 +31,6 @@ import msgspec
 from cluster.engine import start_engine
 from cluster.lifeline import end_with
 from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
-from quarkparsec.calls.batch import execute_quickly
 from quarkparsec.calls.dispatch import CallQuery, run_query, time_ms_of
 from quarkparsec.calls.execution import find
 from quarkparsec.calls.messages import (
@@ -50,14 +49,13 @@ from quarkparsec.calls.scouting import StartTimer, answer_call
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.limits import (
     CALL_WAIT_MS_MAX,
-    FAST_PATH_CALLS_MS,
     FRAME_BYTES_MAX,
     TRACE_WAIT_MS_MAX,
 )
 from quarkparsec.runners.evm.native.layout import ARENA_BYTES
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
-from quarkparsec.wire.queries import BatchCalls, ReadLogs
+from quarkparsec.wire.queries import ReadLogs
 
 RECEIVED_BYTES_MAX: Final = 65_536
 """Bytes that are read from a socket at once."""
@@ -97,9 +95,6 @@ class SandboxProcess:
             start_timer = _timers(query)
             block_hash = query.environment.block_hash
             shards = RemoteShards(query.shard_count, block_hash, self._known, self._ask)
-            if isinstance(query, BatchCalls):
-                timer = start_timer(FAST_PATH_CALLS_MS)
-                return execute_quickly(chain, reader, shards.request, query, timer)
             if not isinstance(query, CallQuery):  # a block that runs again needs no scouting
                 timer = start_timer(time_ms_of(query))
                 return run_query(chain, reader, shards.request, query, timer)

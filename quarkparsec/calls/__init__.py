@@ -3,14 +3,17 @@
 A slave gives each query to a *sandbox*, a process that does nothing else. The sandbox executes and decodes, but only
 the slave has the database open, so the sandbox asks it for every row that it needs. If a call needs an account of
 another shard, the slave asks that shard. Calls can contain any code, so both sides are limited: a sandbox has limited
-time and memory, and the slave spends only a fixed share of its time on each sandbox.
+time and memory, and the slave spends only a fixed share of its time on each sandbox. Only small calls run in
+the slave itself.
 
 messages       what a slave and a sandbox send to each other
 dispatch       which function runs a query
-execution      answers the queries, in the sandbox
+execution      the scene of a call; estimates and log searches
 scouting       finds what a call needs of other shards, and fetches it at once
-batch          answers batches of simple calls there
-simulation     answers eth_simulateV1 there
+batch          answers the calls of a message
+small_calls    answers small calls without a sandbox
+gas_budget     what makes that safe and exact
+simulation     answers eth_simulateV1
 overriding     what a call assumes about accounts and its block
 tracing        runs transactions again, and shows their course with one of tracers/
 storage_range  lists a contract's storage before a transaction

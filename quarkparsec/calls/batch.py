@@ -1,111 +1,107 @@
-"""Answers a batch of simple calls.
+"""Answers the calls of a message, each with its output or with why it has failed.
 
-Asking the slave for a storage word takes longer than most calls run. But the calls of a batch are often alike, such
-as `balanceOf` for many holders. So the first call of each function shows which words the others will probably read
-(`prediction`), and those are asked for together. That call is slow, so the sandbox keeps what it has shown for the
-client's next batches, until one reads other words. A wrong prediction changes no answer.
+A call that is alone has all its time and room. Calls that share a message share a short time and a small answer. What
+doesn't fit is *postponed*: the gateway sends it again, alone. So a long call doesn't hold up the others.
+
+In a sandbox, asking the slave for a storage word takes longer than most calls run. But the calls of a batch are often
+alike, such as `balanceOf` for many holders. So the first call of each function shows which words the others will
+probably read (`prediction`), and those are asked for together. That call is slow, so the sandbox keeps what it has
+shown for the client's next batches, until one reads other words. A wrong prediction changes no answer.
 """
 
 from __future__ import annotations
 
 import contextlib
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
-from quarkparsec.calls.cluster_state import AskShard, ClusterState
-from quarkparsec.calls.execution import EVERYWHERE, block_of, view_of
-from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.execution import TIMED_OUT, Scene, to_answer
 from quarkparsec.calls.remote_reader import RemoteReader
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import (
-    FAST_PATH_OUTPUT_BYTES_MAX,
-    READ_AHEAD_CALLS_MIN,
-    READ_AHEAD_WORDS_MAX,
-)
+from quarkparsec.limits import READ_AHEAD_CALLS_MIN, READ_AHEAD_WORDS_MAX, SMALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.call import CallResult, call, call_each
+from quarkparsec.runners.evm.call import CallResult
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.prediction import Predictor, predictor
-from quarkparsec.state.journal import Journal
-from quarkparsec.types import Epoch, Wei
+from quarkparsec.types import Epoch
 from quarkparsec.wire.borrowing import is_slot
-from quarkparsec.wire.queries import BatchCalls, Outputs
+from quarkparsec.wire.queries import CallResponse, CallResponses, ReadOnlyCall
 
-_SELECTOR_BYTES: Final = 4
+SELECTOR_BYTES: Final = 4
 
 
-def execute_quickly(
-    chain: ChainParameters,
-    reader: RemoteReader,
-    ask: AskShard,
-    query: BatchCalls,
-    out_of_time: Callable[[], bool],
-) -> Outputs:
-    """Run calls until the time is over. Raises Elsewhere, Unavailable, PrunedHistory."""
-    scene = _Scene(chain, reader, ask, query, out_of_time)
-    outputs: list[bytes | None] = [None] * len(query.calls)
+def run_calls(
+    scene: Scene, query: ReadOnlyCall, out_of_time: Callable[[], bool]
+) -> CallResponse | CallResponses:
+    """Run the calls of a message, and undo each. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    first = scene.message(query.call)
+    if query.others is None:
+        try:
+            (result,) = scene.run((first,), out_of_time)
+        except OutOfTime as error:
+            raise Rejected(TIMED_OUT) from error
+        return to_answer(scene.journal, result)
+    calls = [first] + [
+        CallMessage(each.sender, each.to, each.gas_limit, data=each.data, frame_key=key)
+        for each, key in query.others
+    ]
+    outcomes: list[bytes | CallResponse | None] = [None] * len(calls)
+    room_bytes = SMALL_OUTPUT_BYTES_MAX * len(calls)
     with contextlib.suppress(OutOfTime, Rejected):
-        for function, alike in _by_function(query).items():
-            for index, result in zip(alike, scene.run(function, [*alike.values()]), strict=True):
-                if result.error is None and len(result.output) <= FAST_PATH_OUTPUT_BYTES_MAX:
-                    outputs[index] = result.output
-    return Outputs(outputs)
+        for function, alike in _by_function(calls).items():
+            results = _reading_ahead(scene, query, function, [*alike.values()], out_of_time)
+            for index, result in zip(alike, results, strict=True):
+                room_bytes -= len(result.output)
+                if room_bytes < 0:
+                    return CallResponses(outcomes)
+                outcomes[index] = (
+                    result.output if result.error is None else to_answer(scene.journal, result)
+                )
+    return CallResponses(outcomes)
 
 
-def _by_function(query: BatchCalls) -> Mapping[bytes, dict[int, CallMessage]]:
+def _by_function(calls: Sequence[CallMessage]) -> dict[bytes, dict[int, CallMessage]]:
     """The calls of each function of a contract, by their positions in the batch."""
     groups = defaultdict[bytes, dict[int, CallMessage]](dict)
-    for index, (simple, key) in enumerate(query.calls):
-        wanted = CallMessage(
-            simple.sender, simple.to, simple.gas_limit, data=simple.data, frame_key=key
-        )
-        groups[simple.to + simple.data[:_SELECTOR_BYTES]][index] = wanted
+    for index, each in enumerate(calls):
+        groups[(each.to or b"") + each.data[:SELECTOR_BYTES]][index] = each
     return groups
 
 
-class _Scene:
-    """The state and the block of a batch. Its calls share what they have read, because each one is undone."""
+def _reading_ahead(
+    scene: Scene,
+    query: ReadOnlyCall,
+    function: bytes,
+    alike: Sequence[CallMessage],
+    out_of_time: Callable[[], bool],
+) -> Iterator[CallResult]:
+    """Run calls of one function. If the database is in another process, ask it for their words at once."""
+    reader, state = scene.reader, scene.state
+    if not isinstance(reader, RemoteReader):
+        yield from scene.run(alike, out_of_time)
+        return
+    # It is only put back if it was right.
+    keys_of = reader.known.predictors.pop((query.client, function))
+    if keys_of is None and len(alike) > READ_AHEAD_CALLS_MIN:
+        result, keys_of = _explain(scene, alike[0], out_of_time)
+        yield result
+        alike = alike[1:]
+    if keys_of is not None:
+        keys = sorted({key for each in alike for key in keys_of(each)})
+        state.words_here.update(reader.words(Epoch(query.environment.epoch), keys))
+    missed_before = state.missed_count
+    yield from scene.run(alike, out_of_time)
+    if keys_of is not None and state.missed_count == missed_before:
+        reader.known.predictors.put((query.client, function), keys_of)
 
-    def __init__(
-        self,
-        chain: ChainParameters,
-        reader: RemoteReader,
-        ask: AskShard,
-        query: BatchCalls,
-        out_of_time: Callable[[], bool],
-    ) -> None:
-        self._epoch: Final = Epoch(query.environment.epoch)
-        self._client: Final = query.client
-        self._reader: Final = reader
-        self._state: Final = ClusterState(view_of(reader, query, self._epoch), self._epoch, ask)
-        self._journal: Final = Journal(self._state, EVERYWHERE)
-        # Gas is free for all of them. With one block, they share the interpreter's cache, too.
-        self._block: Final = block_of(chain, reader, query.environment)._replace(base_fee=Wei(0))
-        self._journal.history = self._block.history_contract()
-        self._out_of_time: Final = out_of_time
 
-    def run(self, function: bytes, alike: Sequence[CallMessage]) -> Iterator[CallResult]:
-        """Run calls of one function. Raises OutOfTime, Rejected."""
-        state, predictors = self._state, self._reader.known.predictors
-        # It is only put back if it was right.
-        keys_of = predictors.pop((self._client, function))
-        if keys_of is None and len(alike) > READ_AHEAD_CALLS_MIN:
-            result, keys_of = self._explain(alike[0])
-            yield result
-            alike = alike[1:]
-        if keys_of is not None:
-            keys = sorted({key for each in alike for key in keys_of(each)})
-            state.words_here.update(self._reader.words(self._epoch, keys))
-        missed_before = state.missed_count
-        yield from call_each(self._journal, alike, self._block, self._out_of_time)
-        if keys_of is not None and state.missed_count == missed_before:
-            predictors.put((self._client, function), keys_of)
-
-    def _explain(self, first: CallMessage) -> tuple[CallResult, Predictor]:
-        """Run a call, and find the slots of similar ones from what it uses and hashes."""
-        hashed = self._journal.hashed = {}
-        result = call(self._journal, first, self._block, self._out_of_time)
-        self._journal.hashed = None
-        used = [key for key in sorted(result.accessed) if is_slot(key)]
-        return result, predictor(first, used if len(used) <= READ_AHEAD_WORDS_MAX else (), hashed)
+def _explain(
+    scene: Scene, first: CallMessage, out_of_time: Callable[[], bool]
+) -> tuple[CallResult, Predictor]:
+    """Run a call, and find the slots of similar ones from what it uses and hashes."""
+    hashed = scene.journal.hashed = {}
+    (result,) = scene.run((first,), out_of_time)
+    scene.journal.hashed = None
+    used = [key for key in sorted(result.accessed) if is_slot(key)]
+    return result, predictor(first, used if len(used) <= READ_AHEAD_WORDS_MAX else (), hashed)

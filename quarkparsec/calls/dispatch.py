@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quarkparsec.calls.execution import execute
+from quarkparsec.calls.batch import run_calls
+from quarkparsec.calls.execution import Scene, estimate
 from quarkparsec.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.simulation import simulate
 from quarkparsec.calls.storage_range import answer_storage
 from quarkparsec.calls.tracing import trace_again, trace_call
-from quarkparsec.limits import CALL_TIME_MS_MAX, TRACE_TIME_MS_MAX
+from quarkparsec.limits import CALL_TIME_MS_MAX, SHARED_CALLS_MS, TRACE_TIME_MS_MAX
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.store import Reader
 from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
@@ -27,6 +28,8 @@ def time_ms_of(query: ExecutingQuery) -> int:
     """The CPU time that a query may take."""
     if isinstance(query, TraceCall | TraceTransactions):
         return query.options.time_ms
+    if isinstance(query, ReadOnlyCall) and query.others is not None:
+        return SHARED_CALLS_MS
     return TRACE_TIME_MS_MAX if isinstance(query, StorageQuery) else CALL_TIME_MS_MAX
 
 
@@ -42,8 +45,10 @@ def run_query(
 
     Runs share nothing but what `reader` and `ask` remember. Only a plain call prints on the `console`.
     """
-    if isinstance(query, ReadOnlyCall | EstimateGas | ListAccesses):
-        return execute(chain, reader, ask, query, out_of_time, console)
+    if isinstance(query, ReadOnlyCall):
+        return run_calls(Scene(chain, reader, ask, query, console), query, out_of_time)
+    if isinstance(query, EstimateGas | ListAccesses):
+        return estimate(chain, Scene(chain, reader, ask, query), query, out_of_time)
     if isinstance(query, Simulate):
         return simulate(chain, reader, ask, query, out_of_time)
     if isinstance(query, TraceCall):

@@ -1,8 +1,8 @@
-"""Answers calls and gas estimates from the state of the cluster, and log searches from a snapshot of one shard."""
+"""The scene of a call. Answers estimates from the state of the cluster, and log searches from that of one shard."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Final
 
 from quarkparsec.calls.cluster_state import AskShard, ClusterState
@@ -16,8 +16,9 @@ from quarkparsec.limits import CALL_GAS_MAX, CALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage, decode_call
 from quarkparsec.runners.evm.access_list import list_accesses
-from quarkparsec.runners.evm.call import CallResult, call
+from quarkparsec.runners.evm.call import CallResult, call_each
 from quarkparsec.runners.evm.estimate import AlwaysFails, estimate_gas
+from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard.blocks.log_search import LogPlace, find_logs
@@ -26,7 +27,7 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.store import Reader
-from quarkparsec.types import Address, Epoch, Gas, Hash32, Recipient, ShardId
+from quarkparsec.types import Address, Epoch, Gas, Hash32, Recipient, ShardId, Wei
 from quarkparsec.wire import queries
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.queries import AccessesResponse, CallResponse
@@ -39,53 +40,67 @@ EVERYWHERE: Final = Place(ShardId(0), 1)
 """The only shard of a cluster of one: every account lives there."""
 
 
-def execute(
-    chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
-    query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses,
-    out_of_time: Callable[[], bool],
-    console: Callable[[bytes], None] | None = None,
-) -> CallResponse | AccessesResponse:
-    """Run a call, estimate its gas, or find its access list. Only a call prints on the `console`.
+class Scene:
+    """The state and the block that the calls of a query see. They share what they have read: each one is undone."""
 
-    Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
-    """
-    journal, wanted, block = scene_of(chain, reader, ask, query)
+    def __init__(
+        self,
+        chain: ChainParameters,
+        reader: Reader,
+        ask: AskAny,
+        query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses | TraceCall,
+        console: Callable[[bytes], None] | None = None,
+    ) -> None:
+        """Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+        transaction = decode_call(query.call).unsigned()
+        view, lend = shards_of(reader, ask, query, transaction.named)
+        block = block_of(chain, reader, query.environment)._replace(console=console)
+        self.reader: Final = reader
+        self.state: Final = ClusterState(
+            view, Epoch(query.environment.epoch), lend, transaction.named
+        )
+        self.journal: Final = Journal(self.state, EVERYWHERE)
+        self.journal.history = block.history_contract()
+        if transaction.named:
+            here = Journal(view, view.place)
+            here.history = self.journal.history
+            check_target(here, transaction, block.fork)
+        self.block: Final = override(self.journal, block, query.overrides, transaction.named)
+        self.rules = rules_in(self.block)
+        self._free_block: Final = self.block._replace(base_fee=Wei(0))
+        """What calls without fees see. With one block, they share the interpreter's cache, too."""
+
+    def message(self, call: queries.UnsignedCall) -> CallMessage:
+        """A call as it runs in this block."""
+        return decode_call(call).with_fee_cap(self.block.base_fee)
+
+    def run(
+        self, calls: Sequence[CallMessage], out_of_time: Callable[[], bool]
+    ) -> Iterator[CallResult]:
+        """Run one call, or several that pay no fees. Raises OutOfTime, Rejected, and the errors of reading."""
+        block = self.block if calls[0].max_fee_per_gas else self._free_block
+        return call_each(self.journal, calls, block, out_of_time, self.rules)
+
+
+def estimate(
+    chain: ChainParameters,
+    scene: Scene,
+    query: queries.EstimateGas | queries.ListAccesses,
+    out_of_time: Callable[[], bool],
+) -> CallResponse | AccessesResponse:
+    """Estimate the gas of a call, or find its access list. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    journal, wanted, block = scene.journal, scene.message(query.call), scene.block
     try:
-        if isinstance(query, queries.ReadOnlyCall):
-            block = block._replace(console=console)
-            return _to_answer(journal, call(journal, wanted, block, out_of_time))
         if isinstance(query, queries.ListAccesses):
             access_list, result = list_accesses(journal, wanted, block, out_of_time)
             return AccessesResponse(access_list, result.gas_used, result.error or "")
         gas_max = Gas(min(CALL_GAS_MAX, _rules_in(chain, query.environment).transaction_gas_limit))
         gas = estimate_gas(journal, wanted, block, gas_max, out_of_time)
     except AlwaysFails as failed:
-        return _to_answer(journal, failed.result)
+        return to_answer(journal, failed.result)
     except OutOfTime as error:
         raise Rejected(TIMED_OUT) from error
     return CallResponse(b"", gas, "")
-
-
-def scene_of(
-    chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
-    query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses | TraceCall,
-) -> tuple[Journal, CallMessage, BlockContext]:
-    """The state and the block that a call sees, and the call itself."""
-    epoch = Epoch(query.environment.epoch)
-    wanted = decode_call(query.call)
-    transaction = wanted.unsigned()
-    view, lend = shards_of(reader, ask, query, transaction.named)
-    block = block_of(chain, reader, query.environment)
-    here = Journal(view, view.place)
-    journal = Journal(ClusterState(view, epoch, lend, transaction.named), EVERYWHERE)
-    here.history = journal.history = block.history_contract()
-    check_target(here, transaction, block.fork)
-    block = override(journal, block, query.overrides, transaction.named)
-    return journal, wanted.with_fee_cap(block.base_fee), block
 
 
 def shards_of(
@@ -178,7 +193,7 @@ def _root_hash(reader: Reader, number: int, last: int) -> Hash32 | None:
     return BlockStore(reader).root_hash(number) if number <= last else None
 
 
-def _to_answer(journal: Journal, result: CallResult) -> CallResponse:
+def to_answer(journal: Journal, result: CallResult) -> CallResponse:
     """The answer for the gateway. Raises Rejected if it is too large."""
     if len(result.output) > CALL_OUTPUT_BYTES_MAX:
         raise Rejected(f"the call returns more than {CALL_OUTPUT_BYTES_MAX} bytes")

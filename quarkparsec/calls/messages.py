@@ -32,13 +32,12 @@ from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Failure
 from quarkparsec.wire.queries import (
     AccessesResponse,
-    BatchCalls,
     BlockEnvironment,
     CallResponse,
+    CallResponses,
     EstimateGas,
     ListAccesses,
     LogsResponse,
-    Outputs,
     QueryRequest,
     ReadLogs,
     ReadOnlyCall,
@@ -58,9 +57,7 @@ WAITED_TOO_LONG: Final = (
 )
 
 TraceQuery = TraceCall | TraceTransactions | StorageQuery
-SandboxQuery = (
-    ReadOnlyCall | BatchCalls | EstimateGas | ListAccesses | Simulate | ReadLogs | TraceQuery
-)
+SandboxQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | ReadLogs | TraceQuery
 
 
 class ChainParameters(msgspec.Struct, frozen=True, tag=True):
@@ -166,7 +163,7 @@ ToSandbox = (
 )
 SandboxResponse = (
     CallResponse
-    | Outputs
+    | CallResponses
     | AccessesResponse
     | Simulated
     | LogsResponse

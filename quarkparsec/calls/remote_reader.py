@@ -156,15 +156,7 @@ class RemoteShards:
         known = self.known(query)
         if known is not None:
             return known
-        key = query.place
-        if not isinstance(key, int):
-            raise InvariantBroken("only a gateway knows where an account lives")
-        shard_id = shard_of(key, self.shard_count)
-        answer = answer_of(
-            "the slave",
-            self._ask(QueryRequest(shard_id, self.shard_count, encode_query(query))),
-            Response,
-        )
+        answer = answer_of("the slave", self._ask(request_for(query, self.shard_count)), Response)
         # The cache counts entries, and these may have megabytes.
         if not isinstance(query, ReadBlock | LendMany):
             self._cache_of(query).put(self._name_of(query), answer.value)
@@ -185,6 +177,14 @@ class RemoteShards:
 
     def _name_of(self, query: Query[Any, Any]) -> bytes:
         return self._block_hash + encode_query(query)
+
+
+def request_for(query: Query[Any, Any], shard_count: int) -> QueryRequest:
+    """A query as a message to the shard with its key."""
+    key = query.place
+    if not isinstance(key, int):
+        raise InvariantBroken("only a gateway knows where an account lives")
+    return QueryRequest(shard_of(key, shard_count), shard_count, encode_query(query))
 
 
 def asking_ms(query: PassedOn, answer: object) -> float:

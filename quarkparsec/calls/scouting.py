@@ -1,7 +1,7 @@
 """Scouting: lets a call read much of other shards with few queries.
 
-Most calls need a few entries of other shards, and ask for each one when they come to it. A call that needs more is
-stopped, and *scouts* as a transaction does (`state/missing.py`): it runs on with an empty stand-in for whatever is
+Most calls need a few entries of other shards, and ask for each one when they come to it. A call that needs more
+*scouts* from there on, as a transaction does (`state/missing.py`): it runs on with an empty stand-in for whatever is
 missing. Then each shard is asked for all of that at once. The next pass finds what depends on those answers.
 
 Only a run that has seen no stand-in gives an answer, so scouting changes none. Passes, their time and what they fetch
@@ -57,13 +57,20 @@ def answer_call(
     """Answer a query whose code may read any shard. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     run, scout = partial(run_query, chain, reader), _Scout(shards)
     time_ms = time_ms_of(query)
-    scouting_is_over = start_timer(min(SCOUTING_MS, time_ms))
+    if isinstance(query, ReadOnlyCall) and query.others is not None:  # no time for a second run
+        return run(shards.request, query, start_timer(time_ms))
+    scouting_is_over, plain = start_timer(min(SCOUTING_MS, time_ms)), _plain(query)
     if not isinstance(query, TraceCall):  # a trace is too costly to be recorded in vain
-        with contextlib.suppress(_ManyQueries):
-            answer = run(scout.first_run(scouting_is_over), query, start_timer(time_ms))
+        ask, is_over = (
+            scout.first_run(scouting_is_over, goes_on=plain is query),
+            start_timer(time_ms),
+        )
+        with scout.errors_of_stand_ins():
+            answer = run(ask, query, lambda: is_over() if scout.is_exact else scouting_is_over())
             if scout.is_exact:
                 return answer
-    plain = _plain(query)
+        if plain is query and (not scout.fetch() or scouting_is_over()):
+            return run(scout.last_run(), query, start_timer(time_ms))
     for _ in range(SCOUTING_PASSES_MAX):
         with contextlib.suppress(
             QuarkparsecError
@@ -108,16 +115,27 @@ class _Scout:
         self._missing: Final[dict[Lend, None]] = {}
         self._singles_left = 0
 
-    def first_run(self, is_too_late: OutOfTime) -> AskAny:
-        """How a first run asks: it is stopped if it asks much, unless it is too late to scout."""
+    def first_run(self, is_too_late: OutOfTime, *, goes_on: bool) -> AskAny:
+        """How a first run asks: if it asks much, it goes on with stand-ins or stops, unless it is too late."""
 
-        def stop(query: Lend) -> EntryCopy:
-            if is_too_late():
+        def after_singles(query: Lend) -> EntryCopy:
+            if self.is_exact and is_too_late():
                 return self._shards.request(query)
+            if goes_on:
+                return self._stand_in(query)
             self.is_exact = False
             raise _ManyQueries
 
-        return self._begin(stop)
+        return self._begin(after_singles)
+
+    @contextlib.contextmanager
+    def errors_of_stand_ins(self) -> Iterator[None]:
+        """Suppress the error of a run that hasn't got everything."""
+        try:
+            yield
+        except QuarkparsecError:
+            if self.is_exact:
+                raise
 
     def next_pass(self) -> AskAny:
         """How a scouting pass asks: it gets stand-ins if it asks much."""

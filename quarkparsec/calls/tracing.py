@@ -21,7 +21,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from quarkparsec.calls.execution import scene_of
+from quarkparsec.calls.execution import Scene
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.past_epoch import PastEpoch
 from quarkparsec.calls.past_shard import AskAny
@@ -82,7 +82,8 @@ def trace_call(
     out_of_time: Clock,
 ) -> Traces:
     """Trace a call on committed state. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    journal, wanted, block = scene_of(chain, reader, ask, query)
+    scene = Scene(chain, reader, ask, query)
+    journal, wanted, block = scene.journal, scene.message(query.call), scene.block
     block, terms = prepare(journal, wanted, block)
     nonce = Nonce(journal.entry(wanted.sender).nonce)
     if nonce > NONCE_MAX:

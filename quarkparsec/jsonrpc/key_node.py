@@ -22,9 +22,11 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.node import (
     Accesses,
     Acknowledged,
+    CallOutcome,
     Node,
     Simulation,
 )
+from quarkparsec.queries.accounts import AccountInfo, ReadAccount, info_of
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import (
@@ -56,9 +58,6 @@ def parse_path(path: str) -> ShardKey | None:
 class KeyNode:
     """A `Node` for one shard key, on top of the cluster's."""
 
-    read_cache: Final = None
-    """The cache knows nothing of keys."""
-
     def __init__(self, cluster: Node, key: ShardKey) -> None:
         """Show the cluster under one key. Raises InvalidInput if its chain id is too large for such networks."""
         self._cluster: Final = cluster
@@ -80,6 +79,19 @@ class KeyNode:
         ours = [raw for raw, refusal in zip(raws, refusals, strict=True) if refusal is None]
         outcomes = iter(await self._cluster.submit(ours))
         return [next(outcomes) if refusal is None else refusal for refusal in refusals]
+
+    async def account_info(self, recipient: Recipient, epoch: Epoch) -> AccountInfo:
+        return info_of(await self.request(ReadAccount(recipient, epoch)))
+
+    async def account_infos(
+        self, recipients: Sequence[Recipient], epoch: Epoch
+    ) -> Sequence[AccountInfo | None]:
+        return [None] * len(recipients)  # a query for many accounts knows nothing of keys
+
+    async def call_together(
+        self, client: str, requests: Sequence[CallMessage], epoch: Epoch
+    ) -> Sequence[CallOutcome | None]:
+        return await self._cluster.call_together(client, list(map(self._own, requests)), epoch)
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         return await self._cluster.call(self._own(request), epoch, is_next=is_next)

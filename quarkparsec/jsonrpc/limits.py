@@ -40,8 +40,8 @@ RPC_BATCH_PARALLEL_MAX: Final = 16
 """Requests that run at once, of one batch and of all batches from one network: enough to hide the latency to the
 slaves, few enough that other clients don't wait."""
 
-FAST_PATH_REQUESTS_MAX: Final = 128
-"""Requests of a batch that take a fast path together. Their answers have 1 MB at most, like that of one call."""
+READS_TOGETHER_MAX: Final = 128
+"""Reads of a batch that travel together. Their answers have 1 MB at most, like that of one call."""
 
 RECEIPT_WAIT_MS: Final = 500
 """The answer about the receipt of a waiting transaction may wait this long for its block: a few epochs. Otherwise,

@@ -13,7 +13,6 @@ from typing import Any, NamedTuple, Protocol
 
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX
 from quarkparsec.jsonrpc.pubsub.kinds import SubscriptionKind
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 
@@ -21,7 +20,7 @@ Run = Callable[..., Awaitable[Any]]
 """(node, *arguments) → a JSON value. Raises the errors in errors.py."""
 
 RunMany = Callable[..., Awaitable[Sequence[Any | QuarkparsecError]]]
-"""(node, the arguments of each request) → a JSON value or an error for each request; None leaves it to `run`."""
+"""(node, the arguments of each request) → a JSON value or an error for each request; None postpones a read."""
 
 
 class Cost(IntEnum):
@@ -86,10 +85,5 @@ class Method(NamedTuple):
     """Runs consecutive requests of a batch together, in order. Only for methods where that is faster."""
     sees_client: bool = False
     """Whether `run` takes the Client before its arguments."""
-    many: range = range(2, RPC_BATCH_MAX + 1)
-    """How many requests `run_many` takes at once."""
-
-    @property
-    def has_fast_path(self) -> bool:
-        """Whether `run_many` is tried before `run` even for one request, and so may leave requests unanswered."""
-        return 1 in self.many
+    is_read: bool = False
+    """Whether `run_many` may postpone requests. Then `run` answers each of them, in a turn of its own."""

@@ -7,7 +7,7 @@ arguments' parsers tell which of them name blocks, so a new method needs no code
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
 from quarkparsec.errors import Unavailable
@@ -47,19 +47,25 @@ _WITHOUT_WAIT: Final = frozenset({"eth_newFilter", "qp_getTenure"})
 """Methods that don't need the blocks which they name."""
 
 
-def named_blocks(method: Method, requests: Iterable[Sequence[Any]]) -> list[int | bytes]:
-    """The numbers and hashes of the blocks in the arguments of some requests for one method."""
-    places = [
+Places = Sequence[tuple[int, _Blocks]]
+"""The positions of the arguments that name blocks, and how to find the blocks in each."""
+
+
+def places_of_blocks(method: Method) -> Places:
+    """Where a method's requests name the blocks that they wait for."""
+    return [
         (position, blocks_in)
         for position, argument in enumerate(method.arguments, method.sees_client)
-        if (blocks_in := _finder(argument))
+        if (blocks_in := _finder(argument)) and method.name not in _WITHOUT_WAIT
     ]
-    if not places or method.name in _WITHOUT_WAIT:
-        return []
+
+
+def named_blocks(places: Places, requests: Sequence[Sequence[Any]]) -> list[int | bytes]:
+    """The numbers and hashes of the blocks in the arguments of some requests for one method."""
     return [
         block
-        for arguments in requests
         for position, blocks_in in places
+        for arguments in requests
         for block in blocks_in(arguments[position])
         if isinstance(block, (int, bytes))
     ]

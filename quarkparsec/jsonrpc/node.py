@@ -58,7 +58,7 @@ from quarkparsec.wire.member_status import MemberStatus, Starving
 from quarkparsec.wire.network import NetworkOrder, NetworkStatus
 from quarkparsec.wire.operations import ClockOrder, ClockStatus, Moves, Operation, RulesChanged
 from quarkparsec.wire.overrides import Overrides
-from quarkparsec.wire.queries import SimpleCall, StoredFilter, Submission, WriteFilter
+from quarkparsec.wire.queries import StoredFilter, Submission, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 
@@ -268,18 +268,8 @@ class ClusterView(NamedTuple):
         return next((each.starving for some in replicas for each in some if each.starving), None)
 
 
-class CachedReader(Protocol):
-    """Reads the state after the latest block. What it can't read quickly is missing in its answers."""
-
-    async def account_infos(
-        self, recipients: Sequence[Recipient]
-    ) -> Mapping[Recipient, AccountInfo]:
-        """The balances and nonces of some accounts."""
-
-    async def outputs(
-        self, client: str, calls: Sequence[SimpleCall]
-    ) -> Mapping[SimpleCall, bytes]:
-        """What the calls of a client return."""
+CallOutcome = bytes | QuarkparsecError
+"""What a call has returned, or why it has failed."""
 
 
 class NetworkApi(RangeReader, Protocol):
@@ -341,10 +331,6 @@ class Node(Protocol):
     @property
     def filter_positions(self) -> FilterPositions:
         """Says where clients that follow the chain go on."""
-
-    @property
-    def read_cache(self) -> CachedReader | None:
-        """The cache for the fast paths, if this node has one."""
 
     @property
     def network(self) -> NetworkApi:
@@ -444,6 +430,19 @@ class Node(Protocol):
         """Write a filter for all gateways. Returns False if there is a newer one."""
 
     # --- execution
+
+    async def account_info(self, recipient: Recipient, epoch: Epoch) -> AccountInfo:
+        """The balance and the nonce of an account after an epoch."""
+
+    async def account_infos(
+        self, recipients: Sequence[Recipient], epoch: Epoch
+    ) -> Sequence[AccountInfo | None]:
+        """The balances and nonces of accounts, read together; None for each that is postponed."""
+
+    async def call_together(
+        self, client: str, requests: Sequence[CallMessage], epoch: Epoch
+    ) -> Sequence[CallOutcome | None]:
+        """The outcomes of a client's calls, run together; None for each that is postponed."""
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         """The return data of a call. Raises ExecutionReverted, CallFailed or Rejected.

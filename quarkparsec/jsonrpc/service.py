@@ -7,8 +7,9 @@ A batch is answered in order, `RPC_BATCH_PARALLEL_MAX` members at a time. If a m
 consecutive ones count as one member. So a sender's transactions reach the pool in order and in a single message.
 Once the answers exceed `RPC_BATCH_RESPONSE_BYTES_MAX`, the remaining requests are refused without running.
 
-Reads reach the read cache together only if the whole batch has one method. What the cache leaves unanswered runs
-alone afterwards, and would fall behind a later request that changes the state.
+Reads that travel together share a short time and a small answer. One that needs more is postponed, and becomes a
+member of its own, so the limits above hold for it. It would fall behind a later request that changes the state, so
+reads only travel together if the whole batch has one method.
 
 The members of all batches of one network take turns, so a single request doesn't wait behind thousands.
 
@@ -25,12 +26,11 @@ from operator import attrgetter
 from typing import Any, Final, NamedTuple, Union, cast
 
 from msgspec import Struct
-from msgspec.structs import replace
-from orjson import Fragment
 
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.arguments.argument import read_arguments
 from quarkparsec.jsonrpc.limits import (
+    READS_TOGETHER_MAX,
     RPC_BATCH_MAX,
     RPC_BATCH_PARALLEL_MAX,
     RPC_BATCH_RESPONSE_BYTES_MAX,
@@ -38,8 +38,8 @@ from quarkparsec.jsonrpc.limits import (
     RPC_PARSING_COST_MAX,
     RPC_RESPONSE_BYTES_MAX,
 )
-from quarkparsec.jsonrpc.method import Client, Method, RunMany
-from quarkparsec.jsonrpc.named_blocks import named_blocks, until_named
+from quarkparsec.jsonrpc.method import Client, Method
+from quarkparsec.jsonrpc.named_blocks import Places, named_blocks, places_of_blocks, until_named
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.protocol import (
     Id,
@@ -61,7 +61,7 @@ from quarkparsec.jsonrpc.rpc_error import (
 )
 
 Answers = list[bytes | None]
-"""The encoded answer to each of some requests; None for one of several that still has to run."""
+"""The encoded answer to each of some requests; None for a read that is postponed."""
 
 Together = Callable[[Sequence[Coroutine[Any, Any, Answers]]], Awaitable[Sequence[Answers]]]
 """Runs coroutines concurrently and returns their results in order, like asyncio.gather."""
@@ -72,11 +72,10 @@ ReportFault = Callable[[str, Exception], None]
 _SILENCE: Final = b""
 """The answer to a notification."""
 
-_NULL: Final = Fragment(b"null")
-"""The result null."""
-
 _method_of: Final = attrgetter("method")
 _arguments_of: Final = attrgetter("arguments")
+
+_NO_ROOM: Final = "too many large answers at once, try again in a moment"
 
 _TOO_LARGE: Final = RpcError(RESPONSE_TOO_LARGE, "response too large")
 
@@ -88,8 +87,6 @@ class _Call(Struct, frozen=True):
     is_notification: bool
     method: Method
     arguments: list[Any]
-    run_many: RunMany | None
-    """The method's, unless that has left this call unanswered."""
 
 
 class _Refusal(NamedTuple):
@@ -131,26 +128,32 @@ class Service:
         self._counts = counts or RequestCounts()
         self._node = node
         self._methods = methods
+        self._places: dict[str, Places] = {}
         self._together = together
         self._report_fault = report_fault
 
     async def handle(self, body: bytes, client: Client) -> bytes:
         """Answer a body; b"" if it only has notifications. Raises Unavailable if there is no room for the answer."""
         try:
-            if (values := count_values(body)) > RPC_FREE_VALUES_MAX:
+            if (
+                len(body) > RPC_FREE_VALUES_MAX
+                and (values := count_values(body)) > RPC_FREE_VALUES_MAX
+            ):
                 client.pay(min(values, RPC_PARSING_COST_MAX))
             message = parse_body(body)
         except RpcError as error:
             return self._encode_error(None, error)
         if type(message) is list:
             return await self._handle_batch(message, client)
-        (request,) = self._prepare([message], client)
-        if blocks := _named_by([request]):
+        (request,) = self._prepare_alike([read_request(message)], 0, client)
+        if isinstance(request, _Call) and (
+            blocks := self._named(request.method, [request.arguments])
+        ):
             await until_named(self._node, client, blocks)
-        (answer,) = await self._run(request if isinstance(request, _Refusal) else [request])
-        client.add_bytes(len(answer or _SILENCE))
-        check_budget(client)
-        return answer or _SILENCE
+        answer = await self._run_alone(request)
+        if not client.add_bytes(len(answer)):
+            raise Unavailable(_NO_ROOM)
+        return answer
 
     async def _handle_batch(self, messages: list[object], client: Client) -> bytes:
         if not messages:
@@ -158,7 +161,10 @@ class Service:
         if len(messages) > RPC_BATCH_MAX:
             return self._encode_error(None, invalid_request("batch too large"))
         prepared = self._prepare(messages, client)
-        if blocks := _named_by(prepared):
+        blocks: list[int | bytes] = []
+        for method, calls in groupby(prepared, _method_of):
+            blocks += self._named(method, [*map(_arguments_of, calls)]) if method else ()
+        if blocks:
             await until_named(self._node, client, blocks)
         answers, spent_bytes = [_SILENCE] * len(prepared), 0
         waiting = deque(_units(prepared))
@@ -168,35 +174,50 @@ class Service:
                 wave = [_too_large(call) for unit in wave for call in _members(unit)]
             results = await self._together([self._in_turn(unit, client) for unit in wave])
             check_budget(client)
-            unanswered: list[_Unit] = []
+            postponed: list[_Unit] = []
             for request, answer in zip(chain(*map(_members, wave)), chain(*results), strict=True):
                 if answer is None:
-                    unanswered.append(_alone(request))
+                    postponed.append([cast("_Call", request)])
                 else:
                     answers[request.position] = answer
                     spent_bytes += len(answer)
-            waiting.extendleft(reversed(unanswered))
+            waiting.extendleft(reversed(postponed))
         heard = [answer for answer in answers if answer]
         return encode_batch(heard) if heard else _SILENCE
 
     def _prepare(self, messages: list[object], client: Client) -> list[_Call | _Refusal]:
         """Read requests and their arguments, and let the client pay for them."""
         prepared: list[_Call | _Refusal] = []
-        for name, alike in groupby(map(read_request, messages), _method_of):
-            start = len(prepared)
-            if name is None:
-                for position, invalid in enumerate(alike, start):
-                    prepared.append(_Refusal(position, invalid.id, False, invalid_request()))
-                continue
-            requests = cast("list[Request]", list(alike))
-            method = self._methods.get(name)
-            self._counts.methods["unknown" if method is None else method.name] += len(requests)
-            if error := (self._obstacle(name) if method else method_not_found(name)):
-                for position, each in enumerate(requests, start):
-                    prepared.append(_Refusal(position, each.id, each.is_notification, error))
-            elif method is not None:
-                prepared += _calls(method, requests, start, client)
+        for _, alike in groupby(map(read_request, messages), _method_of):
+            prepared += self._prepare_alike(list(alike), len(prepared), client)
         return prepared
+
+    def _prepare_alike(
+        self, requests: Sequence[Any], start: int, client: Client
+    ) -> list[_Call | _Refusal]:
+        """Prepare consecutive requests for one method, or invalid ones. The first is at position `start`."""
+        if (name := requests[0].method) is None:
+            return [
+                _Refusal(at, each.id, False, invalid_request())
+                for at, each in enumerate(requests, start)
+            ]
+        method = self._methods.get(name)
+        self._counts.methods["unknown" if method is None else method.name] += len(requests)
+        obstacle = None if method is None else self._obstacle(name)
+        if method is not None and obstacle is None:
+            return _calls(method, requests, start, client)
+        error = obstacle or method_not_found(name)
+        return [
+            _Refusal(at, each.id, each.is_notification, error)
+            for at, each in enumerate(requests, start)
+        ]
+
+    def _named(self, method: Method, requests: Sequence[Sequence[Any]]) -> list[int | bytes]:
+        """The numbers and hashes of the blocks that the arguments of some requests name."""
+        places = self._places.get(method.name)
+        if places is None:
+            places = self._places[method.name] = places_of_blocks(method)
+        return named_blocks(places, requests) if places else []
 
     async def _in_turn(self, unit: _Unit, client: Client) -> Answers:
         """The answers to a unit's requests; none if there is no room for them."""
@@ -205,37 +226,35 @@ class Service:
             return answers if client.add_bytes(sum(map(len, filter(None, answers)))) else []
 
     async def _run(self, unit: _Unit) -> Answers:
-        if isinstance(unit, _Refusal):
-            return self._encode([unit], [unit.error])
-        first = unit[0]
+        if isinstance(unit, _Refusal) or len(unit) == 1 or not (run := unit[0].method.run_many):
+            return [await self._run_alone(each) for each in _members(unit)]
         try:
-            outcomes: Sequence[object] = [None]
-            if first.run_many is not None and len(unit) in first.method.many:
-                outcomes = await first.run_many(self._node, [call.arguments for call in unit])
-            if len(unit) == 1 and outcomes[0] is None:
-                outcome = await first.method.run(self._node, *first.arguments)
-                # Only from `run_many` does None mean that there is no answer yet.
-                outcomes = [_NULL if outcome is None else outcome]
-            return self._encode(unit, outcomes)
+            outcomes = await run(self._node, [call.arguments for call in unit])
+            return [
+                None if outcome is None else self._encode(call, outcome)
+                for call, outcome in zip(unit, outcomes, strict=True)
+            ]
         except Exception as error:  # noqa: BLE001 no exception may get past this point
-            return self._encode(unit, [error] * len(unit))
+            return [self._encode(call, error) for call in unit]
 
-    def _encode(self, requests: Sequence[_Call | _Refusal], outcomes: Sequence[object]) -> Answers:
-        """The answer to each request that has an outcome: a result, or an exception."""
-        answers: Answers = []
-        for request, outcome in zip(requests, outcomes, strict=True):
-            error = self._expected(request, outcome) if isinstance(outcome, Exception) else None
-            if outcome is None:
-                answers.append(None)
-            elif request.is_notification:
-                answers.append(_SILENCE)
-            elif error is not None:
-                answers.append(self._encode_error(request.id, error))
-            elif len(answer := encode_result(request.id, outcome)) > RPC_RESPONSE_BYTES_MAX:
-                answers.append(self._encode_error(request.id, _TOO_LARGE))
-            else:
-                answers.append(answer)
-        return answers
+    async def _run_alone(self, request: _Call | _Refusal) -> bytes:
+        if isinstance(request, _Refusal):
+            return self._encode(request, request.error)
+        try:
+            return self._encode(request, await request.method.run(self._node, *request.arguments))
+        except Exception as error:  # noqa: BLE001 no exception may get past this point
+            return self._encode(request, error)
+
+    def _encode(self, request: _Call | _Refusal, outcome: object) -> bytes:
+        """The answer to a request, from its result or its exception."""
+        error = self._expected(request, outcome) if isinstance(outcome, Exception) else None
+        if request.is_notification:
+            return _SILENCE
+        if error is not None:
+            return self._encode_error(request.id, error)
+        if len(answer := encode_result(request.id, outcome)) > RPC_RESPONSE_BYTES_MAX:
+            return self._encode_error(request.id, _TOO_LARGE)
+        return answer
 
     def _expected(self, request: _Call | _Refusal, error: Exception) -> RpcError:
         """An exception as the error that the client gets."""
@@ -282,19 +301,8 @@ def _calls(
             continue
         if method.sees_client:
             arguments.insert(0, client if position < RPC_BATCH_PARALLEL_MAX else hurried)
-        calls.append(
-            _Call(position, each.id, each.is_notification, method, arguments, method.run_many)
-        )
+        calls.append(_Call(position, each.id, each.is_notification, method, arguments))
     return calls
-
-
-def _named_by(prepared: list[_Call | _Refusal]) -> list[int | bytes]:
-    """The numbers and hashes of the blocks that some requests name."""
-    blocks: list[int | bytes] = []
-    for method, calls in groupby(prepared, _method_of):
-        if method is not None:
-            blocks += named_blocks(method, map(_arguments_of, calls))
-    return blocks
 
 
 def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
@@ -306,20 +314,16 @@ def _units(prepared: list[_Call | _Refusal]) -> list[_Unit]:
             units += alike
             continue
         is_mixed = len(alike) < len(prepared)
-        runs_alone = method.run_many is None or (method.has_fast_path and is_mixed)
-        size = 1 if runs_alone else method.many[-1]
+        runs_alone = method.run_many is None or (method.is_read and is_mixed)
+        size = 1 if runs_alone else READS_TOGETHER_MAX if method.is_read else RPC_BATCH_MAX
         units += [alike[start : start + size] for start in range(0, len(alike), size)]
     return units
-
-
-def _alone(request: _Call | _Refusal) -> _Unit:
-    return request if isinstance(request, _Refusal) else [replace(request, run_many=None)]
 
 
 def check_budget(client: Client) -> None:
     """Raise Unavailable if there was no room for an answer. Then none of the body's answers are sent."""
     if not client.add_bytes(0):
-        raise Unavailable("too many large answers at once, try again in a moment")
+        raise Unavailable(_NO_ROOM)
 
 
 def _members(unit: _Unit) -> Sequence[_Call | _Refusal]:

@@ -51,6 +51,11 @@ class AccountInfo(Struct, frozen=True, gc=False):
     nonce: int
 
 
+def info_of(account: Account | None) -> AccountInfo:
+    """The balance and the nonce of an account that may not exist."""
+    return AccountInfo(0, 0) if account is None else AccountInfo(account.balance, account.nonce)
+
+
 class StateQuery(KeyQuery[Sent, Result], frozen=True):
     """A query about the state after an epoch."""
 
@@ -103,10 +108,8 @@ class ReadAccounts(EntriesQuery[list[bytes], list[Account | None]], frozen=True)
         return [Account.decode(each) if each else None for each in sent]
 
 
-class ReadAccountInfos(
-    EntriesQuery[list[SentAccountInfo], list[AccountInfo]], frozen=True, tag="ReadPurses"
-):
-    """Read the balances and nonces of accounts that live in one shard."""
+class ReadPurses(EntriesQuery[list[SentAccountInfo], list[AccountInfo]], frozen=True):
+    """Read the balances and nonces of accounts that live in one shard. Only gateways up to release 0.4.0 ask this."""
 
     def handle(self, shard: Shard) -> list[SentAccountInfo]:
         return list(map(_sent_account_info, map(shard.view(self.epoch).account, self.recipients)))
@@ -115,12 +118,12 @@ class ReadAccountInfos(
         return list(map(_read_account_info, sent))
 
 
-class ReadAccountInfosAtHome(
+class ReadAccountInfos(
     EntriesQuery[list[SentAccountInfo | None], list[AccountInfo | None]],
     frozen=True,
     tag="ReadPursesAtHome",
 ):
-    """Read the balances and nonces of accounts whose home is one shard; None for contracts that live elsewhere.
+    """Read the balances and nonces of accounts in one shard; None for contracts that live elsewhere.
 
     A home knows which those are (`state/visibility.py`), so nobody has to ask the directory first.
     """

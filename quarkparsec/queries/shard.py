@@ -35,12 +35,18 @@ class Shard:
         self._pool: Final = pool
         self._store: Final = store
         self._shard_count: Final = shard_count
+        self._last: tuple[Epoch, StateView] | None = None
+        """The view that was last asked for by its epoch."""
 
     def view(self, epoch: Epoch | None = None) -> StateView:
         """The state after an epoch, by default the last one. Raises PrunedHistory, and Elsewhere after a split."""
+        if self._last is not None and self._last[0] == epoch:
+            return self._last[1]
         view = StateView(self._store.snapshot(), epoch)
         if view.place.shard_count != self._shard_count:
             raise Elsewhere(f"shard {self._shard_id} has been split")
+        if epoch is not None:
+            self._last = epoch, view
         return view
 
     def blocks(self) -> BlockStore:

@@ -7,7 +7,7 @@ from typing import Any, Final, Union, get_type_hints
 
 import msgspec
 
-from quarkparsec.errors import InvalidInput, malformed_as
+from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.queries.accounts import (
     Lend,
     LendMany,
@@ -15,10 +15,10 @@ from quarkparsec.queries.accounts import (
     ProveBeforeSplit,
     ReadAccount,
     ReadAccountInfos,
-    ReadAccountInfosAtHome,
     ReadAccounts,
     ReadCode,
     ReadPendingNonce,
+    ReadPurses,
     ReadStorage,
 )
 from quarkparsec.queries.activity import ReadGlances, SumBalances
@@ -40,7 +40,7 @@ QUERIES: Final = (
     ReadAccount,
     ReadAccounts,
     ReadAccountInfos,
-    ReadAccountInfosAtHome,
+    ReadPurses,
     ReadCode,
     ReadStorage,
     ReadPendingNonce,
@@ -75,8 +75,10 @@ def encode_query(query: Query[Any, Any]) -> bytes:
 
 def decode_query(encoded: bytes) -> Query[Any, Any]:
     """Read a query. Raises InvalidInput."""
-    with malformed_as(InvalidInput, "a malformed query"):
+    try:
         return _decoder.decode(encoded)
+    except MALFORMED as error:
+        raise InvalidInput(f"a malformed query: {error}") from error
 
 
 def encode_response(query: Query[Any, Any], shard: Shard) -> bytes:
@@ -86,8 +88,10 @@ def encode_response(query: Query[Any, Any], shard: Shard) -> bytes:
 
 def read_response(query: Query[Any, Result], encoded: bytes) -> Result:
     """Read an answer. Raises InvalidInput."""
-    with malformed_as(InvalidInput, "a malformed answer"):
+    try:
         return query.read(_answer_decoder(type(query)).decode(encoded))
+    except MALFORMED as error:
+        raise InvalidInput(f"a malformed answer: {error}") from error
 
 
 @cache

@@ -315,6 +315,15 @@ class BlockEnvironment(msgspec.Struct, frozen=True, array_like=True):
     hash and the number of shards."""
 
 
+class SimpleCall(msgspec.Struct, frozen=True, array_like=True, cache_hash=True, gc=False):
+    """A call of a contract without value, fees or assumptions."""
+
+    sender: Recipient
+    to: Recipient
+    gas_limit: Gas
+    data: bytes
+
+
 class ReadOnlyCall(AtKey, frozen=True, rename={"environment": "upon"}):
     """Run a call on the state after an epoch, and discard its changes: CallResponse."""
 
@@ -323,6 +332,9 @@ class ReadOnlyCall(AtKey, frozen=True, rename={"environment": "upon"}):
     client: str
     """The client that asks. Clients take turns."""
     overrides: Overrides = NO_OVERRIDES
+    others: list[tuple[SimpleCall, ShardKey]] | None = None
+    """Further calls, each with the key of its frames. Unless this is None, all calls share a short time and a small
+    answer, which is CallResponses."""
 
 
 class EstimateGas(AtKey, frozen=True, rename={"environment": "upon"}):
@@ -345,17 +357,14 @@ class CallResponse(BusMessage, frozen=True, tag="CallAnswer"):
     """If the call failed: the first contract that it couldn't use because of its shard key, and that key."""
 
 
-class SimpleCall(msgspec.Struct, frozen=True, array_like=True, cache_hash=True, gc=False):
-    """A call of a contract without value, fees or assumptions."""
+class CallResponses(BusMessage, frozen=True):
+    """For each call of a message, its output, or how it has failed, or None if it is postponed."""
 
-    sender: Recipient
-    to: Recipient
-    gas_limit: Gas
-    data: bytes
+    outcomes: list[bytes | CallResponse | None]
 
 
 class BatchCalls(AtKey, frozen=True, tag="QuickCalls", rename={"environment": "upon"}):
-    """Run simple calls as long as there is time, each on the state after an epoch: Outputs."""
+    """The calls that a gateway up to release 0.4.0 tries together: Outputs."""
 
     calls: list[tuple[SimpleCall, ShardKey]]
     """The calls, each with the key of its frames."""
@@ -365,7 +374,7 @@ class BatchCalls(AtKey, frozen=True, tag="QuickCalls", rename={"environment": "u
 
 
 class Outputs(BusMessage, frozen=True):
-    """What each call has returned; None if it failed, returned much, or wasn't done in time."""
+    """None for each call, so that the gateway sends it again as a ReadOnlyCall."""
 
     outputs: list[bytes | None]
 
@@ -445,6 +454,7 @@ QueryMessage = (
     | ReadOnlyCall
     | EstimateGas
     | CallResponse
+    | CallResponses
     | BatchCalls
     | Outputs
     | ListAccesses

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import pytest
 
 from cluster.slave import sandbox
-from quarkparsec.calls.batch import execute_quickly
+from quarkparsec.calls.dispatch import run_query
 from quarkparsec.calls.messages import (
     Get,
     GetWords,
@@ -21,6 +21,7 @@ from quarkparsec.calls.remote_reader import KnownRows, RemoteReader
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.limits import READ_AHEAD_WORDS_MAX
 from quarkparsec.queries.accounts import Lend
+from quarkparsec.runners.evm import call
 from quarkparsec.state.tables import (
     HEAD_KEY,
     PLACE_KEY,
@@ -31,8 +32,9 @@ from quarkparsec.state.tables import (
 )
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Slot
 from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.queries import BatchCalls, BlockEnvironment, SimpleCall
-from tests.calls.cluster_in_memory import first_stores, genesis_with
+from quarkparsec.wire.queries import BlockEnvironment, ReadOnlyCall, SimpleCall
+from tests.calls.cluster_in_memory import first_stores, genesis_with, message
+from tests.calls.test_scouting import spy
 from tests.runners.assembler import assemble, returning
 
 TOKEN = Recipient(b"t" * 20)
@@ -66,19 +68,29 @@ class Slave:
 
     def run(self, holders: Sequence[int], client: str = "client") -> list[int]:
         """What the contract returns for each holder at genesis."""
-        calls = [
+        return list(map(int.from_bytes, self.outcomes(holders, client)))
+
+    def outcomes(self, holders: Sequence[int], client: str = "client", out_of_time=lambda: False):
+        (first, _), *others = [
             (
                 SimpleCall(Recipient(bytes(20)), TOKEN, Gas(99_000), b"func" + word(each)),
                 ShardKey(0),
             )
             for each in holders
         ]
-        query = BatchCalls(0, 1, calls, BlockEnvironment(0, 1, b"", bytes(32), bytes(32)), client)
+        environment = BlockEnvironment(0, 1, b"", bytes(32), bytes(32))
+        query = ReadOnlyCall(
+            0,
+            1,
+            message(first.sender, TOKEN, 0, data=first.data),
+            environment,
+            client,
+            others=others,
+        )
         head, place = (self.store.get(key) or b"" for key in (HEAD_KEY, PLACE_KEY))
         reader = RemoteReader(SandboxTask(query, head, place), self._known, self._answer)
         chain = parameters_of(self._genesis)
-        answer = execute_quickly(chain, reader, no_other_shard, query, lambda: False)
-        return [int.from_bytes(each or b"failed", "big") for each in answer.outputs]
+        return run_query(chain, reader, no_other_shard, query, out_of_time).outcomes
 
     def _answer(self, query: SandboxRead) -> object:
         assert isinstance(query, Get | GetWords | Scan)
@@ -149,3 +161,23 @@ def test_calls_that_use_many_words_are_not_prediction() -> None:
     slave = Slave(f"{others} {BALANCE}")
     assert slave.run(HOLDERS) == [10 * each for each in HOLDERS]
     assert GetWords not in map(type, slave.queries)
+
+
+def test_calls_that_revert_run_once_and_bring_their_data(monkeypatch) -> None:
+    runs = spy(monkeypatch, call, "run_outermost")
+    outcomes = Slave(f"{BALANCE} 0 MSTORE 32 0 REVERT").outcomes(HOLDERS)
+    assert [(each.error, each.output) for each in outcomes] == [
+        ("execution reverted", word(10 * each)) for each in HOLDERS
+    ]
+    assert len(runs) == len(HOLDERS)
+
+
+def test_calls_are_postponed_when_the_time_of_their_batch_is_over(monkeypatch) -> None:
+    runs = spy(monkeypatch, call, "run_outermost")
+    outcomes = Slave(BALANCE).outcomes([1, 2, 3], out_of_time=lambda: len(runs) > 1)
+    assert (outcomes, len(runs)) == ([word(10), None, None], 2)
+
+
+def test_calls_share_the_room_of_their_answer() -> None:
+    outcomes = Slave("4 CALLDATALOAD 0 RETURN").outcomes([5_000, 1, 12_000, 1])
+    assert outcomes == [bytes(5_000), bytes(1), None, None]

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.limits import FAST_PATH_CALL_MS
+from cluster.limits import LONG_CALL_MS
 from quarkparsec.calls import fair_queue
 from quarkparsec.calls.fair_queue import FairQueue
 from quarkparsec.limits import CALL_USE_HALVES_MS
@@ -75,18 +75,18 @@ def test_a_single_place_can_be_used_by_any_client() -> None:
 def test_long_calls_leave_a_place_to_quick_ones() -> None:
     some = queue("a1", "b1", "c1", "d1")
     assert len(begun(some)) == PLACES
-    assert all(some.may_go_on(call, FAST_PATH_CALL_MS) for call in ("a1", "b1", "c1", "d1"))
+    assert all(some.may_go_on(call, LONG_CALL_MS) for call in ("a1", "b1", "c1", "d1"))
     assert [some.is_long(call) for call in ("a1", "b1", "c1", "d1")] == [True, True, True, False]
     some.enter("e", "e1")
-    assert some.may_go_on("a1", 2 * FAST_PATH_CALL_MS)
-    assert not some.may_go_on("d1", 2 * FAST_PATH_CALL_MS)
-    some.ended("d1", 2 * FAST_PATH_CALL_MS)
+    assert some.may_go_on("a1", 2 * LONG_CALL_MS)
+    assert not some.may_go_on("d1", 2 * LONG_CALL_MS)
+    some.ended("d1", 2 * LONG_CALL_MS)
     some.enter("d", "d1", is_long=True)
-    assert begun(some, 2 * FAST_PATH_CALL_MS) == ["e1"]
-    some.ended("e1", 2 * FAST_PATH_CALL_MS)
-    assert begun(some, 2 * FAST_PATH_CALL_MS) == []
-    some.ended("a1", 2 * FAST_PATH_CALL_MS)
-    assert begun(some, 2 * FAST_PATH_CALL_MS) == ["d1"]
+    assert begun(some, 2 * LONG_CALL_MS) == ["e1"]
+    some.ended("e1", 2 * LONG_CALL_MS)
+    assert begun(some, 2 * LONG_CALL_MS) == []
+    some.ended("a1", 2 * LONG_CALL_MS)
+    assert begun(some, 2 * LONG_CALL_MS) == ["d1"]
 
 
 def test_a_client_with_a_stopped_call_gets_no_quick_places_for_a_while() -> None:

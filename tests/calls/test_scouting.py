@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Final
 
 import pytest
@@ -13,6 +14,7 @@ from quarkparsec.limits import (
     CALL_TIME_MS_MAX,
     LENT_AT_ONCE_MAX,
     SCOUTING_PASSES_MAX,
+    SHARED_CALLS_MS,
     SINGLE_QUERIES_MAX,
 )
 from quarkparsec.queries import accounts
@@ -104,24 +106,37 @@ def test_ten_times_the_reads_take_no_more_queries(kind: Any, term: str) -> None:
 def test_words_that_depend_on_others_are_found_by_the_next_pass() -> None:
     cluster = Cluster(summing("SLOAD 300 ADD SLOAD", 200))
     assert cluster.number() == sum(range(303, 503))
-    assert cluster.asked == 3 * SINGLE_QUERIES_MAX + 2
+    assert cluster.asked == 2 * SINGLE_QUERIES_MAX + 2
 
 
 def test_what_was_fetched_is_cached_for_the_next_call() -> None:
     cluster = Cluster(summing("SLOAD", WORDS))
     for _ in range(2):
         assert cluster.number() == sum(range(2, WORDS + 2))
-        assert cluster.asked == 2 * SINGLE_QUERIES_MAX + 2
+        assert cluster.asked == SINGLE_QUERIES_MAX + 2
 
 
 def test_a_call_that_reads_little_runs_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    runs = spy(monkeypatch, dispatch, "execute")
+    runs = spy(monkeypatch, dispatch, "estimate")
     Cluster(summing("SLOAD", SINGLE_QUERIES_MAX - 1)).answer(EstimateGas)
     assert len(runs) == 1
 
 
+def test_a_call_that_reads_300_balances_runs_twice(monkeypatch: pytest.MonkeyPatch) -> None:
+    runs = spy(monkeypatch, dispatch, "run_calls")
+    assert Cluster(summing(f"{FIRST} ADD BALANCE", 300)).number() == 300
+    assert len(runs) == 2
+
+
+def test_calls_that_share_a_message_get_one_short_time() -> None:
+    cluster, timers = Cluster(summing("SLOAD", 20)), []
+    cluster.start_timer = lambda time_ms: timers.append(time_ms) or (lambda: False)
+    assert cluster.answer(partial(ReadOnlyCall, others=[])).outcomes == [(230).to_bytes(32)]
+    assert timers == [SHARED_CALLS_MS]
+
+
 def test_a_chain_of_reads_takes_a_fixed_number_of_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    runs, cluster = spy(monkeypatch, dispatch, "execute"), Cluster(chain(WORDS))
+    runs, cluster = spy(monkeypatch, dispatch, "run_calls"), Cluster(chain(WORDS))
     assert cluster.number() == WORDS + 1
     assert len(runs) == SCOUTING_PASSES_MAX + 2
     assert cluster.asked <= WORDS + 1
@@ -148,7 +163,7 @@ def test_a_call_has_all_its_time_after_scouting_has_used_up_its_own() -> None:
 
     cluster.start_timer = start_timer
     assert cluster.number() == 101
-    assert timers[-1] == (CALL_TIME_MS_MAX, 2 * SINGLE_QUERIES_MAX + 1)
+    assert timers[-1] == (CALL_TIME_MS_MAX, SINGLE_QUERIES_MAX + 1)
 
 
 def test_a_shard_of_an_earlier_release_is_asked_word_by_word() -> None:

@@ -48,6 +48,7 @@ from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.views.marks import index_of
+from quarkparsec.queries.accounts import AccountInfo, ReadAccount, info_of
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import (
@@ -263,7 +264,7 @@ class MemoryCluster:
             raise self.fault
         return self.roots[-1]
 
-    read_cache = upstream = None
+    upstream = None
     is_development = False
 
     def last_seen_head(self) -> RootBlock:
@@ -404,6 +405,19 @@ class MemoryCluster:
     async def address(self, recipient: Recipient) -> Address:
         account = self.accounts.get(recipient)
         return Address(recipient, account.shard_key if account else home_key(recipient))
+
+    async def account_info(self, recipient: Recipient, epoch: Epoch) -> AccountInfo:
+        return info_of(await self.request(ReadAccount(recipient, epoch)))
+
+    async def account_infos(
+        self, recipients: Sequence[Recipient], epoch: Epoch
+    ) -> list[AccountInfo]:
+        return [await self.account_info(each, epoch) for each in recipients]
+
+    async def call_together(
+        self, client: str, requests: Sequence[CallMessage], epoch: Epoch
+    ) -> list[None]:
+        return [None] * len(requests)
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         self.calls.append((request, epoch))

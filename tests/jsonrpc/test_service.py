@@ -157,7 +157,7 @@ def test_answers_beyond_the_limit_are_refused_unasked(door: Door, cluster: Memor
     assert answers[-1]["error"] == {"code": -32003, "message": "response too large"}
 
 
-def test_answers_of_a_fast_path_count_towards_that_limit(cluster: MemoryCluster) -> None:
+def test_answers_that_came_together_count_towards_that_limit(cluster: MemoryCluster) -> None:
     async def all_but_the_last(node, requests) -> list[str | None]:
         return [*["0" * (RPC_BATCH_RESPONSE_BYTES_MAX // 8)] * (len(requests) - 1), None]
 
@@ -169,7 +169,7 @@ def test_answers_of_a_fast_path_count_towards_that_limit(cluster: MemoryCluster)
     assert not cluster.calls
 
 
-def test_what_a_fast_path_leaves_runs_alone_and_keeps_its_place(cluster: MemoryCluster) -> None:
+def test_a_postponed_read_runs_alone_and_keeps_its_place(cluster: MemoryCluster) -> None:
     sizes = []
 
     async def every_other(node, requests):
@@ -186,7 +186,7 @@ def test_what_a_fast_path_leaves_runs_alone_and_keeps_its_place(cluster: MemoryC
 
 
 @pytest.mark.parametrize("reads", [1, 2])
-def test_a_read_that_its_fast_path_leaves_begins_before_later_members(cluster, reads) -> None:
+def test_a_read_that_could_be_postponed_begins_before_later_members(cluster, reads) -> None:
     begun = []
 
     def recording(name):

@@ -7,11 +7,13 @@ others it is empty, so its state is that of the latest one; only the next nonce 
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from enum import Enum
-from typing import Final, Union
+from typing import Final, TypeVar, Union
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.errors import InvalidInput, PrunedHistory
+from quarkparsec.errors import InvalidInput, PrunedHistory, QuarkparsecError
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_hash, parse_uint64
 from quarkparsec.jsonrpc.next_block import empty_block
@@ -40,6 +42,9 @@ _TAGS: Final[dict[str, Height]] = {
     "pending": Tag.PENDING,
     "earliest": 0,
 }
+
+Wanted = TypeVar("Wanted")
+Found = TypeVar("Found")
 
 _HASH_TEXT_SIZE: Final = 66
 
@@ -86,8 +91,32 @@ async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
 
 async def resolve_state(node: Node, block: BlockReference) -> Epoch:
     """The epoch whose state a block argument names. For `pending`, that may be the one after the next block."""
+    if block is Tag.LATEST:
+        return node.head().number
     pending = await node.pending_block() if block is Tag.PENDING else None
     return pending.number if pending else await resolve_epoch(node, block)
+
+
+async def read_together(
+    node: Node,
+    requests: Sequence[tuple[Wanted, BlockReference | None]],
+    read: Callable[[Sequence[Wanted], Epoch], Awaitable[Sequence[Found | None]]],
+) -> Sequence[Found | None]:
+    """Read at once what is wanted of one committed block: the latest, or else the first request's.
+
+    The other requests are postponed, and get None. So do all if that fails: then each gets an error of its own.
+    """
+    blocks = [block for _, block in requests]
+    chosen = Tag.LATEST if Tag.LATEST in blocks else blocks[0]
+    if chosen is not None and chosen is not Tag.PENDING:
+        wanted = [each for each, block in requests if block == chosen]
+        with suppress(QuarkparsecError):
+            found = await read(wanted, await resolve_epoch(node, chosen))
+            if len(found) == len(blocks):
+                return found
+            in_order = iter(found)
+            return [next(in_order) if block == chosen else None for block in blocks]
+    return [None] * len(requests)
 
 
 async def find_block(node: Node, block: BlockReference) -> RootBlock | None:

@@ -23,6 +23,7 @@ from quarkparsec.runners.evm.authorizations import apply_authorizations
 from quarkparsec.runners.evm.faults import reason_for
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.outermost import gas_after_refund, make_warm, run_outermost
+from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.runners.evm.runner import end
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.validity import GasTerms, check_type, insufficient_funds, is_meant
@@ -72,16 +73,18 @@ def call_each(
     calls: Iterable[CallMessage],
     block: BlockContext,
     out_of_time: Callable[[], bool],
+    rules: Rules | None = None,
 ) -> Iterator[CallResult]:
     """Run calls on top of the journal, and undo each before the next. Raises the errors of `call`.
 
     Neighbours that differ only in their data begin together: their sender pays once, and the same keys are warm.
+    `rules` take the place of the block's.
     """
     for _, group in groupby(calls, _ALL_BUT_DATA):
         alike = list(group)
         seen, terms = prepare(journal, alike[0], block)
         try:
-            world = _begin(journal, alike[0], seen, terms, out_of_time)
+            world = _begin(journal, alike[0], seen, terms, out_of_time, rules)
             start, accessed = world.checkpoint(), frozenset(journal.accessed)
             for each in alike:
                 yield _run(world, each)
@@ -167,9 +170,12 @@ def _begin(
     block: BlockContext,
     terms: GasTerms,
     out_of_time: Callable[[], bool],
+    rules: Rules | None = None,
 ) -> World:
     journal.begin_transaction(call.frame_key)
-    world = World(journal, block, rules_in(block), call.sender, terms.gas_price, out_of_time)
+    world = World(
+        journal, block, rules or rules_in(block), call.sender, terms.gas_price, out_of_time
+    )
     interpreter.watch_hashes(world)
     journal.charge(call.sender, call.gas_limit * terms.gas_price)
     make_warm(world, call.to, call.access_list)

@@ -133,3 +133,15 @@ def test_a_query_can_be_asked_again_whenever_its_asker_has_left(turns: int) -> N
             assert await post.batches.request([("slow", 2)]) == {2: 4}
 
     asyncio.run(scene())
+
+
+def test_a_lone_query_leaves_at_once_and_those_that_meet_it_gather() -> None:
+    async def scene() -> None:
+        post = Post()
+        askers = asyncio.gather(*[post.batches.request_one("slow", each) for each in (1, 2, 3)])
+        await asyncio.sleep(0)
+        post.may_answer.set()
+        assert await askers == [2, 4, 6]
+        assert post.left == [[1], [2, 3]]
+
+    asyncio.run(scene())

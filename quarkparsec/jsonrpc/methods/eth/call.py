@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from functools import partial
 from typing import Any, Final
 
 from msgspec.structs import replace
 
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.jsonrpc import fast_path
+from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_state
+from quarkparsec.jsonrpc.arguments.block import (
+    BLOCK,
+    BlockReference,
+    Tag,
+    read_together,
+    resolve_state,
+)
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.overrides import BLOCK_OVERRIDES, STATE_OVERRIDES
 from quarkparsec.jsonrpc.method import Client, Cost, Method
-from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.node import CallOutcome, Node
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.jsonrpc.views.transaction import access_list_view
 from quarkparsec.runners.call_message import CallMessage
@@ -28,6 +36,24 @@ async def call(
     request = check_call(node, client, wanted, *overrides)
     epoch = await resolve_state(node, block)
     return data(await node.call(request, epoch, is_next=block is Tag.PENDING))
+
+
+async def calls(
+    node: Node, requests: Sequence[Sequence[Any]]
+) -> list[str | QuarkparsecError | None]:
+    """The results of many calls of one client. A call that assumes something needs a state of its own."""
+    client: Client = requests[0][0]
+    chain_ids, usual = (None, node.chain_id), BLOCK_OVERRIDES.default
+    shared = []
+    for _, wanted, block, accounts, of_block in requests:
+        assumes = accounts or of_block is not usual or wanted.max_fee_per_blob_gas == 0
+        shared.append(
+            (wanted.request, None if assumes or wanted.chain_id not in chain_ids else block)
+        )
+    outcomes: Sequence[CallOutcome | None] = await read_together(
+        node, shared, partial(node.call_together, client.network_address)
+    )
+    return [data(each) if isinstance(each, bytes) else each for each in outcomes]
 
 
 async def estimate_gas(
@@ -77,15 +103,7 @@ ARGUMENTS: Final = (
 )
 
 METHODS: Final = (
-    Method(
-        "eth_call",
-        call,
-        ARGUMENTS,
-        Cost.EXECUTION,
-        fast_path.outputs,
-        sees_client=True,
-        many=fast_path.SIZES,
-    ),
+    Method("eth_call", call, ARGUMENTS, Cost.EXECUTION, calls, sees_client=True, is_read=True),
     Method("eth_estimateGas", estimate_gas, ARGUMENTS, Cost.EXECUTION, sees_client=True),
     Method(
         "eth_createAccessList", create_access_list, ARGUMENTS, Cost.EXECUTION, sees_client=True

@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.jsonrpc import fast_path
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
     BLOCK,
     BlockReference,
     Tag,
+    read_together,
     resolve_epoch,
     resolve_state,
 )
@@ -25,7 +25,6 @@ from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, inval
 from quarkparsec.jsonrpc.views.proof import proof_view
 from quarkparsec.queries.accounts import (
     Lend,
-    ReadAccount,
     ReadCode,
     ReadPendingNonce,
     ReadStorage,
@@ -38,16 +37,30 @@ _ADDRESS: Final = Argument("address", parse_recipient)
 
 async def get_balance(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The balance of an account in wei."""
-    account = await node.request(ReadAccount(recipient, await resolve_state(node, block)))
-    return quantity(account.balance if account else 0)
+    return quantity((await node.account_info(recipient, await resolve_state(node, block))).balance)
+
+
+async def get_balances(
+    node: Node, requests: Sequence[tuple[Recipient, BlockReference]]
+) -> list[str | None]:
+    """The results of many requests for balances."""
+    infos = await read_together(node, requests, node.account_infos)
+    return [None if each is None else quantity(each.balance) for each in infos]
 
 
 async def get_transaction_count(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The nonce of an account; with "pending", the nonce after its transactions in the pool."""
     if block is Tag.PENDING:
         return quantity(await node.request(ReadPendingNonce(recipient)))
-    account = await node.request(ReadAccount(recipient, await resolve_state(node, block)))
-    return quantity(account.nonce if account else 0)
+    return quantity((await node.account_info(recipient, await resolve_state(node, block))).nonce)
+
+
+async def get_transaction_counts(
+    node: Node, requests: Sequence[tuple[Recipient, BlockReference]]
+) -> list[str | None]:
+    """The results of many requests for nonces."""
+    infos = await read_together(node, requests, node.account_infos)
+    return [None if each is None else quantity(each.nonce) for each in infos]
 
 
 async def get_code(node: Node, recipient: Recipient, block: BlockReference) -> str:
@@ -115,20 +128,15 @@ async def get_proof(
 
 METHODS: Final = (
     Method(
-        "eth_getBalance",
-        get_balance,
-        (_ADDRESS, BLOCK),
-        Cost.LOOKUP,
-        fast_path.balances,
-        many=fast_path.SIZES,
+        "eth_getBalance", get_balance, (_ADDRESS, BLOCK), Cost.LOOKUP, get_balances, is_read=True
     ),
     Method(
         "eth_getTransactionCount",
         get_transaction_count,
         (_ADDRESS, BLOCK),
         Cost.LOOKUP,
-        fast_path.nonces,
-        many=fast_path.SIZES,
+        get_transaction_counts,
+        is_read=True,
     ),
     Method("eth_getCode", get_code, (_ADDRESS, BLOCK), Cost.LOOKUP),
     Method(

@@ -112,16 +112,3 @@ def test_blob_gas_is_free_for_a_call_that_offers_nothing(
         door.request("eth_call", CALL | {"maxFeePerBlobGas": cap})
     fees = [request.overrides.block.blob_base_fee for request, _ in cluster.calls]
     assert fees == [to_amount(0), None, None]
-
-
-@pytest.mark.parametrize("member", [{"maxPriorityFeePerGas": "0x1"}, {"maxFeePerBlobGas": "0x0"}])
-def test_the_read_cache_does_not_answer_a_call_with_fees(
-    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch, member: dict[str, str]
-) -> None:
-    class Cache:
-        async def outputs(self, _: str, calls: list[object]) -> dict[object, bytes]:
-            return dict.fromkeys(calls, b"\x01")
-
-    monkeypatch.setattr(cluster, "read_cache", Cache())
-    assert door.request("eth_call", CALL) == "0x01"
-    assert door.request("eth_call", CALL | member) == "0x"
