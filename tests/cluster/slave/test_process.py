@@ -166,6 +166,7 @@ def test_a_shard_that_gets_a_second_replica_keeps_its_waiting_transactions(
         known = first_topology(make_identity(tmp_path).config.places(), 4)
         slave.follow(known.moved(Move(shard_id, "slave-1", is_more=True)))
         await until(lambda: slave.registry.led.get(shard_id, before) is not before)
+        await asyncio.sleep(0)  # the pool is handed over in the turn after the shard has opened
         after = slave.registry.led[shard_id]
         waiting = [item.candidate.transaction.hash for item in after.machine.pool.waiting()]
         assert waiting == [keccak(raw)]
