@@ -200,6 +200,10 @@ shards wait for it. A block full of transfers or token transfers takes less than
 RESPONSE_TIMEOUT_MS: Final = 5_000
 """A shard that is silent for longer is excluded. A busy shard reports every second that it is working."""
 
+DORMANT_BLOCKS_MAX: Final = 256
+"""A dormant shard gets a Commit for one in this many root blocks. So it never lacks more hashes than it can store in
+about a millisecond."""
+
 RESEND_MS: Final = 1_000
 """A message without an answer is repeated after this time. Messages are lost only when a connection breaks, so there
 is no hurry."""

@@ -45,6 +45,7 @@ from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.queries import Encoded, Nothing
 from quarkparsec.wire.root_queries import (
     Follow,
+    Hurry,
     ReadRootBlock,
     RemovedLogs,
     RootCommitted,
@@ -111,6 +112,8 @@ class RootTracker:
         """Earlier blocks are pruned."""
         self.backlog_ms = 0
         """By how much a backlog lengthens the epoch after the head."""
+        self._lingers = False
+        """Whether the master puts that epoch off, because it knows of nobody who waits."""
         self._by_number: Cache[int, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self._by_hash: Cache[Hash32, RootBlock] = Cache(ROOT_BLOCK_CACHE_MAX)
         self.upheaval: Final = asyncio.Event()
@@ -217,6 +220,12 @@ class RootTracker:
                     raise
             await asyncio.sleep(SUCCESSOR_POLL_MS / 1000)
 
+    def hurry(self) -> None:
+        """Let the next epoch open without lingering, because a client may be waiting for it."""
+        if self._lingers and self._connection is not None:
+            self._lingers = False
+            self._connection.notify(Hurry())
+
     async def order(self, order: Message) -> Message:
         """Let the master do something. It may have been done even if this raises Unavailable."""
         return await (await self._leading()).request(order)
@@ -239,7 +248,8 @@ class RootTracker:
     def hear(self, message: Message) -> None:
         """Take a notice of the master."""
         if isinstance(message, RootCommitted):
-            self.first_kept, self.backlog_ms = Epoch(message.first_kept), message.backlog_ms
+            self.first_kept, self.backlog_ms = (Epoch(message.first_kept), message.backlog_ms)
+            self._lingers = message.lingers
             self._take(self._new_head(message.block))
         elif isinstance(message, WentBack):
             self._go_back(self._new_head(message.block), message.removed)

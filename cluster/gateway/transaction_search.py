@@ -46,6 +46,7 @@ class TransactionSearch:
     async def _look(
         self, kind: SearchKind[Sought], transaction_hash: Hash32, epoch: int
     ) -> Sought | None:
+        self._router.root.hurry()
         slaves = self._router.slaves
         search = Search(kind, epoch, self._router.placement.keys_of(transaction_hash))
         effect = search.step(Begin(slaves.topology))

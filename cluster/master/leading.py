@@ -63,7 +63,7 @@ from quarkparsec.store import Store
 from quarkparsec.types import Epoch
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.epoch import FromMaster, FromShard, Work
+from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Work
 from quarkparsec.wire.member_status import (
     Measurements,
     ReadMeasurements,
@@ -83,6 +83,7 @@ from quarkparsec.wire.operations import (
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import (
     Follow,
+    Hurry,
     Leading,
     Lease,
     ReadLease,
@@ -229,6 +230,10 @@ class Master:
             time_ms = self.machine.clock.trusted_ms(now_ms())
             self._health.hear(connection, message, self.machine.head.number, time_ms)
             return
+        if peer.role is Role.GATEWAY and isinstance(message, Hurry):
+            if self._left_ms():
+                self.driver.step(message)
+            return
         if (
             not isinstance(message, FromShard | MoveReport | SlaveReport)
             or peer.role is not Role.SLAVE
@@ -243,7 +248,7 @@ class Master:
                 self._addresses.hear(peer.name, *message.address)
         elif isinstance(message, MoveReport):
             self.moves.hear(peer.name, message)
-        elif message.shard_id in self._topology.shards_of(peer.name):
+        elif self._topology.is_led_by(message.shard_id, peer.name):
             self.driver.step(message)  # otherwise the shard has just moved away
 
     async def handle(self, connection: Connection, message: Message) -> Message:
@@ -433,11 +438,18 @@ class Master:
             self._tell_trouble()
         elif isinstance(effect, EpochCommitted):
             self._store.write(self._directory.take(effect.block), sync=False)
-            first_kept, backlog_ms = self._chain.first_kept(), self.machine.backlog_ms
-            self._tell_gateways(RootCommitted(effect.block.encode(), first_kept, backlog_ms))
+            block, first_kept, pace = (
+                effect.block.encode(),
+                self._chain.first_kept(),
+                self.machine.pace,
+            )
+            self._tell_gateways(RootCommitted(block, first_kept, pace.backlog_ms, pace.lingers))
             self._tell_split(effect.block)
             self._rule_orders.committed(effect.block)
             self._poller.committed()
+        elif isinstance(effect, HeadAdvanced):
+            for slave in self._slaves.values():
+                slave.notify(effect)
         elif isinstance(effect, Refuted):
             self._poller.refuted(effect)
         elif isinstance(effect, Rearranged | Held):
@@ -494,8 +506,7 @@ class Master:
         return Measurements(own + await self._health.measure_others(asker))
 
     def _is_applied(self) -> bool:
-        head = self.machine.head.number
-        return all(one.is_caught_up(head) for one in self.machine.members if one.joined)
+        return self.machine.members.are_caught_up(self.machine.head.number)
 
     def _stepped(self) -> None:
         self._meter.follow(time.monotonic(), self.machine.state, self._is_applied)

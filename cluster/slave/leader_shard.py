@@ -33,16 +33,12 @@ from quarkparsec.shard.events import (
     RunsUndone,
     SplitDatabase,
 )
+from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Absent, Committing, Crossing, Idle, Joining, Replaying
 from quarkparsec.shard.txpool.starvation import StarvationDetector
-from quarkparsec.shard.txpool.stranded import (
-    Stranded,
-    in_nonce_order,
-    is_new_to,
-    is_superseded,
-)
-from quarkparsec.types import Hash32, ShardId
+from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, is_new_to, is_superseded
+from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
@@ -51,8 +47,18 @@ from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 class Siblings(Protocol):
     """What a shard needs from its slave."""
 
+    @property
+    def head_log(self) -> HeadLog:
+        """The root blocks of which dormant shards haven't heard."""
+
+    def awaiting(self, shard: LeaderShard) -> contextlib.AbstractContextManager[None]:
+        """Call the shard's `serve_waiting` whenever the log grows, while the context lasts."""
+
     def is_elsewhere(self, shard_id: ShardId) -> bool:
         """Whether only other slaves hold a shard."""
+
+    def note_activity(self, shard_id: ShardId) -> None:
+        """A shard has admitted or committed transactions."""
 
     def half_created(self, shard_id: ShardId) -> None:
         """The database of a new half is complete. Open the shard unless it is open."""
@@ -98,7 +104,7 @@ class LeaderShard(OpenShard):
             self._thread,
             send=send,
             announce=self._announced,
-            stepped=self._wake,
+            stepped=self.serve_waiting,
             is_quick=store.is_quick,
         )
         self.is_shut = False
@@ -117,10 +123,18 @@ class LeaderShard(OpenShard):
 
     def report(self) -> ReplicaReport:
         """What the master hears of this shard once a second."""
+        # Only a commit expires transactions, and lets old blocks be pruned.
+        if (
+            self.machine.pool
+            or self._siblings.head_log.first_kept > self.machine.root_head.first_kept
+        ):
+            self.catch_up()
         head = self.machine.root_head
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
         starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
-        return ReplicaReport(self.shard_id, ReplicaStage.LEADING, head.epoch, "", starving)
+        return ReplicaReport(
+            self.shard_id, ReplicaStage.LEADING, self.complete_until, "", starving
+        )
 
     def close(self) -> None:
         if isinstance(state := self.machine.state, Crossing):
@@ -146,6 +160,8 @@ class LeaderShard(OpenShard):
             refusals[:], effects = self.machine.admit(now_ms(), candidates)
             return effects
 
+        self.catch_up()
+        self._siblings.note_activity(self.shard_id)
         self.driver.run(step)
         return refusals
 
@@ -163,6 +179,33 @@ class LeaderShard(OpenShard):
         """
         await self._until(lambda: bool(self.blocks().last_root() or self.blocks().born))
 
+    # --- while it is dormant
+
+    @property
+    def complete_until(self) -> Epoch:
+        """The last root block up to which all blocks of the shard are here. It may not have been applied yet."""
+        if self.leader is not None or self.is_shut:
+            return self.machine.root_head.epoch
+        return self._siblings.head_log.epoch_of(self.machine)
+
+    def catch_up(self) -> None:
+        """Begin to apply the root blocks of which only the slave has heard."""
+        if self.complete_until > self.epoch:
+            self.driver.step(self._siblings.head_log.commit_for(self.machine))
+
+    async def reached(self, epoch: int) -> None:
+        epoch = max(epoch, self.complete_until)
+        if self.epoch < epoch:
+            self.catch_up()
+            with self._siblings.awaiting(self):
+                await super().reached(epoch)
+
+    def serve_waiting(self) -> None:
+        """Continue the requests that wait for this shard, and catch up for the others."""
+        self._wake()
+        if self._waiting:
+            self.catch_up()
+
     # --- a move
 
     def shut(self, block_hash: Hash32) -> bool:
@@ -174,7 +217,7 @@ class LeaderShard(OpenShard):
     def reopen(self) -> None:
         """Open the pool again."""
         self.is_shut = False
-        self._wake()
+        self.serve_waiting()
 
     async def takes_transactions(self) -> None:
         """Wait until the pool is open. Raises Elsewhere if the shard has moved, Unavailable."""
@@ -217,6 +260,8 @@ class LeaderShard(OpenShard):
         """Handle announcements. Those of blocks are only counted: gateways hear of them from the master."""
         if isinstance(effect, BlockCommitted):
             before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
+            if effect.block.entries:
+                self._siblings.note_activity(self.shard_id)
             self._meter.count(self.shard_id, effect, self._counted_ms - before_ms)
         elif isinstance(effect, RunsUndone | RoundFailed):
             self._meter.count_faults(self.shard_id, effect)

@@ -49,7 +49,7 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire import queries
 from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.epoch import FromMaster, FromShard
+from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.member_status import (
     Condition,
@@ -157,6 +157,8 @@ class Slave:
             self.registry.replicas.hear(message)
         elif isinstance(message, TopologyChanged) and peer.role is Role.MASTER:
             self.follow(Topology.decode(message.topology))
+        elif isinstance(message, HeadAdvanced) and peer.role is Role.MASTER:
+            self.registry.advance_head(message)
         elif isinstance(message, MoveOrder) and peer.role is Role.MASTER:
             self.moves.take(message)
         elif isinstance(message, FromMaster) and peer.role is Role.MASTER:
@@ -252,6 +254,7 @@ class Slave:
             if isinstance(message, SandboxQuery):
                 return await self._calls.handle(shard, message)
             if isinstance(message, CopyQuery) and isinstance(shard, LeaderShard):
+                await shard.reached(shard.complete_until)
                 return await self.moves.handle(shard, message)
             if isinstance(message, ReadReplica):
                 return shard.has()

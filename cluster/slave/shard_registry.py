@@ -16,7 +16,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Coroutine
+from collections import Counter
+from collections.abc import Callable, Coroutine, Iterator
 from functools import partial
 from typing import Any, Final
 
@@ -40,9 +41,10 @@ from quarkparsec.replication.leader import ReplicaSaid
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.events import HandOver
+from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.shard.txpool.stranded import Stranded
 from quarkparsec.types import ShardId
-from quarkparsec.wire.epoch import Down, FromShard
+from quarkparsec.wire.epoch import Down, FromShard, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.member_status import (
     Measurements,
@@ -67,6 +69,11 @@ class ShardRegistry:
     ) -> None:
         self.led: Final[dict[ShardId, LeaderShard]] = {}
         """The open shards that this slave leads."""
+        self.head_log: Final = HeadLog()
+        self._awaited: Final = Counter[LeaderShard]()
+        """The requests that wait for a root block, by shard."""
+        self.active: Final[dict[ShardId, None]] = {}
+        """The shards that have had transactions, the latest one last."""
         self._identity: Final = identity
         self._name: Final = name
         self._send: Final = send
@@ -264,6 +271,27 @@ class ShardRegistry:
         self.replicas.close()
         for shard in self.led.values():
             shard.close()
+
+    # --- dormant shards
+
+    def advance_head(self, news: HeadAdvanced) -> None:
+        """Keep a root block for the dormant shards. A gateway may have heard of it first, and asked one of them."""
+        self.head_log.take(news)
+        for shard in self._awaited:
+            shard.serve_waiting()
+
+    @contextlib.contextmanager
+    def awaiting(self, shard: LeaderShard) -> Iterator[None]:
+        self._awaited[shard] += 1
+        try:
+            yield
+        finally:
+            self._awaited[shard] -= 1
+            if not self._awaited[shard]:
+                del self._awaited[shard]
+
+    def note_activity(self, shard_id: ShardId) -> None:
+        self.active[shard_id] = self.active.pop(shard_id, None)
 
     # --- splits
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing
 from typing import Final
 
@@ -50,7 +50,7 @@ class TransactionLookup:
             async for shard in shards:
                 with shard.in_use():
                     here = look(shard.machine, shard.blocks(), Hash32(request.hash))
-                heads.append(shard.machine.root_head.epoch)
+                heads.append(shard.complete_until)
                 found = kind.best((found, here))
                 if found is not None and kind.is_final(found):
                     break
@@ -61,18 +61,13 @@ class TransactionLookup:
         return found, min(heads, default=epoch), max(heads, default=epoch), version
 
     async def _ready(self, epoch: Epoch) -> AsyncGenerator[LeaderShard, None]:
-        """The shards, each as soon as it can see everything that it holds and has applied `epoch`.
+        """The shards, each as soon as it can see everything that it holds up to `epoch`.
 
-        When a shard is split, its new half gets some of the transactions in its pool. The new half has the greater
-        number and may open during the search. So the shards are taken in ascending order, and new ones are included.
         If a shard stays down, the transaction may be there, so it isn't unknown: then this raises Unavailable at the
         end.
         """
-        seen: set[ShardId] = set()
         away: Unavailable | None = None
-        while remaining := set(self._registry.shards) - seen:
-            shard_id = min(remaining)
-            seen.add(shard_id)
+        for shard_id in self._in_order():
             try:
                 shard = await self._registry.led_shard(shard_id)
             except Unavailable as error:
@@ -80,10 +75,27 @@ class TransactionLookup:
                 continue
             with shard.in_use():
                 await shard.caught_up()
-                await shard.reached(epoch)
+                if shard.complete_until < epoch:
+                    await shard.reached(epoch)
                 yield shard
         if away is not None:
             raise away
+
+    def _in_order(self) -> Iterator[ShardId]:
+        """All shards. Clients mostly ask for new transactions, so the shards that had the latest come first.
+
+        When a shard is split, its new half gets some of the transactions in its pool. The new half has the greater
+        number and may open during the search. So halves are taken in ascending order, and new ones are included.
+        """
+        registry, seen = self._registry, set[ShardId]()
+        for shard_id in list(reversed(registry.active)):
+            shard = registry.led.get(shard_id)
+            if shard is not None and not shard.state.sweep:
+                seen.add(shard_id)
+                yield shard_id
+        while remaining := sorted(set(registry.shards) - seen):
+            seen.update(remaining)
+            yield from remaining
 
 
 def _find(machine: ShardMachine, blocks: BlockStore, wanted: Hash32) -> FoundTransaction | None:

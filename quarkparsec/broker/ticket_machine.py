@@ -27,8 +27,11 @@ TICKET_BOUND_MAX: Final = 2**64 - 1
 """Every ticket is below this, so that tickets fit in 64 bits on disk and in messages."""
 
 TICKETS_RESERVED: Final = 2**20
-"""Tickets that are made durable at once: full pools of 64 shards. A restart skips at most this many, which 64 bits
+"""Tickets that are made durable at once: full pools of 64 shards. A restart skips about this many, which 64 bits
 allow 10^13 times."""
+
+GRANTS_RESERVED: Final = 64
+"""Large grants get a reserve for this many of them. Otherwise, each epoch of many shards needs a synced write."""
 
 
 def numbers(tickets: Tickets) -> range:
@@ -59,10 +62,11 @@ class TicketMachine:
         """
         if self._next + needed > TICKET_BOUND_MAX:
             raise Rejected("the tickets are exhausted: all 64-bit numbers have been given")
-        low = self._next + needed + TICKETS_RESERVED // 2
+        spare = max(TICKETS_RESERVED, GRANTS_RESERVED * needed)
+        low = self._next + needed + spare // 2
         if self._asked >= min(low, TICKET_BOUND_MAX):
             return None
-        self._asked = min(self._next + needed + TICKETS_RESERVED, TICKET_BOUND_MAX)
+        self._asked = min(self._next + needed + spare, TICKET_BOUND_MAX)
         return self._asked
 
     def reserved(self, bound: int) -> None:

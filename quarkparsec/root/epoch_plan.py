@@ -12,7 +12,7 @@ epoch.
 *Rules.* The parent says what they are (chain/rules.py).
 
 *Participants.* The joined shards that have work, and with them the coinbase's home, which receives the epoch's tips
-or says which shard does. Other shards join in after lane 1 if money, tips or tickets reach them.
+or says which shard does. Other shards are *enlisted* when money, tips or tickets first reach them.
 
 *Tickets.* The broker of each joined shard gets numbers for one attempt at the epoch.
 
@@ -22,9 +22,12 @@ or says which shard does. Other shards join in after lane 1 if money, tips or ti
        ├─────> 3, if money leaves a shard ────────────────^
        └──────────────────────────────────────────────────^
 
-A ticket may need any shard, so lane 2 includes all that have joined. Lane 3 includes those that receive money. Shards
-that join in late run lane 1 first. Lane 3 always follows lane 2: only when no ticket is alive does every shard know
-what it executed, and what its tips are.
+A shard that is enlisted in lane 2 or 3 begins there. Nothing has touched it before, so its lanes until then are
+empty. Lane 3 always follows lane 2: only when no ticket is alive does every shard know what it executed, and what its
+tips are.
+
+Processes from before revision 2 of the rules can't begin late. In such an epoch, shards are only enlisted in lane 1,
+and lane 2 needs all of them.
 """
 
 from __future__ import annotations
@@ -34,7 +37,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
-from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.rules import RUNS_ANYWHERE, ChainRules, revision_of
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
@@ -79,6 +82,11 @@ class EpochPlan(NamedTuple):
         return self.rules is not None
 
     @property
+    def enlists_late(self) -> bool:
+        """Whether shards can begin in lane 2 or 3."""
+        return revision_of(self.rules) >= RUNS_ANYWHERE
+
+    @property
     def present(self) -> tuple[ShardId, ...]:
         """The shards that can be reached in this epoch, in ascending order."""
         return tuple(sorted(self.tickets))
@@ -91,6 +99,10 @@ class EpochPlan(NamedTuple):
     def splits(self, parent: RootBlock) -> bool:
         """Whether the given block splits the shards."""
         return self.given is not None and self.given.shard_count != parent.shard_count
+
+    def outsiders(self, shards: Iterable[ShardId]) -> tuple[ShardId, ...]:
+        """Which of these shards are present but don't take part yet, in ascending order."""
+        return tuple(sorted(self.tickets.keys() & {*shards}.difference(self.participants)))
 
     def enlist(self, shards: Iterable[ShardId]) -> EpochPlan:
         """A copy of this plan with more participants."""
@@ -144,10 +156,10 @@ def paid_shard(home: ShardId, ended: Mapping[ShardId, LaneEnded]) -> ShardId | N
 
 
 def missing_participants(plan: EpochPlan, ended: Iterable[LaneEnded]) -> tuple[ShardId, ...]:
-    """The shards that must join in after lane 1 for the lanes to come, in ascending order."""
+    """The shards that the lanes after lane 1 are known to need, in ascending order."""
     answers = tuple(ended)
     reached = {shard_id for each in answers for shard_id in each.reaches}
     reached |= {each.coinbase_shard for each in answers if each.coinbase_shard is not None}
-    if next_lane(Lane.IN_SHARD, answers) == Lane.TICKETS:
+    if next_lane(Lane.IN_SHARD, answers) == Lane.TICKETS and not plan.enlists_late:
         reached |= set(plan.present)
-    return tuple(sorted(reached & set(plan.present) - set(plan.participants)))
+    return plan.outsiders(reached)

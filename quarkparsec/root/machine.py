@@ -44,18 +44,11 @@ from quarkparsec.root.failover.shard_failover import has_block
 from quarkparsec.root.following.importer import Importer, lane_fault, named_fault, result_fault
 from quarkparsec.root.following.role import ALONE, NetworkSettings, Role
 from quarkparsec.root.membership import Member, Membership
-from quarkparsec.root.orders import (
-    commit_order,
-    lane_order,
-    owed_message,
-    seal_order,
-    welcome_order,
-)
+from quarkparsec.root.orders import Orders, seal_order
 from quarkparsec.root.rearrangement import Rearrangement
-from quarkparsec.root.recent_hashes import RecentHashes
 from quarkparsec.root.retention.window import Retention, Window
 from quarkparsec.root.rule_changes import Outlook, RuleChanges
-from quarkparsec.root.schedule import Schedule, TicketSupply
+from quarkparsec.root.schedule import Pace, Schedule, TicketSupply
 from quarkparsec.root.states import (
     AllUpgraded,
     AwaitingLane,
@@ -85,6 +78,7 @@ from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
 from quarkparsec.wire.replication import ReplicaState
+from quarkparsec.wire.root_queries import Hurry
 
 
 class RootMachine:
@@ -99,7 +93,6 @@ class RootMachine:
     ) -> None:
         self._genesis: Final = genesis
         self._window: Final = Window(genesis, store, retention)
-        self._store: Final = store
         self._effects: Final = Effects[Told]()
         self._tick_ms = 0
         """When to check next whether messages must be repeated."""
@@ -114,8 +107,8 @@ class RootMachine:
         self.clock: Final = ChainClock(genesis, store, self.importer, self._effects)
         self._rule_changes: Final = RuleChanges(genesis, store, self.role, self._effects)
         self._head = chain.head()
-        self._hashes: Final = RecentHashes(chain)
         self._members: Final = Membership(self._head.shard_count, self._term, self._effects)
+        self._orders: Final = Orders(chain, self._term, self._members, self._effects)
         self._rearrangement: Final = Rearrangement(chain.topology(), self._members, self._effects)
         self._schedule: Final = Schedule(
             genesis,
@@ -144,9 +137,9 @@ class RootMachine:
         return self._rearrangement.topology
 
     @property
-    def backlog_ms(self) -> int:
-        """By how much a backlog lengthens the epoch after the head."""
-        return self._schedule.backlog_ms
+    def pace(self) -> Pace:
+        """When the epoch after the head opens."""
+        return self._schedule.pace
 
     @property
     def splits(self) -> bool:
@@ -174,9 +167,9 @@ class RootMachine:
         return self._term
 
     @property
-    def members(self) -> tuple[Member, ...]:
+    def members(self) -> Membership:
         """What the master knows about each shard, in shard order."""
-        return tuple(self._members)
+        return self._members
 
     def start(self, now_ms: int) -> list[Effect]:
         """The first step, before any event."""
@@ -268,7 +261,8 @@ class RootMachine:
 
     def hold(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
         """Keep a shard out of new epochs; `Held` reports when it has left. Raises Rejected."""
-        return self.request(now_ms, self._rearrangement.hold, shard_id)
+        self._rearrangement.hold(shard_id)
+        return self.request(now_ms, self._orders.wake, now_ms, shard_id)
 
     def release(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
         """Let a held shard take part again where it is. Raises Rejected if it has moved."""
@@ -312,6 +306,10 @@ class RootMachine:
         self._rule_changes.upgrade()
         return now
 
+    def _hurry(self, now: State, _: Hurry) -> State:
+        self.pace.hurry(self._now_ms)
+        return now
+
     # --- members come and go
 
     def _begin(self, starting: Starting, event: Persisted) -> State:
@@ -323,6 +321,7 @@ class RootMachine:
 
     def _link_up(self, now: State, event: LinkUp) -> State:
         self._members.invite(self._now_ms, self._members[event.shard_id])
+        self._orders.wake(self._now_ms, event.shard_id)  # its slave may have missed blocks
         return now
 
     def _link_down(self, now: State, event: LinkDown) -> State:
@@ -351,6 +350,7 @@ class RootMachine:
             return now
         invariants.check_complete(self._head, event)
         if event.join_attempt > member.join_attempt:
+            self._members.wake(member.shard_id)
             member.begin_join_attempt(event.join_attempt)
             now = self._lose_place(now, member, sealed)
         if sealed is None or not is_undecided(now, sealed):
@@ -367,8 +367,7 @@ class RootMachine:
 
     def _welcome(self, member: Member, join: Join) -> None:
         self._members.include(member)
-        hashes = self._hashes.since(join.hashes_since)
-        self._ask(welcome_order(self._head, hashes, self._term, member))
+        self._orders.welcome(self._now_ms, member, join)
 
     def _exclude(self, now: State, member: Member, reason: str) -> State:
         """Continue without a shard until it joins again; rule 2."""
@@ -376,16 +375,16 @@ class RootMachine:
         return self._abort(now) if takes_part(now, member.shard_id) else now
 
     def _hear_of_work(self, now: State, event: HasWork) -> State:
-        self._members.hear_of_work(self._now_ms, event)
+        if (member := self._members.hear(self._now_ms, event)) is not None:
+            member.work = max(member.work, event.work)
+            self._orders.wake(self._now_ms, member.shard_id)
         return now
 
     def _hear_of_commit(self, now: State, event: Committed) -> State:
-        """Send a Commit again if the shard missed it while it was still applying its Welcome."""
+        """Send a Commit again if the shard missed it while it was still applying an earlier one."""
         member = self._members.hear_of_commit(self._now_ms, event)
-        if member is not None and not member.is_caught_up(self._head.number):
-            self._ask(
-                commit_order(self._head, self._term, member.shard_id, 0, self._hashes.skipped)
-            )
+        if member is not None and (member.work or not self._members.is_dormant(member.shard_id)):
+            self._orders.catch_up(self._now_ms, member)
         return now
 
     def _hear_of_progress(self, now: State, event: Working) -> State:
@@ -414,16 +413,23 @@ class RootMachine:
         return self._go_on(self._open(AwaitingLane(plan, Lane.IN_SHARD, {}), plan.participants))
 
     def _open(self, now: AwaitingLane, shards: Iterable[ShardId]) -> AwaitingLane:
-        for shard_id in shards:
-            self._ask(lane_order(self._head, now.plan, now.lane, shard_id))
+        self._orders.open(self._now_ms, now, shards)
         return now
+
+    def _enlist(self, now: AwaitingLane, event: wire.Enlist) -> State:
+        if (event.round, event.lane) != (now.plan.round, now.lane):
+            return now
+        missing = now.plan.outsiders(event.shards)
+        if not self._members.have_joined(missing):
+            return self._abort(now)
+        return self._open(now.enlist(missing), missing)
 
     def _count_lane(self, now: AwaitingLane, event: LaneEnded) -> State:
         member = self._members.hear(self._now_ms, event)
         if member is None or event.round != now.plan.round or event.lane != now.lane:
             return now
         now.ended[member.shard_id] = event
-        member.asked_ms = None
+        member.asked_ms, member.applied = None, self._head.number
         return self._go_on(now)
 
     def _go_on(self, now: AwaitingLane) -> State:
@@ -435,12 +441,15 @@ class RootMachine:
             return self._refute(now, fault) if fault else self._abort(now)
         ended = tuple(now.ended.values())
         missing = missing_participants(now.plan, ended) if now.lane == Lane.IN_SHARD else ()
-        if missing:
-            return self._open(now._replace(plan=now.plan.enlist(missing)), missing)
+        if not self._members.have_joined(missing):
+            return self._abort(now)
         lane = next_lane(now.lane, ended)
-        if lane is not None:
-            return self._open(AwaitingLane(now.plan, lane, {}), now.plan.participants)
-        return self._seal(now)
+        if missing and (lane is None or not now.plan.enlists_late):
+            return self._open(now.enlist(missing), missing)
+        if lane is None:
+            return self._seal(now)
+        following = AwaitingLane(now.plan, lane, {}).enlist(missing)
+        return self._open(following, following.plan.participants)
 
     def _seal(self, now: AwaitingLane) -> State:
         self._schedule.lanes_ended(now.ended.values())
@@ -448,7 +457,7 @@ class RootMachine:
         if now.plan.given and (fault := lane_fault(now, awaiting)):
             return self._refute(now, fault)
         for shard_id in now.plan.participants:
-            self._ask(seal_order(awaiting, shard_id))
+            self._members.request(self._now_ms, seal_order(awaiting, shard_id))
         return self._store_if_sealed(awaiting)
 
     def _hear_of_sealed(self, now: AwaitingSeals, event: Sealed) -> State:
@@ -491,16 +500,13 @@ class RootMachine:
         return self._effects.persist(batch, sync=True)
 
     def _commit(self, writing: WritingRootBlock, event: Persisted) -> State:
-        """The root block is durable: tell every shard; rule 1."""
+        """The root block is durable: tell the shards; rule 1."""
         if event.token != writing.token:
             return writing
         self._head = writing.block
         self._schedule.committed(self._now_ms, self._head)
-        self._hashes.follow(self._head, writing.skipped)
         self.importer.committed(self._head)
-        first_kept = RootStore(self._store).first_kept()
-        for shard_id in self._members.present:
-            self._ask(commit_order(self._head, self._term, shard_id, first_kept, writing.skipped))
+        self._orders.commit(self._now_ms, self._head, writing.skipped, self.topology)
         self._members.grow(self._head.shard_count)
         self._effects.announce(EpochCommitted(self._head))
         return Between()
@@ -511,23 +517,18 @@ class RootMachine:
 
     def _abort(self, now: InRound) -> State:
         self._schedule.aborted()
-        for shard_id in now.plan.participants:
-            self._effects.send(wire.Abort(shard_id, now.plan.round))
+        self._orders.abort(self._now_ms, now)
         return Between()
 
     # --- repeating messages
 
     def _tick(self, now: State, _: Tick) -> State:
         """Repeat messages without an answer, and exclude shards that took too long."""
-        for member in self._members:
-            owed = owed_message(now, self._head, self._term, member, self._hashes.skipped)
-            if owed is not None and not self._members.ask_again(self._now_ms, owed):
+        for member in list(self._members.awake):
+            if not self._orders.repeat(self._now_ms, now, member):
                 now = self._exclude(now, member, "it didn't answer in time")
         self._tick_ms = self._now_ms + RESEND_MS
         return now
-
-    def _ask(self, message: wire.FromMaster) -> None:
-        self._members.request(self._now_ms, message)
 
     # --- the end of a step
 
@@ -568,6 +569,8 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     Committed: _once_started(RootMachine._hear_of_commit),
     Working: _once_started(RootMachine._hear_of_progress),
     LaneEnded: {AwaitingLane: RootMachine._count_lane},
+    wire.Enlist: {AwaitingLane: RootMachine._enlist},
+    Hurry: _always(RootMachine._hurry),
     Sealed: {AwaitingSeals: RootMachine._hear_of_sealed},
     LinkUp: _once_started(RootMachine._link_up),
     LinkDown: _once_started(RootMachine._link_down),

@@ -4,6 +4,9 @@ A member is *joined* once its join attempt has been answered with a Welcome, and
 it applied the root chain's head. Only members that are caught up take part in an epoch. No epoch opens while a joined
 member lags behind. If that takes too long, the member is excluded and must join again.
 
+A joined member is *dormant* while it has no work and no epoch needs it. The master neither tells it of new blocks nor
+waits for it, and doesn't look at it in any step. It catches up when it is woken (`orders`).
+
 A member that stays silent is excluded. The master repeats a message that has no answer. A shard that is still working
 says so, and gets more time, up to a limit. No fixed limit suits every host, and a shard that is always a little too
 late would never be in a block. So both limits back off: they double when a shard exceeds them again and again.
@@ -14,9 +17,10 @@ so its last block stays the last.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
+from functools import lru_cache
 from typing import Any, Final
 
 from quarkparsec.effects import Effects
@@ -66,6 +70,8 @@ class Member:
     """Why it doesn't take part, if it doesn't."""
     applied: Epoch | None = None
     """The last root block that it reported as applied in this join attempt."""
+    was_dormant: bool = False
+    """Whether it may have been left out of Commits since it joined. Then each has all hashes after `applied`."""
     work: wire.Work = wire.Work.NONE
     """What waits in its pool."""
     asked_ms: int | None = None
@@ -142,7 +148,7 @@ class Member:
         """Note that the shard has started over, so its earlier reports no longer count."""
         self.join_attempt = join_attempt
         self.joined = False
-        self.applied = None
+        self.applied, self.was_dormant = None, False
         self.work = wire.Work.NONE
 
     def follow(self, epoch: Epoch, work: wire.Work) -> None:
@@ -153,11 +159,18 @@ class Member:
             self.work = max(self.work, work)
 
 
+@lru_cache(maxsize=1)
+def _all_but(shard_count: int, away: tuple[ShardId, ...]) -> tuple[ShardId, ...]:
+    """Cached, because every epoch asks, and shards seldom come or go."""
+    return tuple(sorted({*map(ShardId, range(shard_count))}.difference(away)))
+
+
 class Membership:
     """All shards of the root chain, in shard order."""
 
     def __init__(self, shard_count: int, term: int, effects: Effects[Any]) -> None:
         self._members: Final[list[Member]] = []
+        self._awake: Final[dict[ShardId, Member]] = {}
         self._term: Final = term
         self._effects: Final = effects
         self.grow(shard_count)
@@ -172,25 +185,51 @@ class Membership:
         return self._members[shard_id]
 
     @property
+    def awake(self) -> Collection[Member]:
+        """The members that aren't dormant, whether they have joined or not."""
+        return self._awake.values()
+
+    @property
     def present(self) -> tuple[ShardId, ...]:
         """The shards that have joined."""
-        return tuple(member.shard_id for member in self._members if member.joined)
+        return _all_but(len(self), self.away)
 
     @property
     def away(self) -> tuple[ShardId, ...]:
         """The shards that haven't joined."""
-        return tuple(member.shard_id for member in self._members if not member.joined)
+        return tuple(sorted([member.shard_id for member in self.awake if not member.joined]))
+
+    def have_joined(self, shards: Iterable[ShardId]) -> bool:
+        """Whether none of these shards is away."""
+        return all(self[shard_id].joined for shard_id in shards)
 
     def are_caught_up(self, head: Epoch) -> bool:
-        """Whether all shards that have joined have applied `head`."""
-        return all(member.is_caught_up(head) for member in self._members if member.joined)
+        """Whether all shards that have joined have applied `head`, or are dormant."""
+        return all(member.applied == head for member in self.awake if member.joined)
 
     def grow(self, shard_count: int) -> None:
         """Add the new shards of a split; they have to join."""
-        self._members.extend(map(Member, map(ShardId, range(len(self), shard_count))))
+        for shard_id in map(ShardId, range(len(self), shard_count)):
+            self._members.append(Member(shard_id))
+            self.wake(shard_id)
+
+    def is_dormant(self, shard_id: ShardId) -> bool:
+        """Whether the shard is left out of the Commits."""
+        return shard_id not in self._awake
+
+    def make_dormant(self, member: Member) -> None:
+        """Leave a joined shard alone until it is woken."""
+        member.was_dormant = True
+        del self._awake[member.shard_id]
+
+    def wake(self, shard_id: ShardId) -> None:
+        """Wait for a shard again, and repeat what it doesn't answer."""
+        self._awake[shard_id] = self[shard_id]
 
     def exclude(self, member: Member, reason: str) -> None:
         """Continue without a shard until it joins again."""
+        self.wake(member.shard_id)
+        member.was_dormant = False
         if member.joined or member.absence != reason:
             self._effects.announce(Excluded(member.shard_id, reason))
         member.joined, member.absence = False, reason
@@ -241,12 +280,6 @@ class Membership:
             return member
         self.invite(now_ms, member)
         return None
-
-    def hear_of_work(self, now_ms: int, message: wire.HasWork) -> None:
-        """Transactions are waiting in a shard."""
-        member = self.hear(now_ms, message)
-        if member is not None:
-            member.work = max(member.work, message.work)
 
     def hear_of_commit(self, now_ms: int, message: wire.Committed) -> Member | None:
         """A shard has applied a root block. Returns None if it hasn't joined, or answered an earlier master."""

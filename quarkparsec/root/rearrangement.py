@@ -87,7 +87,7 @@ class Rearrangement:
 
     def take_holds(self, head: RootBlock) -> None:
         """No epoch is open: take out the shards to be held that have applied the last block."""
-        for member in self._members:
+        for member in self._members.awake:
             if member.hold is Hold.WANTED and member.is_caught_up(head.number):
                 member.hold, member.joined = Hold.TAKEN, False
                 member.absence = "it is moving to another slave"

@@ -1,4 +1,4 @@
-"""A cache of the hashes of the last root blocks, which the master sends to shards that join."""
+"""A cache of the hashes of the last root blocks, which the master sends to shards that join or were dormant."""
 
 from __future__ import annotations
 
@@ -27,6 +27,10 @@ class RecentHashes:
         """Add the next root block, and those that were committed together with it."""
         self._head, self.skipped = head.number, skipped
         self._hashes.extend((*skipped, head.hash))
+
+    def between(self, applied: Epoch) -> tuple[Hash32, ...]:
+        """The hashes after block `applied` and before the head, in ascending order. All are of this term."""
+        return tuple(islice(reversed(self._hashes), 1, self._head - applied))[::-1]
 
     def since(self, wanted: Epoch | None) -> list[Hash32]:
         """The hashes that BLOCKHASH can ask for, and older ones from `wanted` on, in ascending order. Raises

@@ -4,7 +4,7 @@ An epoch opens when there is work: `min_epoch_ms` after the last one if a transa
 waiting transactions are priced below the base fee (an empty block lowers the base fee) or need a shard that is away.
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
-requested split or change of rules opens an epoch, too. None opens while a joined shard hasn't applied the head.
+requested split or change of rules opens an epoch, too. None opens while a shard that is awake lags behind.
 
 If no shard has work and nothing else is pending, none takes part: the root block is all that is stored. A new
 chain makes such blocks without a pause until it is at the start block of its genesis file; transactions wait.
@@ -13,6 +13,10 @@ The pace follows the load. An epoch costs as much as dozens of transactions, how
 block, the next one collects transactions for longer. Clients that wait for each receipt don't make a block busy,
 unless there are dozens of them. A *backlog* of many hundreds in a block lengthens the next epoch further, as long as
 blocks have room and are made quickly: a wallet waits for the next epoch to open, and then for its block.
+
+The pace also follows the epochs' own cost. After a block with several transactions, the next epoch *lingers* for a
+multiple of the time that this one took. That only lasts while nobody waits: as soon as a client asks for any
+transaction or receipt, its gateway says so, and the epoch opens when it otherwise would have.
 
 All shards wait for the slowest one, and only heavy transactions and turns are slow (`shard/candidate.py`). So an
 epoch that had a turn, or was long because of heavy transactions, is followed by *light* ones for as long as it took.
@@ -36,6 +40,7 @@ from typing import Any, Final, NamedTuple
 from quarkparsec.broker.ticket_machine import TicketMachine
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.rules import RUNS_ANYWHERE
 from quarkparsec.effects import Effects
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
@@ -68,6 +73,9 @@ BUSY_MS_PER_TRANSACTION: Final = 2
 
 BUSY_EPOCH_MS: Final = 150
 """The longest time for that. Then the fixed costs of four shards take less than a tenth of a core."""
+
+LINGER_FACTOR: Final = 20
+"""An epoch that nobody waits for opens after this many times the duration of the last one, up to BUSY_EPOCH_MS."""
 
 BACKLOG_TRANSACTIONS_PER_MS: Final = 5
 """The next block collects for a millisecond for each five transactions of the last one, if that is longer. So clients
@@ -114,6 +122,10 @@ class Pace:
         self._interval_ms = genesis.min_epoch_ms
         self.backlog_ms = 0
         """By how much a backlog lengthens the next epoch."""
+        self._linger_ms = 0
+        """The interval before the next epoch while nobody waits for it."""
+        self._usual_share = 1.0
+        """The share of the last attempt's transactions that it would have had without lingering."""
         self._light_until_ms = 0
         self._cautious_until_ms = 0
         self._chosen_ms: Final = defaultdict[ShardId, int](int)
@@ -163,7 +175,21 @@ class Pace:
 
     def opened(self, now_ms: int) -> None:
         """An attempt has begun."""
-        self.opened_ms = now_ms
+        self._usual_share = self._interval_ms / self._linger_ms if self.lingers else 1.0
+        self.opened_ms, self._linger_ms = now_ms, 0
+
+    @property
+    def lingers(self) -> bool:
+        """Whether `hurry` would let the next epoch open sooner."""
+        return self._linger_ms > self._interval_ms
+
+    def linger(self, now_ms: int) -> None:
+        """Put the next epoch off, by the cost of the one that has just been committed."""
+        self._linger_ms = min(BUSY_EPOCH_MS, LINGER_FACTOR * (now_ms - self.opened_ms))
+
+    def hurry(self, now_ms: int) -> None:
+        """A client may be waiting for the next block."""
+        self._linger_ms = min(self._linger_ms, now_ms - self.opened_ms)
 
     def lanes_ended(self, reports: Collection[LaneEnded]) -> None:
         """The participants of the attempt have ended their last lane."""
@@ -176,6 +202,8 @@ class Pace:
     def committed(self, now_ms: int, transactions: int, *, has_room: bool = True) -> None:
         """An epoch with so many transactions has ended. `has_room`: whether its blocks were less than half full."""
         self._confirmations = CONFIRMATIONS if transactions else max(0, self._confirmations - 1)
+        # Lingering must not make a block busy, or a wallet beside a script would wait longer.
+        transactions = int(transactions * self._usual_share)
         busy_ms = min(
             BUSY_EPOCH_MS, BUSY_MS_PER_TRANSACTION * (transactions - CALM_TRANSACTIONS_MAX)
         )
@@ -201,19 +229,21 @@ class Pace:
         *,
         heartbeat_ms: int | None = None,
         is_awaited: bool = False,
+        has_dormant: bool = False,
     ) -> int | None:
         """When the next attempt may begin; None if there is no reason for one, or a shard lags behind.
 
         `heartbeat_ms`: how often a block is made that nothing needs; 0 means never, and None what the genesis file
-        says. `is_awaited`: the next block is needed, even if it is empty.
+        says. `is_awaited`: the next block is needed, even if it is empty. `has_dormant`: more shards have joined
+        than `members` has.
         """
         present = [member for member in members if member.joined]
         if {member.applied for member in present} - {head}:
             return None
         work = max([member.work for member in present], default=Work.NONE)
-        soon_ms = self.opened_ms + self._interval_ms
-        times_ms = []
-        if present and head < self._genesis.empty_until:
+        soon_ms = self.opened_ms + max(self._interval_ms, 0 if is_awaited else self._linger_ms)
+        times_ms, has_shards = [], has_dormant or bool(present)
+        if has_shards and head < self._genesis.empty_until:
             times_ms.append(self.opened_ms)
         elif is_awaited or work == Work.READY:
             times_ms.append(soon_ms)
@@ -224,7 +254,7 @@ class Pace:
         if heartbeat_ms is None:
             usual_ms = self._genesis.heartbeat_ms
             heartbeat_ms = min(CONFIRMATION_MS, usual_ms) if self._confirmations else usual_ms
-        if heartbeat_ms and present:
+        if heartbeat_ms and has_shards:
             times_ms.append(self.opened_ms + heartbeat_ms)
         return min(times_ms, default=None)
 
@@ -237,11 +267,12 @@ def _backlog_ms(transactions: int, took_ms: int) -> int:
 
 def participants(members: Iterable[Member], coinbase_home: ShardId) -> tuple[ShardId, ...]:
     """The shards that have work, and the coinbase's home, which all tips need."""
-    return tuple(
+    found = {
         member.shard_id
         for member in members
         if member.is_ready or (member.joined and member.shard_id == coinbase_home)
-    )
+    }
+    return tuple(sorted(found))
 
 
 class TicketSupply:
@@ -285,7 +316,7 @@ class Schedule:
         rule_changes: RuleChanges,
     ) -> None:
         self._genesis: Final = genesis
-        self._pace: Final = Pace(genesis)
+        self.pace: Final = Pace(genesis)
         self._term: Final = term
         self._tickets: Final = tickets
         self._members: Final = members
@@ -301,16 +332,15 @@ class Schedule:
         """Whether an operator waits for the next block."""
         return self._rearrangement.splits or self._rule_changes.is_awaited
 
-    @property
-    def backlog_ms(self) -> int:
-        """By how much a backlog lengthens the next epoch."""
-        return self._pace.backlog_ms
-
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
-        heartbeat_ms = None if self.has_room else 0
-        return self._pace.due_ms(
-            self._members, head.number, heartbeat_ms=heartbeat_ms, is_awaited=self._is_awaited
+        awake = self._members.awake
+        return self.pace.due_ms(
+            awake,
+            head.number,
+            heartbeat_ms=None if self.has_room else 0,
+            is_awaited=self._is_awaited,
+            has_dormant=len(awake) < len(self._members),
         )
 
     def next_plan(self, now_ms: int, head: RootBlock, clock_ms: int) -> EpochPlan | None:
@@ -322,17 +352,18 @@ class Schedule:
         tickets = self._tickets.grant(self._members.present, self._term)
         if tickets is None:
             return None
-        self._pace.opened(now_ms)
+        self.pace.opened(now_ms)
         epoch_round = self.next_round(head)
         rules = self._rule_changes.rules_after(head)
-        taking_part = participants(self._members, coinbase_home(head))
+        home, awake = coinbase_home(head), self._members.awake
+        taking_part = participants([*awake, self._members[home]], home)
         has_started = head.number >= self._genesis.empty_until
-        has_work = has_started and any(member.is_ready for member in self._members)
+        has_work = has_started and any(member.is_ready for member in awake)
         is_idle = not (head.fees_pending or has_work)
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
         topology = self._rearrangement.topology
-        slow = self._pace.slow_work(now_ms, self._members.present, topology)
+        slow = self.pace.slow_work(now_ms, self._members.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
         return plan._replace(rules=rules, turn=slow.turn, turn_gas=slow.turn_gas)
 
@@ -342,7 +373,7 @@ class Schedule:
 
     def lanes_ended(self, reports: Iterable[LaneEnded]) -> None:
         """The participants of the attempt have ended their last lane."""
-        self._pace.lanes_ended(tuple(reports))
+        self.pace.lanes_ended(tuple(reports))
 
     def aborted(self) -> None:
         """The attempt has failed."""
@@ -352,7 +383,10 @@ class Schedule:
         """The attempt has produced a block."""
         self._attempt = 0
         for shard_id in block.participants:
-            self._members[shard_id].has_kept_up(now_ms, now_ms - self._pace.opened_ms)
-        counts = (block.summaries[shard].transaction_count for shard in block.participants)
+            self._members[shard_id].has_kept_up(now_ms, now_ms - self.pace.opened_ms)
+        count = sum(block.summaries[shard].transaction_count for shard in block.participants)
         has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
-        self._pace.committed(now_ms, sum(counts), has_room=has_room)
+        self.pace.committed(now_ms, count, has_room=has_room)
+        # Older gateways never ask to hurry. And what a block had no room for mustn't wait.
+        if count > 1 and has_room and block.revision >= RUNS_ANYWHERE:
+            self.pace.linger(now_ms)

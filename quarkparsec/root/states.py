@@ -16,6 +16,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple, TypeGuard, Union
 
 from quarkparsec import effects as effect
@@ -26,10 +27,11 @@ from quarkparsec.effects import Persisted, Tick
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, paid_shard
 from quarkparsec.root.topology import Topology
-from quarkparsec.types import Demand, Hash32, ShardId, Wei
+from quarkparsec.types import Demand, Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
+from quarkparsec.wire.root_queries import Hurry
 
 # --- states
 
@@ -47,6 +49,13 @@ class AwaitingLane(NamedTuple):
     lane: int
     ended: dict[ShardId, LaneEnded]
     """The answers so far."""
+    late: frozenset[ShardId] = frozenset()
+    """The participants whose first lane this is, unless it is lane 1."""
+
+    def enlist(self, shards: Collection[ShardId]) -> AwaitingLane:
+        """The lane with more participants."""
+        late = self.late if self.lane == Lane.IN_SHARD else self.late.union(shards)
+        return self._replace(plan=self.plan.enlist(shards), late=late)
 
 
 class AwaitingSeals(NamedTuple):
@@ -158,6 +167,8 @@ Event = Union[
     Join,
     HasWork,
     LaneEnded,
+    wire.Enlist,
+    Hurry,
     Sealed,
     Committed,
     Working,
@@ -216,5 +227,5 @@ class Refuted(NamedTuple):
     """False if whoever has passed the block on may have changed it."""
 
 
-Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Refuted]
+Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Refuted, wire.HeadAdvanced]
 Effect = Union[effect.Send[wire.FromMaster], effect.Persist, effect.WakeAt, Told]

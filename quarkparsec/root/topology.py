@@ -101,6 +101,10 @@ class Topology(Struct, frozen=True, array_like=True):
         """The name of the slave that leads a shard."""
         return self.groups[shard_id].leader
 
+    def is_led_by(self, shard_id: ShardId, name: str) -> bool:
+        """Whether there is such a shard, and this slave leads it."""
+        return 0 <= shard_id < len(self.groups) and self.holder(shard_id) == name
+
     def shards_of(self, name: str) -> tuple[ShardId, ...]:
         """The shards that a slave leads, ascending."""
         numbered = enumerate(self.groups)

@@ -28,6 +28,7 @@ Between steps, the driver may read the pool and the state's head. Jobs read only
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any, Final, get_args
@@ -56,7 +57,11 @@ from quarkparsec.shard.events import (
 )
 from quarkparsec.shard.join_attempts import JoinAttempts
 from quarkparsec.shard.lanes.faults import FaultyResult, guarded
-from quarkparsec.shard.lanes.open_round import SHORT_JOB_PAYMENTS_MAX, OpenRound
+from quarkparsec.shard.lanes.open_round import (
+    EARLY_MESSAGES_MAX,
+    SHORT_JOB_PAYMENTS_MAX,
+    OpenRound,
+)
 from quarkparsec.shard.lanes.quarantine import Quarantine
 from quarkparsec.shard.lanes.run import LaneRun, lane_ended, run_first
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
@@ -111,6 +116,10 @@ class ShardMachine:
         self._term = 0
         self._round = _NO_ROUND
         """The last round that was opened or aborted."""
+        self._next_open: wire.Open | None = None
+        """An Open that waits until the shard has caught up."""
+        self._early: Final = deque[LaneMessages](maxlen=EARLY_MESSAGES_MAX)
+        """What other shards have sent about rounds that aren't open here yet."""
         self._state: State = Absent(0)
         self._now_ms = 0
         self._effects: Final = Effects[Told]()
@@ -134,6 +143,26 @@ class ShardMachine:
     def root_head(self) -> RootHead:
         """The last root block that has been applied here."""
         return self._chain.root_head
+
+    @property
+    def coming_head(self) -> RootHead:
+        """The root block that is being applied, or else the last one."""
+        now = self._state
+        return (
+            now.head._replace(since_ms=self._now_ms)
+            if isinstance(now, Committing)
+            else self.root_head
+        )
+
+    @property
+    def block_hash(self) -> Hash32:
+        """The hash of the shard's last committed block."""
+        return self._chain.block_hash
+
+    @property
+    def term(self) -> int:
+        """The latest term of a master that the shard has heard of."""
+        return self._term
 
     def start(self, now_ms: int) -> list[Effect]:
         """Start the shard. This is the first step, before any event."""
@@ -165,7 +194,7 @@ class ShardMachine:
     ) -> tuple[list[str], list[Effect]]:
         """Add transactions to the pool. Returns for each why it is refused, in geth's words, or else ""."""
         self._now_ms = now_ms
-        pool, state, epoch = self.pool, self.shard_state, self.root_head.next_epoch
+        pool, state, epoch = self.pool, self.shard_state, self.coming_head.next_epoch
         refusals, senders = [], []
         for candidate in candidates:
             transaction = candidate.transaction
@@ -242,18 +271,37 @@ class ShardMachine:
     # --- a round
 
     def _open(self, now: Idle | InRound, event: wire.Open) -> State:
-        if event.round.term != self._term or not self._chain.is_next(event.round):
+        if event.round.term != self._term:
+            return now
+        if event.commit is not None and event.commit.epoch > self.root_head.epoch:
+            after = self._decide(now, event.commit)
+            return self._open_later(after, event) if isinstance(after, Committing) else after
+        if not self._chain.is_next(event.round):
             return now
         if not isinstance(now, Idle) and event.round == now.open_round.round:
+            if event.late is not None and isinstance(now, Crossing):
+                return self._open_lane(now, event.late)
             return self._repeat_answer(now)
-        if event.round <= self._round:
-            return now
+        return self._begin_round(event) if event.round > self._round else now
+
+    def _open_later(self, committing: Committing, event: wire.Open) -> State:
+        if self._next_open is None or event.round > self._next_open.round:
+            self._next_open = event
+            return committing
+        return self._say_working(committing)
+
+    def _begin_round(self, event: wire.Open) -> State:
         self._round = event.round
         open_round = self._chain.begin(event, self.pool)
+        open_round.early.extend([each for each in self._early if each.round == event.round])
+        self._early.clear()
         if (given := event.given) is not None:
             work = partial(import_round, self._genesis, self.shard_state, open_round, given)
             return Executing(open_round, self._run(open_round, lambda _: work()))
         open_round.draft.probation = self._quarantine.probation()
+        if event.late is not None:
+            run = LaneRun(self._now_ms, open_round, event.late, self._effects)
+            return Crossing(open_round, run, None)
         job = partial(run_first, self.shard_state, open_round)
         return Executing(open_round, self._run(open_round, job))
 
@@ -343,11 +391,17 @@ class ShardMachine:
         open_round = now.open_round
         lane = now.run.number if isinstance(now, Crossing) else Lane.IN_SHARD
         if event.round != open_round.round or event.lane < lane:
-            return now
+            return self._hear_early(now, event)
         if event.lane > lane:
             open_round.keep_for_later(event)
         elif isinstance(now, Crossing):
             now.run.hear(self._now_ms, event)
+        return now
+
+    def _hear_early(self, now: State, event: LaneMessages) -> State:
+        """Keep messages that have overtaken the Open with which the master enlists this shard."""
+        if event.round > self._round:
+            self._early.append(event)
         return now
 
     def _follow_lane(self, now: Crossing, event: JobDone) -> State:
@@ -378,10 +432,10 @@ class ShardMachine:
         self._effects.send(storing.record.to_message(self.shard_id))
         return InDoubt(storing.open_round, storing.record, storing.built)
 
-    def _abort(self, now: Idle | InRound, event: wire.Abort) -> State:
+    def _abort(self, now: Idle | InRound | Committing, event: wire.Abort) -> State:
         """Drop the round. Its transactions are still in the pool."""
         self._round = max(self._round, event.round)
-        if isinstance(now, Idle) or event.round < now.open_round.round:
+        if isinstance(now, Idle | Committing) or event.round < now.open_round.round:
             return now
         self._report.repeat(self._now_ms, self._term)
         return Idle()
@@ -402,7 +456,8 @@ class ShardMachine:
             return self._commit(head, (head.root_hash,), now.built)
         if event.block_hash != self._chain.block_hash:
             raise Corrupt("the root chain has a block of this shard that is missing here")
-        return self._commit(head, (*map(Hash32, event.skipped), head.root_hash), None)
+        hashes = (*map(Hash32, event.skipped), head.root_hash)
+        return self._commit(head, hashes[self.root_head.epoch - head.epoch :], None)
 
     def _commit(
         self, head: RootHead, hashes: tuple[Hash32, ...], built: BuiltBlock | None
@@ -433,8 +488,12 @@ class ShardMachine:
     def _be_at_the_head(self) -> State:
         self.pool.change_rules(rules_of(self._genesis, self.root_head.rules))
         self.pool.expire(self._now_ms)
-        self._report.committed(self._now_ms, self._term)
-        return Idle()
+        order, self._next_open = self._next_open, None
+        after = Idle() if order is None else self._open(Idle(), order)
+        # The answer to an Open with a Commit stands for both.
+        if isinstance(after, Idle) or order is None or order.commit is None:
+            self._report.committed(self._now_ms, self._term)
+        return after
 
     # --- a split
 
@@ -480,9 +539,13 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     wire.Invite: _once_idle(ShardMachine._accept_invitation)
     | {Joining: ShardMachine._hurry_to_join},
     wire.Welcome: {Joining: ShardMachine._be_welcomed},
-    wire.Open: _once_idle(ShardMachine._open),
+    wire.Open: _once_idle(ShardMachine._open) | {Committing: ShardMachine._open_later},
     wire.OpenLane: _between_lanes(ShardMachine._open_lane),
-    LaneMessages: _between_lanes(ShardMachine._hear_shard),
+    LaneMessages: {
+        **_once_idle(ShardMachine._hear_early),
+        Committing: ShardMachine._hear_early,
+        **_between_lanes(ShardMachine._hear_shard),
+    },
     wire.Seal: {
         **_between_lanes(ShardMachine._seal),
         **dict.fromkeys((Building, Storing, InDoubt), ShardMachine._repeat_seal),
@@ -491,7 +554,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
         **_once_idle(ShardMachine._decide),
         **dict.fromkeys((Replaying, Committing), ShardMachine._say_working),
     },
-    wire.Abort: _once_idle(ShardMachine._abort),
+    wire.Abort: _once_idle(ShardMachine._abort) | {Committing: ShardMachine._abort},
     JobDone: {
         Replaying: ShardMachine._finish_replay,
         Executing: ShardMachine._end_first_lane,

@@ -7,13 +7,13 @@
                                              └──OpenLane──> Crossing ─┘
 
 From `Idle` and every state of the second line, `Commit` leads to Committing, `Invite` to Joining, and `Abort` to
-Idle.
+Idle. An `Open` leads a shard that was dormant through Committing first, and one that is enlisted late to Crossing.
 
 - *Absent*: the shard has just started. It sends nothing until its incarnation is durable.
 - *Joining*: it asks to join until the master welcomes it. It may have a sealed block and not know whether that was
   committed.
 - *Replaying*: that block was committed, but a crash lost its state. A job executes the block again.
-- *Idle*: the shard has applied the root chain's head, and is between epochs or left out of this one.
+- *Idle*: the shard is between epochs or left out of this one. It has applied the head, unless it is dormant.
 - *Executing*: a job runs lane 1. *AtBarrier*: the lane has ended here. Once it has ended in all shards, the master
   says what comes next. In a follower, that job runs all lanes of the producer's block.
 - *Crossing*: lane 2 or 3 runs, in jobs that process the messages of other shards. The shard keeps answering them

@@ -51,7 +51,7 @@ def acknowledge(
 
     `clock_ahead_ms`: the Unix time in milliseconds, minus the machine's own time.
     """
-    head = machine.root_head
+    head = machine.coming_head
     start_ms = 0 if head.since_ms is None else head.since_ms + clock_ahead_ms
     return TransactionAck(
         hashes, head.next_epoch, start_ms // 1000, machine.shard_id, Stage.ADMITTED

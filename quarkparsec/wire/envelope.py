@@ -30,7 +30,7 @@ from quarkparsec.errors import (
 )
 from quarkparsec.wire.copies import CopyMessage
 from quarkparsec.wire.development import DevelopmentMessage
-from quarkparsec.wire.epoch import FromMaster, FromShard
+from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.member_status import MemberStatusMessage
 from quarkparsec.wire.moves import MoveOrder, MoveReport
@@ -65,6 +65,7 @@ class Beat(msgspec.Struct, frozen=True, tag=True):
 Message = (
     FromShard
     | FromMaster
+    | HeadAdvanced
     | LaneMessages
     | MoveOrder
     | MoveReport

@@ -8,14 +8,18 @@
       │ ───────────── HasWork ───────────────> │
       │                                        │   ── an epoch ──
       │ <──────────── Open ─────────────────── │
-      │ ───────────── LaneEnded ─────────────> │   barrier; shards that lanes 2-4 reach are opened, too
+      │ ───────────── LaneEnded ─────────────> │   barrier
       │ <──────────── OpenLane ─────────────── │   lane 2, if a shard needs it; then lane 3
+      │ ───────────── Enlist ────────────────> │   "I have asked these shards, which don't take part yet"
       │ ───────────── LaneEnded ─────────────> │   barrier
       │ <──────────── Seal ─────────────────── │
       │ ───────────── Sealed ────────────────> │   barrier; the block is durable in the shard
       │                                        │   the root block becomes durable: the commit point
-      │ <──────────── Commit ───────────────── │   to every shard, participant or not
+      │ <──────────── Commit ───────────────── │   to every shard that isn't dormant
       │ ───────────── Committed ─────────────> │
+
+A shard that is first needed in lane 2 or 3 gets an `Open` for that lane. A *dormant* shard, which has neither work
+nor a block, gets no `Commit`. Its slave gets one `HeadAdvanced` for all such shards.
 
 A follower's `Open` brings the producer's block, and the shard runs all its lanes at once.
 
@@ -150,6 +154,15 @@ class LaneEnded(Struct, frozen=True, tag=True):
     """The highest gas limit of the transactions that wait for a turn."""
 
 
+class Enlist(Struct, frozen=True, tag=True):
+    """The shard has sent messages of `lane` to `shards`, and doesn't know them to take part in the round."""
+
+    shard_id: ShardId
+    round: Round
+    lane: CountField
+    shards: tuple[ShardId, ...]
+
+
 class Committed(Struct, frozen=True, tag=True):
     """The shard has applied all root blocks up to `epoch`. `work`: what waits now."""
 
@@ -227,7 +240,7 @@ class GivenBlock(Struct, frozen=True, array_like=True):
 
 
 class Open(Struct, frozen=True, tag=True):
-    """An epoch begins: run lane 1."""
+    """Take part in an epoch: run its first lane here."""
 
     shard_id: ShardId
     round: Round
@@ -258,6 +271,12 @@ class Open(Struct, frozen=True, tag=True):
     turn_gas: CountField = 0
     """The gas that the block keeps free for the epoch's turn, whichever shard has that."""
 
+    commit: Commit | None = None
+    """What a shard that was dormant has to apply first."""
+
+    late: OpenLane | None = None
+    """The lane in which the shard begins, if lane 1 is over. Then it only serves other shards, not its pool."""
+
 
 class OpenLane(Struct, frozen=True, tag=True):
     """All participants have finished the last lane: run lane 2 or 3."""
@@ -265,6 +284,8 @@ class OpenLane(Struct, frozen=True, tag=True):
     shard_id: ShardId
     round: Round
     lane: CountField
+    participants: tuple[ShardId, ...] | None = None
+    """The shards that need no `Enlist`. None stands for all."""
 
 
 class Seal(Struct, frozen=True, tag=True):
@@ -298,7 +319,16 @@ class Commit(Struct, frozen=True, tag=True):
     """Earlier blocks may be pruned. 0 says nothing."""
 
     skipped: tuple[HashField, ...] = ()
-    """The hashes of the empty root blocks that a follower has committed together with this one, just before it."""
+    """The hashes of the root blocks just before this one that had no Commit of their own: the shard was dormant, or
+    a follower has committed them together with this one."""
+
+
+class HeadAdvanced(Struct, frozen=True, tag=True):
+    """To a slave: a root block is durable, and dormant shards get no Commit for it."""
+
+    commit: Commit
+    """The Commit of shard 0. That of another shard differs only in its id and its last block."""
+    participants: tuple[ShardId, ...]
 
 
 class Abort(Struct, frozen=True, tag=True):
@@ -308,5 +338,5 @@ class Abort(Struct, frozen=True, tag=True):
     round: Round
 
 
-FromShard = Join | HasWork | LaneEnded | Sealed | Committed | Working | Down
+FromShard = Join | HasWork | LaneEnded | Enlist | Sealed | Committed | Working | Down
 FromMaster = Invite | Welcome | Open | OpenLane | Seal | Commit | Abort

@@ -43,6 +43,12 @@ class RootCommitted(BusMessage, frozen=True):
     """Earlier blocks are pruned."""
     backlog_ms: int = 0
     """The next block collects transactions for this much longer than after any other busy block."""
+    lingers: bool = False
+    """Whether the next epoch opens late, unless a gateway sends `Hurry`."""
+
+
+class Hurry(BusMessage, frozen=True):
+    """A notice to the master: a client has asked for a transaction, so it may be waiting for the next block."""
 
 
 class RemovedLogs(msgspec.Struct, frozen=True, array_like=True):
@@ -141,6 +147,7 @@ RootQueryMessage = (
     | Lease
     | Follow
     | RootCommitted
+    | Hurry
     | WentBack
     | TopologyChanged
     | TroubleChanged

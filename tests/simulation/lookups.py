@@ -35,6 +35,7 @@ from quarkparsec.shard.states import Absent, Joining, Replaying
 from quarkparsec.shard.transaction_status import status_of
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.queries import FoundTransaction
+from quarkparsec.wire.root_queries import Hurry
 from tests.serializability.violation import require
 
 if TYPE_CHECKING:
@@ -120,6 +121,7 @@ class Lookups:
     def _look_for(self, transaction_hash: Hash32) -> Generator[int, None, None]:
         """Search as the gateway's `find` and `find_status` do."""
         self._follow_splits()
+        self._world.master.step(Hurry())
         query: Any = self._random.choice((WHERE, HOW_FAR))
         checker = self._world.checker
         head = 0 if query is WHERE else checker.roots[-1].number
@@ -177,7 +179,7 @@ class Lookups:
             blocks = BlockStore(self._world.shards[shard_id].disk)
             look = _find if query is WHERE else status_of
             found = query.best((found, look(machine, blocks, transaction_hash)))
-            heads.append(machine.root_head.epoch)
+            heads.append(self._world.shards[shard_id].dormancy.complete_until)
             if found is not None and query.is_final(found):
                 break
             yield self._random.randint(0, STEP_MS_MAX)
@@ -197,7 +199,7 @@ class Lookups:
             if (
                 isinstance(machine, ShardMachine)
                 and not isinstance(machine.state, Absent | Joining | Replaying)
-                and machine.root_head.epoch >= epoch
+                and process.dormancy.complete_until >= epoch
             ):
                 return machine
             yield LOOK_MS

@@ -14,7 +14,9 @@ from quarkparsec.effects import JobDone, Persist, Persisted, Run, Send, Tick, Wa
 from quarkparsec.shard.events import RoundFailed
 from quarkparsec.shard.states import Settling
 from quarkparsec.types import Hash32
+from quarkparsec.wire.epoch import HeadAdvanced
 from tests.simulation.disk import Disk
+from tests.simulation.dormancy import Dormancy
 
 if TYPE_CHECKING:
     from tests.simulation.world import World
@@ -42,6 +44,7 @@ class Process:
         """Counts the events that reached the running process, including those at which it crashed."""
         self.pooled: set[Hash32] = set()
         """The transactions in the pool before the last step in which the shard was split."""
+        self.dormancy = Dormancy(world, self)
         self._world = world
         self._boot: Final = boot
         self._life = 0
@@ -58,6 +61,7 @@ class Process:
         self._life += 1
         self._busy_until_ms = self._world.now_ms
         self.machine, self.runner = machine, runner
+        self.dormancy = Dormancy(self._world, self)
         self._carry_out(runner.start(self._world.now_ms))
 
     def end(self) -> None:
@@ -82,6 +86,7 @@ class Process:
     def do(self, act: Callable[[Machine], list[Any]]) -> None:
         """Call the machine directly, if the process runs."""
         if self.machine is not None:
+            self.dormancy.catch_up()
             self._carry_out(act(self.machine))
 
     def _carry_out(self, effects: list[Any]) -> None:
@@ -94,6 +99,9 @@ class Process:
                 self.in_turn(partial(self._run, effect))
             elif isinstance(effect, WakeAt):
                 self._wake_at(effect.at_ms)
+            elif isinstance(effect, HeadAdvanced):
+                for shard in self._world.shards.values():
+                    shard.dormancy.send(self, effect)
             elif isinstance(effect, RoundFailed):
                 raise effect.error  # nothing is injected here, so it is a bug that the shard would survive
             else:

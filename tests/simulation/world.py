@@ -385,12 +385,11 @@ class World:
         if not self._changer.is_done:
             return False
         last = self.checker.roots[-1]
-        machines = [process.machine for process in self.shards.values()]
-        return len(machines) == last.shard_count and all(
-            isinstance(machine, ShardMachine)
-            and machine.root_head.epoch == last.number
-            and not isinstance(machine.state, Splitting | Settling)
-            for machine in machines
+        return len(self.shards) == last.shard_count and all(
+            isinstance(each.machine, ShardMachine)
+            and each.dormancy.complete_until == last.number
+            and not isinstance(each.machine.state, Splitting | Settling)
+            for each in self.shards.values()
         )
 
     def _missing(self) -> str:

@@ -97,7 +97,7 @@ def begin_round(
     context = opening.context
     # The block's gas can't pay for more transactions than this.
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
-    is_ordinary = event.given is None
+    is_ordinary = event.given is None and event.late is None
     candidates = pool.candidates(context.base_fee, count_max) if is_ordinary else []
     draft = BlockDraft(state.journal(), context, has_turn=event.has_turn, kept_gas=event.turn_gas)
     return OpenRound(

@@ -5,7 +5,8 @@ later lanes it needs: lane 2 if a transaction needs a ticket, lane 3 if money le
 lane, the master opens it for all participants.
 
 A `LaneRun` runs lane 2 or 3. It processes messages of other shards in jobs, one at a time. Messages that arrive
-during a job are kept for the next one.
+during a job are kept for the next one. With every message to a shard that may not take part yet, it asks the master
+to enlist that shard. So the request is repeated whenever the message is.
 """
 
 from __future__ import annotations
@@ -23,15 +24,15 @@ from quarkparsec.shard.lanes.faults import guarded
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import sweep
-from quarkparsec.shard.lanes.open_round import OpenRound
+from quarkparsec.shard.lanes.open_round import SHORT_JOB_PAYMENTS_MAX, OpenRound
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.tickets.submitter import takes_tickets
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Lane, ShardId, home_key
 from quarkparsec.wire.amounts import to_amount
-from quarkparsec.wire.epoch import LaneEnded, OpenLane
-from quarkparsec.wire.lanes import LaneItem, LaneMessages, Outgoing
+from quarkparsec.wire.epoch import Enlist, LaneEnded, OpenLane
+from quarkparsec.wire.lanes import Credits, LaneItem, LaneMessages, Outgoing
 
 TICKET_LANE_BUDGET_MS: Final = 200
 """The usual time of lane 2. After it, no new batch starts and no undecided one continues, because the whole cluster
@@ -94,6 +95,9 @@ class LaneRun:
         self._open_round: Final = open_round
         self._effects: Final = effects
         self._inbox: Final[list[tuple[ShardId, LaneItem]]] = take_early(open_round, self.number)
+        known = order.participants
+        self._enlisted: Final = set(open_round.lane_router.present if known is None else known)
+        """The shards that are known to take part."""
         self._job_id: int | None = None
         self.extent = open_round.draft.extent
         """The extent of the draft after the last job."""
@@ -101,7 +105,7 @@ class LaneRun:
         """The transactions that had a place in this lane then, executed or not."""
         self._progress = 0
         self._ended: LaneEnded | None = None
-        self._start_job(now_ms)
+        self._start_job(now_ms, is_first=True)
 
     @property
     def number(self) -> int:
@@ -150,8 +154,7 @@ class LaneRun:
             return self._ended
         self._job_id = None
         self.extent, self.ordered = self._open_round.draft.extent, self._lane.ordered
-        for message in to_messages(self._open_round, self.number, event.result):
-            self._effects.send(message)
+        self._send(to_messages(self._open_round, self.number, event.result))
         if self._lane.has_ended and self._ended is None:  # safe to read, because no job is running
             self._ended = lane_ended(self._open_round, self.number)
             self._effects.send(self._ended)
@@ -161,15 +164,36 @@ class LaneRun:
             self._effects.wake_at(self._lane.wake_ms)
         return self._ended
 
-    def _start_job(self, now_ms: int) -> None:
+    def _send(self, messages: Sequence[LaneMessages]) -> None:
+        router = self._open_round.lane_router
+        asked = router.present.intersection([each.shard_id for each in messages])
+        if new := tuple(sorted(asked - self._enlisted)):
+            self._effects.send(Enlist(router.shard_id, self._open_round.round, self.number, new))
+        for message in messages:
+            self._effects.send(message)
+
+    def _is_short(self, items: Sequence[tuple[ShardId, LaneItem]], *, is_first: bool) -> bool:
+        """Whether the next job has nothing to do, or only a few payments. No job is running."""
+        draft = self._open_round.draft
+        count = sum(map(len, draft.deferred.values()))
+        if self.number == Lane.TICKETS:
+            return is_first and not (count or items)
+        sent = [item for _, item in items if isinstance(item, Credits)]
+        count += sum(len(each.credits) + len(each.row_credits) for each in sent)
+        is_plain = not any(draft.deferred.values()) or self._open_round.is_small
+        return is_plain and count + len(draft.sent_row_credits) <= SHORT_JOB_PAYMENTS_MAX
+
+    def _start_job(self, now_ms: int, *, is_first: bool = False) -> None:
         items, lane, time = self._inbox.copy(), self._lane, self._open_round.time
         self._inbox.clear()
+        self._enlisted.update([source for source, _ in items])
 
         def step(watch: Stopwatch) -> list[Outgoing]:
             with time.job(watch):
                 return lane.step(now_ms, items)
 
-        self._job_id = self._effects.run(guarded(self._open_round, step))
+        is_short = self._is_short(items, is_first=is_first)
+        self._job_id = self._effects.run(guarded(self._open_round, step), is_short=is_short)
 
 
 def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
@@ -248,7 +272,7 @@ def _ends_with_transfers(row: Sequence[Candidate], lane_router: LaneRouter) -> b
 
 
 def _reached(open_round: OpenRound) -> set[ShardId]:
-    """The shards that lane 3 may send money to. (Lane 2 may need any shard.)"""
+    """The shards that get submissions or money. Those that only lend are enlisted when they are asked."""
     lane_router, draft = open_round.lane_router, open_round.draft
     reached = {
         lane_router.shard_of_key(credit.need.shard_key) for credit in draft.sent_row_credits

@@ -54,7 +54,9 @@ class Cluster:
         self._restart_soon(self.shards[shard_id])
 
     def has_applied(self, block):
-        """Whether the master and all shards are at a root block."""
+        """Whether the master and all shards are at a root block. Asking lets dormant ones catch up."""
+        for process in self.shards.values():
+            process.dormancy.catch_up()
         machines = [process.machine for process in self.shards.values()]
         return (
             len(machines) == block.shard_count

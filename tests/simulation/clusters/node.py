@@ -168,7 +168,7 @@ class Node:
         if (
             process is None
             or process.machine is None
-            or process.machine.root_head.epoch < query.since
+            or process.dormancy.complete_until < query.since
         ):
             raise Unavailable("a shard is catching up")
         return Shard(self._genesis, query.shard_id, None, process.disk, 0)

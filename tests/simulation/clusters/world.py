@@ -110,7 +110,9 @@ class NetworkWorld(World):
     def _has_reached(self, cluster, block):
         machines = [process.machine for process in cluster.shards.values()]
         is_whole = len(machines) == block.shard_count and all(machines)
-        return is_whole and all(each.root_head.epoch >= block.number for each in machines)
+        return is_whole and all(
+            each.dormancy.complete_until >= block.number for each in cluster.shards.values()
+        )
 
     def _missing(self):
         heads = {

@@ -16,13 +16,14 @@ from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.events import RoundFailed, RunsUndone
 from quarkparsec.shard.failure import judge
+from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Idle
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from quarkparsec.store import prefix_stop
 from quarkparsec.types import home_key
-from quarkparsec.wire.epoch import Down
+from quarkparsec.wire.epoch import Down, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages
 from tests.serializability.violation import require
 from tests.simulation.clusters.cluster import first_disks
@@ -68,6 +69,7 @@ class Cluster:
         self.call = lambda work: work()
         """Whatever a machine does goes through this."""
         self.now_ms = 1_000
+        self.head_log = HeadLog()
         self._settings = NetworkSettings(("producer",) * follows, {})
         self._queue, self._wakes, self._failures = deque(), {}, {}
         for name in self.disks:
@@ -162,13 +164,17 @@ class Cluster:
     def _admit(self, shard_id, candidates):
         machine, count = self.machines[shard_id], len(self.shards)
         own = [each for each in candidates if each.transaction.origin_key % count == shard_id]
+        if own and (commit := self.head_log.commit_for(machine)):
+            self._give(shard_id, commit)
         self._later(shard_id, lambda: machine.admit(self.now_ms, own)[1])
 
     def _is_at_rest(self):
         if len(self.machines) < len(self.disks):
             return False
         head, shards = (self.machines[MASTER].head.number, map(self.machines.get, self.shards))
-        return all(isinstance(it.state, Idle) and it.root_head.epoch == head for it in shards)
+        return all(
+            isinstance(it.state, Idle) and self.head_log.epoch_of(it) == head for it in shards
+        )
 
     def _pass_time(self):
         self.now_ms = max(self.now_ms + 1, min([*self._wakes.values(), self.now_ms + 1_000]))
@@ -221,6 +227,8 @@ class Cluster:
             self._later(name, lambda: write() or step(Persisted(effect.token)))
         elif isinstance(effect, Run):
             self._later(name, lambda: step(JobDone(effect.job_id, effect.job(STOPPED))))
+        elif isinstance(effect, HeadAdvanced):
+            self.head_log.take(effect)
         elif isinstance(effect, WakeAt):
             self._wakes[name] = effect.at_ms
         else:
