@@ -222,6 +222,10 @@ def _decode_header(encoded: bytes) -> Header:
     return Header.decode(encoded)
 
 
+_hash_header: Final = lru_cache(maxsize=2 * SHARDS_MAX)(keccak)
+"""Cached, because every root block commits to the headers of the shards that are idle."""
+
+
 class ShardSummary(NamedTuple):
     """One shard in a root block."""
 
@@ -245,8 +249,13 @@ class ShardSummary(NamedTuple):
     """Where its transactions belong in a true block (`block_order`)."""
 
     @property
+    def is_small(self) -> bool:
+        """Whether caches may keep it. The summary of an idle shard is small."""
+        return not (self.outline or self.created) and len(self.header) <= _CACHED_SUMMARY_BYTES_MAX
+
+    @property
     def block_hash(self) -> Hash32:
-        return keccak(self.header)
+        return _hash_header(self.header) if self.is_small else keccak(self.header)
 
     def shard_header(self) -> Header:
         """The decoded header. Raises InvalidInput."""
@@ -254,7 +263,7 @@ class ShardSummary(NamedTuple):
 
     def carried_over(self) -> ShardSummary:
         """The summary for the next epoch if the shard doesn't take part in it."""
-        return ShardSummary(self.shard_id, self.header, 0, 0, Wei(0), Wei(0), (), self.sweep)
+        return _carried_over(self.shard_id, self.header, self.sweep)
 
     def encode(self) -> bytes:
         """rlp([shard id, header, transactions, logs, tips, burned, [created …], sweep, minted, outline]).
@@ -317,10 +326,20 @@ def _decode_summary(encoded: bytes) -> ShardSummary:
     return ShardSummary.from_item(rlp.decode_list(encoded))
 
 
+@lru_cache(maxsize=2 * SHARDS_MAX)
+def _carried_over(shard_id: ShardId, header: bytes, sweep: bytes) -> ShardSummary:
+    return ShardSummary(shard_id, header, 0, 0, Wei(0), Wei(0), (), sweep)
+
+
+_encode_small: Final = lru_cache(maxsize=2 * SHARDS_MAX)(ShardSummary.encode)
+
+
 @lru_cache(maxsize=2)
 def encode_summaries(summaries: tuple[ShardSummary, ...]) -> bytes:
     """rlp([summary …]). Cached, because both a root block and its state root have it."""
-    return rlp.encode_sequence([summary.encode() for summary in summaries])
+    return rlp.encode_sequence(
+        [_encode_small(each) if each.is_small else each.encode() for each in summaries]
+    )
 
 
 @dataclass(frozen=True)

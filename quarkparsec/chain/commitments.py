@@ -40,7 +40,8 @@ from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvalidInput, malformed_as
-from quarkparsec.trie.building import rebuild
+from quarkparsec.limits import SHARDS_MAX
+from quarkparsec.trie.building import memoized_root
 from quarkparsec.trie.lists import Part, hash_parts, join_parts
 from quarkparsec.trie.nodes import NodeCache, hash_reference
 from quarkparsec.trie.trie import Trie
@@ -82,7 +83,7 @@ def root_state_root(
 @lru_cache(maxsize=2)
 def _state_root(summaries: tuple[ShardSummary, ...], *rest: Any) -> Hash32:
     """Cached, because all empty blocks in a row have the same one."""
-    return rebuild(_state_leaves(summaries, *rest).items(), lambda _path, _node: None)
+    return memoized_root(_state_leaves(summaries, *rest).items())
 
 
 def root_state_trie(
@@ -99,6 +100,11 @@ def root_state_trie(
     return Trie(nodes.get, root, cache)
 
 
+@lru_cache(maxsize=SHARDS_MAX)
+def _shard_path(shard_id: ShardId) -> bytes:
+    return keccak(shard_id.to_bytes(SHARD_KEY_BYTES, "big"))
+
+
 def _state_leaves(
     summaries: tuple[ShardSummary, ...],
     fees_pending: Wei,
@@ -107,8 +113,7 @@ def _state_leaves(
     upcoming: tuple[RuleChange, ...],
 ) -> dict[bytes, bytes]:
     leaves: dict[bytes, bytes] = {
-        keccak(summary.shard_id.to_bytes(SHARD_KEY_BYTES, "big")): summary.block_hash
-        for summary in summaries
+        _shard_path(summary.shard_id): summary.block_hash for summary in summaries
     }
     leaves[_FEES_PATH] = rlp.encode_scalar(fees_pending)
     leaves[_SUPPLY_PATH] = rlp.encode_scalar(supply)

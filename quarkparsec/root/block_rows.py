@@ -25,7 +25,7 @@ from quarkparsec.chain.rules import ChainRules
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_OMMERS_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import InvalidInput
-from quarkparsec.limits import FRAME_BYTES_MAX
+from quarkparsec.limits import FRAME_BYTES_MAX, SHARDS_MAX
 from quarkparsec.types import Epoch
 
 EMPTY: Final = b"\0"
@@ -133,8 +133,12 @@ def unpack(row: bytes, bytes_max: int = FRAME_BYTES_MAX) -> bytes:
         raise InvalidInput(f"a root block can't be inflated: {error}") from error
 
 
+_shard_number_in: Final = lru_cache(maxsize=2 * SHARDS_MAX)(number_in)
+"""Cached, because every block repeats the headers of the shards that are idle."""
+
+
 def _base(block: RootBlock) -> Epoch:
-    return max(number_in(each.header) for each in block.summaries)
+    return max(_shard_number_in(each.header) for each in block.summaries)
 
 
 def _with_reference(body: bytes, position: int, number: Epoch) -> bytes:
