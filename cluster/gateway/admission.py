@@ -33,16 +33,18 @@ from cluster.limits import (
     ADMISSION_QUEUE_MAX,
     ADMISSION_THREADS,
 )
+from quarkparsec.cache import Cache
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import UNPROTECTED, Transaction, decode_transaction
 from quarkparsec.errors import QuarkparsecError, Rejected, TooManyResults, Unavailable
 from quarkparsec.gateway.backpressure import Backpressure
 from quarkparsec.gateway.resubmission import LocalTransactions
+from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.limits import FRAME_BYTES_MAX, RESEND_MS, SHARDS_MAX
 from quarkparsec.queries.pool import ReadWaiting
 from quarkparsec.queries.table import read_response
-from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardId
+from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
 _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
@@ -142,7 +144,7 @@ class Admission:
     ) -> None:
         """On a `development` chain, transactions may name a sender and have no signature. Batches never pause."""
         self._router: Final = router
-        self._impersonates: Final = development
+        self._is_development: Final = development
         self._takes_unprotected: Final = takes_unprotected
         self._threads: Final = ThreadPoolExecutor(ADMISSION_THREADS, "recover")
         self._alone: Final = _Entrance(self._admit_batch)
@@ -151,6 +153,8 @@ class Admission:
         )
         self._backpressure: Final = Backpressure()
         self._local: Final = LocalTransactions()
+        self._first_epochs: Final = Cache[Hash32, Epoch](BLOCK_WAITS_MAX)
+        """The acknowledged epochs of the latest transactions that came alone."""
         self._repeated: Final[set[asyncio.Task[None]]] = set()
         """Tasks that offer transactions again."""
         self.forwarder: Final = Forwarder(router.root, router.genesis.chain_id)
@@ -167,6 +171,13 @@ class Admission:
         verdicts: list[Verdict] = []
         for part in entrance.enter(raws[:room]):
             verdicts += await part
+        # A development chain goes back, and drops transactions without a block.
+        if (
+            len(verdicts) == 1
+            and isinstance(ack := verdicts[0], Acknowledged)
+            and not self._is_development
+        ):
+            self._first_epochs.put(ack.transaction_hash, ack.epoch)
         if len(raws) > room:
             crowded = Unavailable(
                 "too many transactions are being admitted, try again in a moment"
@@ -186,6 +197,10 @@ class Admission:
     def admitted_ms(self, transaction_hash: Hash32) -> int | None:
         """When a transaction was admitted, if that was here and not long ago."""
         return self._local.admitted_ms(transaction_hash)
+
+    def first_epoch(self, transaction_hash: Hash32) -> int:
+        """An epoch before which no block has the transaction."""
+        return self._first_epochs.get(transaction_hash) or 0
 
     def withdraw(self, transaction_hash: Hash32) -> None:
         """Don't offer a transaction to its shard again."""
@@ -283,7 +298,7 @@ class Admission:
         valid: _Waiting = {}
         refused: dict[int, Verdict] = {}
         for position, raw in enumerate(raws):
-            named = impersonated_in(raw) if self._impersonates else sender
+            named = impersonated_in(raw) if self._is_development else sender
             try:
                 transaction = decode_transaction(raw, named, cluster=chain_id)
             except QuarkparsecError as error:
@@ -307,12 +322,11 @@ class Admission:
         by_slave = defaultdict[str, dict[int, Submission]](dict)
         for position, submission in zip(waiting, submissions, strict=True):
             by_slave[holders[submission.shard_id]][position] = submission
-        returned = await asyncio.gather(
-            *[
-                self._send(batch, waiting, slave, some, shard_count)
-                for slave, some in by_slave.items()
-            ]
-        )
+        sends = [
+            self._send(batch, waiting, slave, some, shard_count)
+            for slave, some in by_slave.items()
+        ]
+        returned = [await sends[0]] if len(sends) == 1 else await asyncio.gather(*sends)
         return {position: waiting[position] for some in returned for position in some}
 
     async def _send(

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.driver import now_ms
-from cluster.following.forwarding import Forwarder
+from cluster.gateway.admission import Admission
 from cluster.gateway.router import Router
 from cluster.gateway.transaction_search import TransactionSearch
 from quarkparsec.errors import Unavailable
@@ -32,10 +32,11 @@ SOURCE_ASKED_MS: Final = 250
 class BlockWaits:
     """The waiting requests of one gateway."""
 
-    def __init__(self, router: Router, search: TransactionSearch, forwarder: Forwarder) -> None:
+    def __init__(self, router: Router, search: TransactionSearch, admission: Admission) -> None:
         self._router: Final = router
         self._search: Final = search
-        self._forwarder: Final = forwarder
+        self._forwarder: Final = admission.forwarder
+        self._admission: Final = admission
         self._places: Final = Shares(BLOCK_WAITS_MAX)
         self._places_for_named: Final = Shares(NAMED_BLOCK_WAITS_MAX)
 
@@ -85,7 +86,10 @@ class BlockWaits:
             await self._router.head_changed.wait()
 
     async def _look_after_every_block(self, transaction_hash: Hash32) -> FoundTransaction | None:
-        asked_ms = now_ms()
+        asked_ms, root = now_ms(), self._router.root
+        if root.head().number < self._admission.first_epoch(transaction_hash):
+            root.hurry()
+            await self._router.head_changed.wait()
         while True:
             head_changed, head = self._router.head_changed, self._router.root.head().number
             found = await self._search.find(transaction_hash, head)

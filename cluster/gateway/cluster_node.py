@@ -106,7 +106,7 @@ class ClusterNode:
         self._router: Final = router
         self._admission: Final = admission
         self._search: Final = TransactionSearch(router)
-        self._waits: Final = BlockWaits(router, self._search, admission.forwarder)
+        self._waits: Final = BlockWaits(router, self._search, admission)
         self._workbench: Final = Workbench()
         self.network: Final = RangeServer(router, self.request_all, self._workbench)
         self._version: Final = version

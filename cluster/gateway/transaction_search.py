@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.gateway.router import Router
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.gateway.search import (
@@ -21,8 +23,8 @@ from quarkparsec.gateway.search import (
     SlaveResponse,
     Sought,
 )
-from quarkparsec.types import Hash32
-from quarkparsec.wire.queries import FoundStatus, FoundTransaction
+from quarkparsec.types import Hash32, ShardId
+from quarkparsec.wire.queries import FindTransaction, FoundStatus, FoundTransaction
 
 
 class TransactionSearch:
@@ -52,7 +54,7 @@ class TransactionSearch:
         effect = search.step(Begin(slaves.topology))
         while isinstance(effect, AskSlaves | Pause):
             if isinstance(effect, AskSlaves):
-                outcomes = await self._ask(kind, transaction_hash, effect)
+                outcomes = await self._ask(kind, transaction_hash, effect, search.likely_shards)
                 effect = search.step(Answered(outcomes))
             else:
                 await asyncio.sleep(effect.duration_ms / 1000)
@@ -62,11 +64,17 @@ class TransactionSearch:
         return None if isinstance(effect, Nowhere) else effect.found
 
     async def _ask(
-        self, kind: SearchKind[Sought], transaction_hash: Hash32, ask: AskSlaves
+        self,
+        kind: SearchKind[Sought],
+        transaction_hash: Hash32,
+        ask: AskSlaves,
+        likely: tuple[ShardId, ...],
     ) -> list[SlaveResponse[Sought] | QuarkparsecError]:
         """The answer of each slave. A single slave is asked without a new task, because most receipts are found that
         way."""
         message = kind.request(transaction_hash, ask.epoch)
+        if isinstance(message, FindTransaction):
+            message = replace(message, likely=likely)
 
         async def outcome(slave: str) -> SlaveResponse[Sought] | QuarkparsecError:
             try:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable, Iterator
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator
 from contextlib import aclosing
+from itertools import islice
 from typing import Final
 
 from cluster.slave.leader_shard import LeaderShard
@@ -21,6 +22,9 @@ from quarkparsec.wire.queries import (
     StatusResponse,
     TransactionResponse,
 )
+
+GUESSES_MAX: Final = 4
+"""Shards that are searched besides the likely ones. After that, the gateway asks all slaves about all shards."""
 
 
 class TransactionLookup:
@@ -46,7 +50,9 @@ class TransactionLookup:
         """The best result, the lowest and the highest head of the shards that were searched, and their version."""
         epoch, version, heads = Epoch(request.epoch), self._registry.version, list[Epoch]()
         found: Sought | None = None
-        async with aclosing(self._ready(epoch)) as shards:
+        likely = request.likely if isinstance(request, FindTransaction) else ()
+        order = self._guesses(likely) if likely else self._in_order()
+        async with aclosing(self._ready(order, epoch)) as shards:
             async for shard in shards:
                 with shard.in_use():
                     here = look(shard.machine, shard.blocks(), Hash32(request.hash))
@@ -60,14 +66,16 @@ class TransactionLookup:
             )  # and perhaps the transaction with them
         return found, min(heads, default=epoch), max(heads, default=epoch), version
 
-    async def _ready(self, epoch: Epoch) -> AsyncGenerator[LeaderShard, None]:
+    async def _ready(
+        self, order: Iterable[ShardId], epoch: Epoch
+    ) -> AsyncGenerator[LeaderShard, None]:
         """The shards, each as soon as it can see everything that it holds up to `epoch`.
 
         If a shard stays down, the transaction may be there, so it isn't unknown: then this raises Unavailable at the
         end.
         """
         away: Unavailable | None = None
-        for shard_id in self._in_order():
+        for shard_id in order:
             try:
                 shard = await self._registry.led_shard(shard_id)
             except Unavailable as error:
@@ -80,6 +88,11 @@ class TransactionLookup:
                 yield shard
         if away is not None:
             raise away
+
+    def _guesses(self, likely: Iterable[ShardId]) -> list[ShardId]:
+        """The likely shards, then those that had the latest transactions: a call may have run in one of them."""
+        latest = islice(reversed(self._registry.active), GUESSES_MAX)
+        return [each for each in dict.fromkeys((*likely, *latest)) if each in self._registry.led]
 
     def _in_order(self) -> Iterator[ShardId]:
         """All shards. Clients mostly ask for new transactions, so the shards that had the latest come first.

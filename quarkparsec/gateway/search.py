@@ -26,7 +26,7 @@ from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS, SUCCESSOR_POLL_MS
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.transaction_status import furthest
-from quarkparsec.types import Hash32, ShardKey, Stage, shard_of
+from quarkparsec.types import Hash32, ShardId, ShardKey, Stage, shard_of
 from quarkparsec.wire.queries import (
     FindStatus,
     FindTransaction,
@@ -157,6 +157,7 @@ class Search(Generic[Sought]):
         self._query: Final[SearchKind[Sought]] = query
         self._epoch: Final = epoch
         self._keys = keys
+        self._shards: tuple[ShardId, ...] = ()
         self._likely: list[str] = []
         """Slaves to ask next, one at a time."""
         self._best: Sought | None = None
@@ -166,11 +167,17 @@ class Search(Generic[Sought]):
         self._patience_ms = CATCH_UP_TIMEOUT_MS
         """How long all further pauses may take."""
 
+    @property
+    def likely_shards(self) -> tuple[ShardId, ...]:
+        """The shards for which a likely slave is being asked; none if the slaves must search all of theirs."""
+        return self._shards if self._round is _Round.LIKELY else ()
+
     def step(self, event: Begin | Answered[Sought]) -> Effect[Sought]:
         """Continue the search."""
         if isinstance(event, Begin):
             self._topology = event.topology
             self._likely = likely_slaves(self._keys, event.topology)
+            self._shards = tuple([shard_of(key, event.topology.shard_count) for key in self._keys])
             self._keys = ()  # likely slaves are asked only once
             return self._ask_next()
         if self._round is _Round.LIKELY:

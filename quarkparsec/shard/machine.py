@@ -35,7 +35,7 @@ from typing import Any, Final, get_args
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.effects import Effects, Job, JobDone, Persisted, Tick
+from quarkparsec.effects import STOPPED, Effects, Job, JobDone, Persisted, Tick
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard import invariants
@@ -146,13 +146,10 @@ class ShardMachine:
 
     @property
     def coming_head(self) -> RootHead:
-        """The root block that is being applied, or else the last one."""
-        now = self._state
-        return (
-            now.head._replace(since_ms=self._now_ms)
-            if isinstance(now, Committing)
-            else self.root_head
-        )
+        """The last root block, or the one to which the shard is catching up without a block of its own."""
+        if isinstance(now := self._state, Committing) and now.built is None:
+            return now.head._replace(since_ms=self._now_ms)
+        return self.root_head
 
     @property
     def block_hash(self) -> Hash32:
@@ -300,6 +297,9 @@ class ShardMachine:
             return Executing(open_round, self._run(open_round, lambda _: work()))
         open_round.draft.probation = self._quarantine.probation()
         if event.late is not None:
+            run_first(
+                self.shard_state, open_round, STOPPED
+            )  # no job, because it has no candidates
             run = LaneRun(self._now_ms, open_round, event.late, self._effects)
             return Crossing(open_round, run, None)
         job = partial(run_first, self.shard_state, open_round)

@@ -214,6 +214,8 @@ class FindTransaction(BusMessage, frozen=True):
 
     hash: bytes
     epoch: int
+    likely: tuple[ShardId, ...] = ()
+    """Where the gateway expects it. If it names any shards, the slave may leave out the others."""
 
 
 class FoundTransaction(msgspec.Struct, frozen=True, array_like=True):

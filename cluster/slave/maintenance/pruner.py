@@ -27,7 +27,7 @@ async def keep_pruning(shards: Callable[[], list[OpenShard]]) -> None:
             with contextlib.suppress(
                 Unavailable
             ):  # its disk is full or damaged, which its machine reports
-                if shard in shards() and _is_pruned(shard):
+                if _is_pruned(shard) and shard in shards():
                     has_worked |= await pruning.take_turn(shard.in_thread)
         if not has_worked:
             await asyncio.sleep(DISK_LOOK_MS / 1000)
