@@ -8,11 +8,13 @@ from quarkparsec.broker.ticket_machine import TICKETS_RESERVED, numbers
 from quarkparsec.effects import Tick
 from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
 from quarkparsec.root.schedule import TICKETS_PER_ROUND
+from quarkparsec.root.states import LinkDown
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
-from tests.root.two_shards import HOME, OTHER, Driven
+from tests.root.test_rule_changes import of_an_older_release
+from tests.root.two_shards import HOME, OTHER, Driven, lane_of
 
 TWO = (HOME, OTHER)
 
@@ -28,7 +30,7 @@ def at_work(*shards: ShardId) -> tuple[Driven, list[wire.FromMaster]]:
 def orders(said: list[wire.FromMaster]) -> list[tuple[int, int]]:
     """The shards and lanes of messages that must all open a lane."""
     assert all(isinstance(each, wire.Open | wire.OpenLane) for each in said), said
-    return [(each.shard_id, each.lane if isinstance(each, wire.OpenLane) else 1) for each in said]
+    return [(each.shard_id, lane_of(each)) for each in said]
 
 
 def granted(said: list[wire.FromMaster]) -> list[int]:
@@ -53,8 +55,51 @@ def test_a_shard_that_has_not_joined_is_not_present() -> None:
     assert opened.present == (HOME,)
 
 
-def test_a_shard_that_receives_money_is_enlisted_and_runs_lane_1_first() -> None:
+def test_a_shard_that_receives_money_begins_in_lane_3() -> None:
     driven, (home,) = at_work(HOME)
+    said = driven.lane_ended(home, wants=(3,), reaches=(OTHER,))
+    assert orders(said) == [(HOME, 3), (OTHER, 3)]
+    assert isinstance(said[1], wire.Open)
+
+
+def test_lane_2_enlists_a_shard_when_it_is_first_asked_and_then_waits_for_it() -> None:
+    driven, (home,) = at_work(HOME)
+    (second,) = driven.lane_ended(home, wants=(2,))
+    asked = wire.Enlist(HOME, home.round, 2, (OTHER,))
+    (other,) = driven.give(asked)
+    assert orders([other]) == [(OTHER, 2)]
+    assert driven.give(asked) == driven.lane_ended(second) == []
+    assert orders(driven.lane_ended(other)) == [(HOME, 3), (OTHER, 3)]
+
+
+def test_a_request_from_an_earlier_lane_enlists_nobody() -> None:
+    driven, (home,) = at_work(HOME)
+    driven.lane_ended(*driven.lane_ended(home, wants=(2,)))
+    assert driven.give(wire.Enlist(HOME, home.round, 2, (OTHER,))) == []
+
+
+@pytest.mark.parametrize("is_foreseen", [False, True])
+def test_a_round_that_needs_a_shard_that_has_just_left_is_aborted(is_foreseen: bool) -> None:
+    driven, (home,) = at_work(HOME)
+    assert driven.give(LinkDown(OTHER)) == []
+    driven.lane_ended(home, wants=(2,), reaches=(OTHER,) * is_foreseen)
+    if not is_foreseen:
+        driven.give(wire.Enlist(HOME, home.round, 2, (OTHER,)))
+    assert driven.said[-1] == wire.Abort(HOME, home.round)
+
+
+def test_a_shard_that_waits_for_a_silent_newcomer_is_not_blamed() -> None:
+    driven, (home,) = at_work(HOME)
+    driven.lane_ended(home, wants=(2,))
+    driven.give(wire.Enlist(HOME, home.round, 2, (OTHER,)), after_ms=RESEND_MS)
+    for _ in range(RESPONSE_TIMEOUT_MS // RESEND_MS):
+        driven.give(Tick(), after_ms=RESEND_MS)
+    assert [each.shard_id for each in driven.excluded] == [OTHER]
+
+
+def test_under_older_rules_a_shard_that_receives_money_runs_lane_1_first() -> None:
+    driven = of_an_older_release()
+    (home,) = driven.work(HOME)
     said = driven.lane_ended(home, wants=(3,), reaches=(OTHER,))
     assert orders(said) == [(OTHER, 1)]
     assert said[0].round == home.round  # type: ignore[union-attr]
@@ -62,8 +107,9 @@ def test_a_shard_that_receives_money_is_enlisted_and_runs_lane_1_first() -> None
     assert orders(said) == [(HOME, 3), (OTHER, 3)]
 
 
-def test_tickets_enlist_every_shard_and_lane_3_always_follows() -> None:
-    driven, (home,) = at_work(HOME)
+def test_under_older_rules_tickets_enlist_every_shard_and_lane_3_follows() -> None:
+    driven = of_an_older_release()
+    (home,) = driven.work(HOME)
     (other,) = driven.lane_ended(home, wants=(2,))
     second = driven.lane_ended(other)
     assert orders(second) == [(HOME, 2), (OTHER, 2)]
@@ -74,8 +120,9 @@ def test_tickets_enlist_every_shard_and_lane_3_always_follows() -> None:
     assert {type(each) for each in driven.lane_ended(third[1])} == {wire.Seal}
 
 
-def test_an_enlisted_shard_may_request_lane_2() -> None:
-    driven, (home,) = at_work(HOME)
+def test_under_older_rules_an_enlisted_shard_may_request_lane_2() -> None:
+    driven = of_an_older_release()
+    (home,) = driven.work(HOME)
     (other,) = driven.lane_ended(home, wants=(3,), reaches=(OTHER,))
     assert orders(driven.lane_ended(other, wants=(2,))) == [(HOME, 2), (OTHER, 2)]
 
@@ -95,8 +142,8 @@ def test_an_absent_shard_is_not_enlisted() -> None:
 
 
 def test_the_last_lanes_tips_count() -> None:
-    driven, (home,) = at_work(HOME)
-    (other,) = driven.lane_ended(home, tips=1, wants=(2,))
+    driven, (home, other) = at_work(OTHER, HOME)
+    driven.lane_ended(home, tips=1, wants=(2,))
     orders_2 = driven.lane_ended(other, tips=2)
     for order in orders_2:
         orders_3 = driven.lane_ended(order, tips=10)
@@ -106,8 +153,8 @@ def test_the_last_lanes_tips_count() -> None:
 
 
 def test_answers_about_another_lane_are_ignored() -> None:
-    driven, (home,) = at_work(HOME)
-    (other,) = driven.lane_ended(home, wants=(2,))
+    driven, (home, other) = at_work(OTHER, HOME)
+    driven.lane_ended(home, wants=(2,))
     second = driven.lane_ended(other)
     for late in (home, other):
         assert driven.lane_ended(late) == []
@@ -117,8 +164,8 @@ def test_answers_about_another_lane_are_ignored() -> None:
 
 @pytest.mark.parametrize("lane", [2, 3])
 def test_a_shard_that_hangs_in_a_lane_is_excluded_and_the_others_restart(lane: int) -> None:
-    driven, (home,) = at_work(HOME)
-    (other,) = driven.lane_ended(home, wants=(2,))
+    driven, (home, other) = at_work(OTHER, HOME)
+    driven.lane_ended(home, wants=(2,))
     said = driven.lane_ended(other)
     if lane == 3:
         said = [message for order in said for message in driven.lane_ended(order)]
@@ -192,8 +239,8 @@ def test_tickets_are_reserved_in_large_steps_and_never_run_short() -> None:
 
 
 def test_a_shard_that_has_finished_lane_2_must_still_respond() -> None:
-    driven, (home,) = at_work(HOME)
-    (other,) = driven.lane_ended(home, wants=(2,))
+    driven, (home, other) = at_work(OTHER, HOME)
+    driven.lane_ended(home, wants=(2,))
     second = driven.lane_ended(other)
     driven.lane_ended(second[1])
     assert driven.give(Tick(), after_ms=RESEND_MS) == second

@@ -7,9 +7,11 @@ from msgspec.structs import replace
 
 from quarkparsec.root.membership import Member
 from quarkparsec.root.schedule import (
+    BUSY_EPOCH_MS,
     CAUTION_MS,
     CONFIRMATION_MS,
     CONFIRMATIONS,
+    LINGER_FACTOR,
     LONG_EPOCH_MS,
     SLOW_EPOCH_MS,
     Pace,
@@ -243,3 +245,31 @@ def test_shards_with_work_and_the_coinbases_home_take_part() -> None:
     assert participants(members, ShardId(3)) == (1, 3)
     members[3].joined = False
     assert participants(members, ShardId(3)) == (1,)
+
+
+def lingering(took_ms: int) -> Pace:
+    made = pace(20)
+    made.committed(START_MS + took_ms, 5)
+    made.linger(START_MS + took_ms)
+    return made
+
+
+@pytest.mark.parametrize(
+    ("took_ms", "after_ms"), [(0, 20), (3, 3 * LINGER_FACTOR), (90, BUSY_EPOCH_MS)]
+)
+def test_an_epoch_lingers_by_the_cost_of_the_last_one(took_ms: int, after_ms: int) -> None:
+    assert lingering(took_ms).due_ms([member(0, Work.READY)], HEAD) == START_MS + after_ms
+
+
+@pytest.mark.parametrize(("asked_ms", "after_ms"), [(12, 20), (70, 70)])
+def test_lingering_never_delays_a_client_that_waits(asked_ms: int, after_ms: int) -> None:
+    made = lingering(10)
+    made.hurry(START_MS + asked_ms)
+    assert made.due_ms([member(0, Work.READY)], HEAD) == START_MS + after_ms
+
+
+def test_what_has_arrived_while_lingering_does_not_make_a_block_busy() -> None:
+    made, opened_ms = lingering(10), START_MS + BUSY_EPOCH_MS
+    made.opened(opened_ms)
+    made.committed(opened_ms + 10, 75)
+    assert made.due_ms([member(0, Work.READY)], HEAD) == opened_ms + 20

@@ -37,6 +37,12 @@ RECEIPT = Receipt(2, 1, 21_000, EMPTY_BLOOM, (), 21_000, 1, None)
 OUTLINE = plain_outline(Offsets(1, 0, 21_000))
 
 
+def lane_of(order: wire.Open | wire.OpenLane) -> int:
+    """The lane that an order opens."""
+    later = order.late if isinstance(order, wire.Open) else order
+    return 1 if later is None else later.lane
+
+
 class Driven:
     """The machine, its store, its messages and its announcements."""
 
@@ -51,6 +57,7 @@ class Driven:
         self.excluded: list[Excluded] = []
         self.holds: list[Held] = []
         self.rearranged: list[Topology] = []
+        self.advanced: list[wire.HeadAdvanced] = []
         self.holding = holding
         self.held: list[Persist] = []
         self.now_ms = 100_000
@@ -75,6 +82,8 @@ class Driven:
                 self.announced.append(effect)
             elif isinstance(effect, Excluded):
                 self.excluded.append(effect)
+            elif isinstance(effect, wire.HeadAdvanced):
+                self.advanced.append(effect)
             elif isinstance(effect, Held):
                 self.holds.append(effect)
             elif isinstance(effect, Rearranged):
@@ -125,7 +134,7 @@ class Driven:
     ) -> list[wire.FromMaster]:
         """The answer to an order to run a lane."""
         assert isinstance(opened, wire.Open | wire.OpenLane)
-        lane = opened.lane if isinstance(opened, wire.OpenLane) else 1
+        lane = lane_of(opened)
         amount, plan = to_amount(tips), getattr(self.machine.state, "plan", None)
         outline = OUTLINE if plan and plan.rules else b""
         return self.give(

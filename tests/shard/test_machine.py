@@ -40,12 +40,12 @@ STATES = {
 ACTS_IN: dict[type, str] = {
     wire.Invite: "Joining Idle Executing AtBarrier Crossing Building Storing InDoubt",
     wire.Welcome: "Joining",
-    wire.Open: "Idle Executing AtBarrier Crossing Building Storing InDoubt",
+    wire.Open: "Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
     wire.OpenLane: "AtBarrier Crossing",
-    LaneMessages: "AtBarrier Crossing",
+    LaneMessages: "Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
     wire.Seal: "AtBarrier Crossing Building Storing InDoubt",
     wire.Commit: "Replaying Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
-    wire.Abort: "Idle Executing AtBarrier Crossing Building Storing InDoubt",
+    wire.Abort: "Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
 }
 
 

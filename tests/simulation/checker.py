@@ -117,6 +117,9 @@ class Checker:
             root.hash == machine.root_head.root_hash,
             "a shard follows another root chain",
         )
+        for each in self.roots[max(1, epoch - 16) : epoch]:
+            found = machine.blocks.root_hash(each.number)
+            require(found == each.hash, "a shard lacks the hash of a root block")
         summary = root.summaries[shard_id]
         header = machine.blocks.head_header(machine.shard_state)
         require(header.hash == summary.block_hash, "a shard's last block is another")

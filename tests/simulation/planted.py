@@ -110,6 +110,8 @@ PLANTED: Final[dict[str, Planted]] = {
         Machines(shard=machines.AcceptsOtherRounds), STRAGGLING, only=("far",)
     ),
     "loses money": Planted(Machines(shard=machines.LosesMoney)),
+    "forgets skipped hashes": Planted(Machines(shard=machines.ForgetsSkippedHashes)),
+    "enlists nobody": Planted(Machines(root=machines.EnlistsNobody), CALM, only=("relay",)),
     **{
         name: Planted(Machines(), _FAULTS.get(name), patch, _ONLY.get(name, ()))
         for name, patch in (PATCHES | GATEWAY_PATCHES).items()

@@ -161,5 +161,22 @@ class AcceptsOtherRounds(Shard):
         return super()._hear_shard(now, replace(event, round=now.open_round.round))
 
 
+class ForgetsSkippedHashes(Shard):
+    """After being dormant, stores only the hash of the head."""
+
+    def _commit(
+        self, head: RootHead, hashes: tuple[Hash32, ...], built: Any
+    ) -> shard_states.State:
+        is_idle = isinstance(self.state, shard_states.Idle)
+        return super()._commit(head, hashes[-1:] if is_idle else hashes, built)
+
+
+class EnlistsNobody(Root):
+    """Leaves a shard out that is first asked in the middle of a lane."""
+
+    def _enlist(self, now: root_states.AwaitingLane, event: wire.Enlist) -> root_states.State:
+        return now
+
+
 def _unsynced(effect: Any) -> Any:
     return effect._replace(sync=False) if isinstance(effect, Persist) else effect

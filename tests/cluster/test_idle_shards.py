@@ -1,0 +1,85 @@
+"""Dormant shards and lingering epochs, with real sockets and databases."""
+
+import asyncio
+
+import pytest
+
+from cluster.gateway.block_waits import BlockWaits
+from cluster.gateway.transaction_search import TransactionSearch
+from cluster.slave import transaction_lookup
+from cluster.slave.shard_registry import ShardRegistry
+from quarkparsec.queries.accounts import ReadAccount
+from quarkparsec.root import schedule
+from tests.cluster.gateway.test_block_waits import ENDLESS_MS, HOME, send
+from tests.cluster.gateway.test_cluster_node import ask
+from tests.cluster.moving_cluster import until
+from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
+from tests.patience import PATIENCE_S
+
+IDLE = 3
+AT_IDLE = b"\x77" * 19 + bytes([IDLE])
+
+
+@pytest.fixture
+def shards(monkeypatch):
+    """The shards of all slaves, by id."""
+    found, start = {}, ShardRegistry._leader_shard
+    monkeypatch.setattr(
+        ShardRegistry,
+        "_leader_shard",
+        lambda self, shard_id, store: found.setdefault(shard_id, start(self, shard_id, store)),
+    )
+    return found
+
+
+async def pay(node, nonce):
+    async with asyncio.timeout(PATIENCE_S):
+        return (await node.committed(await send(node, nonce), HOME, ENDLESS_MS)).block.epoch
+
+
+def test_a_dormant_shard_applies_blocks_only_for_a_read_and_reports_no_lag(tmp_path, shards):
+    async def scene(node):
+        *_, last = [await pay(node, nonce) for nonce in range(3)]
+        idle = shards[IDLE]
+        await until(lambda: idle.report().epoch >= last)
+        assert await node.find_transaction(bytes(32)) is None
+        assert idle.epoch < last
+        assert await node.request(ReadAccount(AT_IDLE, last)) is None
+        assert all(map(idle.blocks().root_hash, range(last + 1)))
+
+    ask(tmp_path, scene)
+
+
+def test_a_read_that_overtakes_the_masters_news_is_answered(tmp_path, shards, monkeypatch):
+    monkeypatch.setattr("cluster.slave.open_shard.CATCH_UP_TIMEOUT_MS", 1_000 * PATIENCE_S)
+
+    async def scene(node):
+        last = await pay(node, 0)
+        await asyncio.gather(shards[IDLE].reached(last + 1), pay(node, 1))
+
+    ask(tmp_path, scene)
+
+
+def test_a_receipt_is_looked_for_in_the_senders_shard_only(tmp_path, monkeypatch):
+    searched, find = set(), transaction_lookup.find_transaction
+    monkeypatch.setattr(
+        transaction_lookup, "find_transaction", lambda *it: searched.add(it[0]) or find(*it)
+    )
+    ask(tmp_path, lambda node: pay(node, 0))
+    assert searched == {2}
+
+
+@pytest.mark.parametrize("count", [1, 2], ids=["alone", "in a batch"])
+def test_a_client_that_waits_for_a_receipt_ends_the_lingering(tmp_path, monkeypatch, count):
+    for name in ("BUSY_EPOCH_MS", "LINGER_FACTOR"):
+        monkeypatch.setattr(schedule, name, ENDLESS_MS)
+
+    async def scene():
+        async with running(make_identity(tmp_path, heartbeat_ms=0)) as (router, admission):
+            waits = BlockWaits(router, TransactionSearch(router), admission)
+            await admission.submit([transfer(ALICE, BOB, nonce) for nonce in (0, 1)])
+            await until(lambda: router.root._lingers)
+            sent = await admission.submit([transfer(ALICE, BOB, 2 + it) for it in range(count)])
+            assert await waits.committed(sent[0].transaction_hash, HOME, 1_000 * PATIENCE_S)
+
+    asyncio.run(scene())
