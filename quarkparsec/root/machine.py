@@ -68,6 +68,7 @@ from quarkparsec.root.states import (
     WritingRootBlock,
     awaiting_seals,
     is_undecided,
+    latecomers,
     takes_part,
     without_participant,
 )
@@ -444,8 +445,8 @@ class RootMachine:
         if not self._members.have_joined(missing):
             return self._abort(now)
         lane = next_lane(now.lane, ended)
-        if missing and (lane is None or not now.plan.enlists_late):
-            return self._open(now.enlist(missing), missing)
+        if first := latecomers(now, lane, missing, self._members.ready):
+            return self._open(now.enlist(first), first)
         if lane is None:
             return self._seal(now)
         following = AwaitingLane(now.plan, lane, {}).enlist(missing)

@@ -199,6 +199,11 @@ class Membership:
         """The shards that haven't joined."""
         return tuple(sorted([member.shard_id for member in self.awake if not member.joined]))
 
+    @property
+    def ready(self) -> set[ShardId]:
+        """The shards with transactions that may be able to run."""
+        return {member.shard_id for member in self.awake if member.is_ready}
+
     def have_joined(self, shards: Iterable[ShardId]) -> bool:
         """Whether none of these shards is away."""
         return all(self[shard_id].joined for shard_id in shards)

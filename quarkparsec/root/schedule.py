@@ -358,7 +358,7 @@ class Schedule:
         home, awake = coinbase_home(head), self._members.awake
         taking_part = participants([*awake, self._members[home]], home)
         has_started = head.number >= self._genesis.empty_until
-        has_work = has_started and any(member.is_ready for member in awake)
+        has_work = has_started and bool(self._members.ready)
         is_idle = not (head.fees_pending or has_work)
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()

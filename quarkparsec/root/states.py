@@ -50,12 +50,11 @@ class AwaitingLane(NamedTuple):
     ended: dict[ShardId, LaneEnded]
     """The answers so far."""
     late: frozenset[ShardId] = frozenset()
-    """The participants whose first lane this is, unless it is lane 1."""
+    """The participants that have been enlisted for this lane, and begin with it."""
 
     def enlist(self, shards: Collection[ShardId]) -> AwaitingLane:
         """The lane with more participants."""
-        late = self.late if self.lane == Lane.IN_SHARD else self.late.union(shards)
-        return self._replace(plan=self.plan.enlist(shards), late=late)
+        return self._replace(plan=self.plan.enlist(shards), late=self.late.union(shards))
 
 
 class AwaitingSeals(NamedTuple):
@@ -106,6 +105,20 @@ def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
     fees = {} if paid is None else {paid: total}
     outlines = {each.shard_id: each.outline for each in now.ended.values() if each.outline}
     return AwaitingSeals(now.plan, tips, demand, fees, {}, outlines, {})
+
+
+def latecomers(
+    now: AwaitingLane, following: int | None, missing: tuple[ShardId, ...], ready: set[ShardId]
+) -> tuple[ShardId, ...]:
+    """The shards that still run lane 1 after the participants have ended it.
+
+    A missing shard does if transactions have reached it meanwhile: it makes a block anyway. Lane 2 is long, so before
+    it, all `ready` shards get that chance, but only once.
+    """
+    if following is None or not now.plan.enlists_late:
+        return missing
+    takes_all = following == Lane.TICKETS and not now.late
+    return now.plan.outsiders(ready if takes_all else ready.intersection(missing))
 
 
 def takes_part(now: State, shard_id: ShardId) -> TypeGuard[InRound]:

@@ -72,6 +72,12 @@ def test_lane_2_enlists_a_shard_when_it_is_first_asked_and_then_waits_for_it() -
     assert orders(driven.lane_ended(other)) == [(HOME, 3), (OTHER, 3)]
 
 
+@pytest.mark.parametrize(("wants", "reaches"), [((3,), (OTHER,)), ((2,), ())])
+def test_work_that_arrives_during_lane_1_gets_into_a_longer_epoch(wants, reaches) -> None:
+    driven, (home,) = at_work(HOME, OTHER)
+    assert orders(driven.lane_ended(home, wants=wants, reaches=reaches)) == [(OTHER, 1)]
+
+
 def test_a_request_from_an_earlier_lane_enlists_nobody() -> None:
     driven, (home,) = at_work(HOME)
     driven.lane_ended(*driven.lane_ended(home, wants=(2,)))

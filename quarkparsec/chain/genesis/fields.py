@@ -20,9 +20,9 @@ FIELDS: Final[Mapping[str, str]] = {
         falls below 0.001 gwei. `"0x0"` makes gas free forever, so accounts without money can send transactions.""",
     "coinbase": """The account that receives the tips of every epoch: at its home, or wherever it lives if it is a
         contract.""",
-    "min_epoch_ms": """The minimum time between the beginnings of two epochs. After a busy block, the next one
-        collects transactions for up to 150 ms. After one with more than 750, for up to 250 ms, if blocks are less
-        than half full and quickly made.""",
+    "min_epoch_ms": """The minimum time between the beginnings of two epochs. After a busy block, or while no client
+        asks for a receipt, the next one collects transactions for up to 150 ms. After one with more than 750, for up
+        to 250 ms, if blocks are less than half full and quickly made.""",
     "heartbeat_ms": """How often an idle chain makes a block; 0 means never. After the last transaction, 12 blocks
         come faster, one every 250 ms, for clients that wait for confirmations.""",
     "history_ms": """For how long the state of a past epoch can be read, at least. An idle chain makes fewer epochs,
