@@ -41,8 +41,8 @@ from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.limits import SHARDS_MAX
-from quarkparsec.trie.building import memoized_root
 from quarkparsec.trie.lists import Part, hash_parts, join_parts
+from quarkparsec.trie.memoized import memoized_root
 from quarkparsec.trie.nodes import NodeCache, hash_reference
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import SHARD_KEY_BYTES, Hash32, ShardId, Wei

@@ -10,8 +10,7 @@ compare the two.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import lru_cache
-from typing import Final, TypeVar
+from typing import TypeVar
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.trie.lists import ordered_root as ordered_root  # a release had it here
@@ -29,9 +28,6 @@ from quarkparsec.trie.nodes import (
     shared_length,
 )
 from quarkparsec.types import Hash32
-
-MEMOIZED_SUBTREES_MAX: Final = 1_024
-"""Enough for all nodes of a root block's trie, and for what a few dozen blocks change."""
 
 Item = tuple[bytes, bytes]
 """The nibbles of a whole key, and its value."""
@@ -95,28 +91,3 @@ def rebuild(leaves: Iterable[tuple[bytes, bytes]], visit: Visit) -> Hash32:
     top = encode(build(items, 0, settle))
     visit(b"", top)
     return keccak(top)
-
-
-def memoized_root(leaves: Iterable[tuple[bytes, bytes]]) -> Hash32:
-    """The root of a small trie that differs little from the last one. Only changed subtrees are hashed again."""
-    items = tuple(sorted([(nibbles(key), value) for key, value in leaves]))
-    return keccak(encode(_from_subtrees(items, 0))) if items else EMPTY_TRIE_ROOT
-
-
-def _from_subtrees(items: tuple[Item, ...], depth: int) -> Node:
-    if len(items) == 1 or items[0][0][depth] == items[-1][0][depth]:
-        return build(items, depth, lambda node, _: _reference(node))
-    children = [EMPTY] * BRANCH_WIDTH
-    for nibble, group in groups(items, depth):
-        children[nibble] = _subtree(tuple(group), depth + 1)
-    return children
-
-
-@lru_cache(maxsize=MEMOIZED_SUBTREES_MAX)
-def _subtree(items: tuple[Item, ...], depth: int) -> Reference:
-    return _reference(_from_subtrees(items, depth))
-
-
-def _reference(node: Node) -> Reference:
-    encoded = encode(node)
-    return encoded if len(encoded) <= INLINE_BYTES_MAX else hash_reference(keccak(encoded))

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.trie.building import memoized_root, rebuild
+from quarkparsec.trie.building import rebuild
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 
@@ -24,11 +24,3 @@ def test_root_and_nodes_are_those_of_an_update(leaves: dict[bytes, bytes]) -> No
     expected, written = Trie(lambda _: None, EMPTY_TRIE_ROOT, NodeCache(1_000)).update(leaves)
     assert root == expected
     assert rebuilt == {path: node for path, node in written.items() if node is not None}
-
-
-@given(LEAVES, LEAVES)
-def test_memoized_subtrees_give_the_same_root(
-    first: dict[bytes, bytes], more: dict[bytes, bytes]
-) -> None:
-    for leaves in (first, first | more):
-        assert memoized_root(leaves.items()) == rebuild(leaves.items(), lambda *_: None)
