@@ -132,9 +132,8 @@ class LeaderShard(OpenShard):
         head = self.machine.root_head
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
         starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
-        return ReplicaReport(
-            self.shard_id, ReplicaStage.LEADING, self.complete_until, "", starving
-        )
+        epoch = max(self.complete_until, self.machine.coming_head.epoch)
+        return ReplicaReport(self.shard_id, ReplicaStage.LEADING, epoch, "", starving)
 
     def close(self) -> None:
         if isinstance(state := self.machine.state, Crossing):
@@ -209,9 +208,11 @@ class LeaderShard(OpenShard):
     # --- a move
 
     def shut(self, block_hash: Hash32) -> bool:
-        """Close the pool if the shard is idle and this is its last block. Returns whether it did."""
+        """Close the pool if the shard is idle or catching up, and this is its last block. Returns whether it did."""
         last = self.blocks().head_header(self.state)
-        self.is_shut = isinstance(self.machine.state, Idle) and last.hash == block_hash
+        now = self.machine.state
+        is_idle = isinstance(now, Idle) or (isinstance(now, Committing) and now.built is None)
+        self.is_shut = is_idle and last.hash == block_hash
         return self.is_shut
 
     def reopen(self) -> None:

@@ -143,6 +143,9 @@ class Slave:
         """The leading master is away."""
         self._master = None
         self.moves.lose_master()
+        # Then each of them notices if the next master has lost a block.
+        for shard in self.registry.led.values():
+            shard.catch_up()
 
     def notice(self, connection: Connection, message: Message) -> None:
         peer = connection.peer

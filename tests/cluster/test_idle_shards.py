@@ -50,6 +50,33 @@ def test_a_dormant_shard_applies_blocks_only_for_a_read_and_reports_no_lag(tmp_p
     ask(tmp_path, scene)
 
 
+async def dormant(node, shards):
+    """A shard that hasn't applied the last blocks, and the last one."""
+    *_, last = [await pay(node, nonce) for nonce in range(3)]
+    await until(lambda: shards[IDLE].complete_until >= last)
+    return shards[IDLE], last
+
+
+def test_a_shard_that_is_catching_up_reports_no_lag_and_can_move(tmp_path, shards):
+    async def scene(node):
+        idle, last = await dormant(node, shards)
+        idle.catch_up()
+        assert idle.epoch < last <= idle.report().epoch
+        assert idle.shut(idle.machine.block_hash)
+
+    ask(tmp_path, scene)
+
+
+def test_dormant_shards_catch_up_when_the_master_is_lost(tmp_path, shards):
+    async def scene(node):
+        idle, last = await dormant(node, shards)
+        slave = idle._siblings._send.__self__
+        slave.lost(slave._master)
+        assert idle.machine.coming_head.epoch >= last
+
+    ask(tmp_path, scene)
+
+
 def test_a_read_that_overtakes_the_masters_news_is_answered(tmp_path, shards, monkeypatch):
     monkeypatch.setattr("cluster.slave.open_shard.CATCH_UP_TIMEOUT_MS", 1_000 * PATIENCE_S)
 

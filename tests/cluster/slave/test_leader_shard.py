@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import nullcontext
 from pathlib import Path
 
 import msgspec
@@ -22,6 +23,7 @@ from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import alone
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import HandOver, RoundFailed, RunsUndone
+from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.state.journal import Fault
 from quarkparsec.types import ShardId, home_key
 from quarkparsec.wire.epoch import FromShard, Join
@@ -38,6 +40,14 @@ HOME = home_key(recipient_of(BOB))
 
 class Alone:
     """A slave with one shard that isn't split."""
+
+    head_log = HeadLog()
+
+    def awaiting(self, shard: LeaderShard) -> nullcontext[None]:
+        return nullcontext()
+
+    def note_activity(self, shard_id: ShardId) -> None:
+        pass
 
     def is_elsewhere(self, shard_id: ShardId) -> bool:
         raise AssertionError(shard_id)
