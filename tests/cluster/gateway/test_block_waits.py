@@ -18,6 +18,7 @@ from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.root_queries import RootCommitted
 from tests.chain.blocks import root_block, summary
 from tests.cluster.gateway.test_cluster_node import ask
+from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
 from tests.patience import PATIENCE_S
 
@@ -82,6 +83,8 @@ def with_still_chain(
     async def run() -> None:
         identity = make_identity(folder, heartbeat_ms=0)
         async with running(identity) as (router, admission), asyncio.timeout(PATIENCE_S):
+            # Before the master's first lease, `refresh` returns without waiting.
+            await until(lambda: router.root._lease.gateways > 0)
             router.root.hear(NetworkStatus(follows=follows))
             await scene(ClusterNode(identity, router, admission, "test"), router.root)
 
