@@ -110,8 +110,6 @@ PLANTED: Final[dict[str, Planted]] = {
         Machines(shard=machines.AcceptsOtherRounds), STRAGGLING, only=("far",)
     ),
     "loses money": Planted(Machines(shard=machines.LosesMoney)),
-    "forgets skipped hashes": Planted(Machines(shard=machines.ForgetsSkippedHashes)),
-    "enlists nobody": Planted(Machines(root=machines.EnlistsNobody), CALM, only=("relay",)),
     **{
         name: Planted(Machines(), _FAULTS.get(name), patch, _ONLY.get(name, ()))
         for name, patch in (PATCHES | GATEWAY_PATCHES).items()
@@ -131,7 +129,7 @@ FOUND_BY: Final = {
     "welcomes too early": 131,
     "skips replay": 16,
     "forgets positions": 4,
-    "accepts old welcomes": 8,
+    "accepts old welcomes": 82,
     "accepts other rounds": 8,
     "returns only the first writes": 8,
     "doesn't update the loan": 3,

@@ -171,11 +171,11 @@ class ForgetsSkippedHashes(Shard):
         return super()._commit(head, hashes[-1:] if is_idle else hashes, built)
 
 
-class EnlistsNobody(Root):
+class EnlistsNobody(RootMachine):
     """Leaves a shard out that is first asked in the middle of a lane."""
 
-    def _enlist(self, now: root_states.AwaitingLane, event: wire.Enlist) -> root_states.State:
-        return now
+    def step(self, now_ms: int, event: Any) -> list[root_states.Effect]:
+        return [] if isinstance(event, wire.Enlist) else super().step(now_ms, event)
 
 
 def _unsynced(effect: Any) -> Any:

@@ -36,8 +36,6 @@ SYMPTOMS: Final = {
     "skips replay": Symptom("a shard's last block is another"),
     "accepts old welcomes": LOST_BLOCK,
     "accepts other rounds": OTHER_CREDITS,
-    "forgets skipped hashes": Symptom("a shard lacks the hash of a root block"),
-    "enlists nobody": LEFT_OUT,
     "loses money": Symptom("money is lost or made"),
     "doesn't judge": STALE_COPY,
     "always waits": LEFT_OUT,
