@@ -16,6 +16,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import NamedTuple, TypeGuard, Union
 
 from quarkparsec import effects as effect
@@ -26,10 +27,11 @@ from quarkparsec.effects import Persisted, Tick
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, paid_shard
 from quarkparsec.root.topology import Topology
-from quarkparsec.types import Demand, Hash32, ShardId, Wei
+from quarkparsec.types import Demand, Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
+from quarkparsec.wire.root_queries import Hurry
 
 # --- states
 
@@ -47,6 +49,12 @@ class AwaitingLane(NamedTuple):
     lane: int
     ended: dict[ShardId, LaneEnded]
     """The answers so far."""
+    late: frozenset[ShardId] = frozenset()
+    """The participants that have been enlisted for this lane, and begin with it."""
+
+    def enlist(self, shards: Collection[ShardId]) -> AwaitingLane:
+        """The lane with more participants."""
+        return self._replace(plan=self.plan.enlist(shards), late=self.late.union(shards))
 
 
 class AwaitingSeals(NamedTuple):
@@ -97,6 +105,20 @@ def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
     fees = {} if paid is None else {paid: total}
     outlines = {each.shard_id: each.outline for each in now.ended.values() if each.outline}
     return AwaitingSeals(now.plan, tips, demand, fees, {}, outlines, {})
+
+
+def latecomers(
+    now: AwaitingLane, following: int | None, missing: tuple[ShardId, ...], ready: set[ShardId]
+) -> tuple[ShardId, ...]:
+    """The shards that still run lane 1 after the participants have ended it.
+
+    A missing shard does if transactions have reached it meanwhile: it makes a block anyway. Lane 2 is long, so before
+    it, all `ready` shards get that chance, but only once.
+    """
+    if following is None or not now.plan.enlists_late:
+        return missing
+    takes_all = following == Lane.TICKETS and not now.late
+    return now.plan.outsiders(ready if takes_all else ready.intersection(missing))
 
 
 def takes_part(now: State, shard_id: ShardId) -> TypeGuard[InRound]:
@@ -158,6 +180,8 @@ Event = Union[
     Join,
     HasWork,
     LaneEnded,
+    wire.Enlist,
+    Hurry,
     Sealed,
     Committed,
     Working,
@@ -216,5 +240,5 @@ class Refuted(NamedTuple):
     """False if whoever has passed the block on may have changed it."""
 
 
-Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Refuted]
+Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Refuted, wire.HeadAdvanced]
 Effect = Union[effect.Send[wire.FromMaster], effect.Persist, effect.WakeAt, Told]

@@ -129,7 +129,7 @@ FOUND_BY: Final = {
     "welcomes too early": 131,
     "skips replay": 16,
     "forgets positions": 4,
-    "accepts old welcomes": 8,
+    "accepts old welcomes": 82,
     "accepts other rounds": 8,
     "returns only the first writes": 8,
     "doesn't update the loan": 3,
