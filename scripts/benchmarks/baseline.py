@@ -30,6 +30,7 @@ def checked_out(commit: str) -> Iterator[Path]:
         raise InvalidInput(f"cannot check out {commit}: {done.stderr.decode().strip()}")
     with scratch_folder() as folder:
         with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
-            archive.extractall(folder, filter="data")
+            archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since 3.11.4
+            archive.extractall(folder)  # noqa: S202 - the repository's own files
         compileall.compile_dir(folder, quiet=1)  # or else each of its processes does it
         yield folder
