@@ -11,7 +11,7 @@ import click
 from cluster.command import Group
 
 COMMANDS: Final = {
-    "against-anvil": "anvil:against_anvil",
+    "against-anvil": "anvil.command:against_anvil",
     "cluster": "throughput:cluster",
     "cores": "cores.command:cores",
     "cross-shard": "cross_shard:cross_shard",
@@ -27,6 +27,7 @@ COMMANDS: Final = {
     "replication": "replication.command:replication",
     "report": "report.command:report",
     "reshard": "reshard.command:reshard",
+    "routers": "scale.routers:routers",
     "rpc": "rpc:rpc",
     "scale": "scale.command:scale",
     "spread": "scale.spread:spread",

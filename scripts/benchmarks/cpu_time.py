@@ -52,8 +52,22 @@ def cpu_us(report: LoadReport, prefix: str = "") -> float:
 
 def own_memory_kib(pid: int) -> int:
     """The memory of a process without the files that LevelDB maps, which are the system's cache."""
+    return _status(pid, "RssAnon")
+
+
+def peak_memory_kib(pid: int) -> int:
+    """The sum of the highest resident memory of a process and of each descendant, with mapped files."""
+    return _status(pid, "VmHWM") + sum(map(peak_memory_kib, _children(pid)))
+
+
+def _status(pid: int, name: str) -> int:
     lines = Path(f"/proc/{pid}/status").read_text().splitlines()
-    return sum(int(line.split()[1]) for line in lines if line.startswith("RssAnon"))
+    return sum(int(line.split()[1]) for line in lines if line.startswith(name))
+
+
+def _children(pid: int) -> list[int]:
+    lists = [path.read_text() for path in Path(f"/proc/{pid}").glob("task/*/children")]
+    return [int(child) for each in lists for child in each.split()]
 
 
 def wait_for_compactions() -> None:
@@ -68,9 +82,7 @@ def wait_for_compactions() -> None:
 def _seconds(process: int) -> float:
     folder = Path(f"/proc/{process}")
     fields = (folder / "stat").read_text().rpartition(")")[2].split()
-    lists = [path.read_text() for path in folder.glob("task/*/children")]
-    children = [int(child) for each in lists for child in each.split()]
     ended_s = sum(map(int, fields[_ENDED_CHILDREN])) / _TICKS_PER_S
     # This is Linux's clock_getcpuclockid(). The ticks in /proc are too coarse for the cost of an epoch.
     own_s = time.clock_gettime(~process << 3 | 2)
-    return own_s + ended_s + sum(map(_seconds, children))
+    return own_s + ended_s + sum(map(_seconds, _children(process)))

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import random
 import secrets
 import subprocess
 import sys
 import time
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager, contextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final
+from typing import Any, Concatenate, Final, ParamSpec, TypeVar
 
 import aiohttp
 import orjson
+import uvloop
 
 from benchmarks.cpu_time import cpu_meter, cpu_times_s
 from benchmarks.results import console, describe_flaws
@@ -54,6 +54,8 @@ FAKETIME: Final = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), N
 SPARE_CORES: Final = 2
 """The cores for the master with its gateway, and for the load's generator."""
 
+_Given = ParamSpec("_Given")
+_Answer = TypeVar("_Answer")
 
 _given_out: Final[set[int]] = set()
 
@@ -72,14 +74,26 @@ class Node:
         """The ids of the processes that do the work, by name."""
         return {"node": self.pid}
 
+    def run(
+        self,
+        ask: Callable[Concatenate[RpcClient, _Given], Awaitable[_Answer]],
+        *given: _Given.args,
+        **named: _Given.kwargs,
+    ) -> _Answer:
+        """Run a coroutine function with a client of this node."""
+
+        async def connected() -> _Answer:
+            async with self._client() as client:
+                return await ask(client, *given, **named)
+
+        return uvloop.run(connected())
+
+    def _client(self) -> AbstractAsyncContextManager[RpcClient]:
+        return connect(self.url)
+
     def call(self, method: str, *params: Any) -> Any:
         """The result of one call. Raises Rejected, Unavailable."""
-
-        async def ask() -> Any:
-            async with connect(self.url) as client:
-                return await client.call(method, *params)
-
-        return asyncio.run(ask())
+        return self.run(RpcClient.call, method, *params)
 
     def head(self) -> int:
         """The number of the latest block."""

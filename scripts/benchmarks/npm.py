@@ -4,6 +4,12 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+import sys
+import tarfile
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import orjson
 
 from quarkparsec.errors import Unavailable
 
@@ -17,3 +23,22 @@ def run_npm(command: str, package: str, *options: str, without_npm: str) -> None
     done = subprocess.run(words, capture_output=True, text=True)
     if done.returncode:
         raise Unavailable(f"npm can't {command} {package}:\n{done.stderr.strip()}")
+
+
+def packed(package: str, *, without_npm: str) -> Path:
+    """The archive of `@scope/name@version`, which is fetched if it is missing. Raises Unavailable."""
+    archive = Path(sys.prefix) / f"{package[1:].replace('/', '-').replace('@', '-')}.tgz"
+    if not archive.exists():
+        with TemporaryDirectory(dir=archive.parent) as folder:  # half a file must not stay
+            run_npm("pack", package, f"--pack-destination={folder}", without_npm=without_npm)
+            (Path(folder) / archive.name).replace(archive)
+    return archive
+
+
+def bytecode_in(archive: Path, artifact: str) -> bytes:
+    """The creation code in a compiler's JSON file within a package. Raises Unavailable."""
+    with tarfile.open(archive) as opened:
+        file = opened.extractfile(f"package/{artifact}")
+        if file is None:
+            raise Unavailable(f"{archive} has no file {artifact}; delete it")
+        return bytes.fromhex(orjson.loads(file.read())["bytecode"].removeprefix("0x"))

@@ -82,7 +82,9 @@ async def create_holders(node: Node) -> Holders:
     return Holders(address, recipients)
 
 
-async def ask_many(node: Node, draw: Callable[[], Call], count: int, batch: int) -> Served:
+async def ask_many(
+    node: Node, draw: Callable[[], Call], count: int, batch: int, clients: int = IN_FLIGHT
+) -> Served:
     """Ask `count` queries, `batch` in each request. Raises Rejected if one isn't answered."""
     taken_ms: list[float] = []
     requests = iter(range(count // batch))
@@ -99,7 +101,7 @@ async def ask_many(node: Node, draw: Callable[[], Call], count: int, batch: int)
                         raise Rejected(f"the node answered {answer}")
 
         meter, started = cpu_meter(node.processes), time.perf_counter()
-        await asyncio.gather(*(ask_in_turn() for _ in range(IN_FLIGHT)))
+        await asyncio.gather(*(ask_in_turn() for _ in range(clients)))
         elapsed_s, spent_s = time.perf_counter() - started, sum(meter().values())
     return Served(count / elapsed_s, US_PER_S * spent_s / count, measure_latency(taken_ms))
 

@@ -48,8 +48,15 @@ async def run_load_test(
         client = RpcClient(session, plan.url)
         found = await ask_chain(client, funded)
         load = await prepare(client, plan, found, progress)
-        measured = await _measure(client, plan, load, progress)
-        return await _report(client, plan, found, load, measured)
+        return await send_load(client, plan, found, load, progress)
+
+
+async def send_load(
+    client: RpcClient, plan: LoadPlan, found: ChainInfo, load: Load, progress: Progress
+) -> LoadReport:
+    """Send a prepared load, and check its receipts and nonces."""
+    measured = await _measure(client, plan, load, progress)
+    return await _report(client, plan, found, load, measured)
 
 
 async def _measure(

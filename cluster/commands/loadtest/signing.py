@@ -26,6 +26,9 @@ CREATION: Final = b""
 SIGNED_BY_ONE_PROCESS_MAX: Final = 4_000
 """Signatures that need no further processes: 0.3 s of work, about as long as it takes to start those."""
 
+Listed = Recipient | tuple[Recipient, int]
+"""An entry of an access list: an account, alone or with one storage key."""
+
 
 class DynamicFeeTransaction(NamedTuple):
     """An EIP-1559 transaction before it is signed; amounts in wei."""
@@ -38,8 +41,8 @@ class DynamicFeeTransaction(NamedTuple):
     to: bytes
     value: int
     data: bytes = b""
-    listed: tuple[Recipient, ...] = ()
-    """The accounts in its access list, which has no slots."""
+    listed: tuple[Listed, ...] = ()
+    """The access list."""
 
 
 class Signed(NamedTuple):
@@ -108,5 +111,7 @@ def _encode_fields(unsigned: DynamicFeeTransaction) -> list[bytes]:
     ]
 
 
-def _encode_listed(recipient: Recipient) -> bytes:
-    return rlp.encode_sequence([rlp.encode_bytes(recipient), rlp.encode_sequence([])])
+def _encode_listed(entry: Listed) -> bytes:
+    recipient, keys = (entry, ()) if isinstance(entry, bytes) else (entry[0], entry[1:])
+    encoded = [rlp.encode_bytes(key.to_bytes(32)) for key in keys]
+    return rlp.encode_sequence([rlp.encode_bytes(recipient), rlp.encode_sequence(encoded)])

@@ -13,7 +13,13 @@ from typing import Any, NamedTuple, TypeVar
 
 from cluster.commands.loadtest.fees import Fees
 from cluster.commands.loadtest.placement import spread
-from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed, Wallet, sign_all
+from cluster.commands.loadtest.signing import (
+    DynamicFeeTransaction,
+    Listed,
+    Signed,
+    Wallet,
+    sign_all,
+)
 from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId
@@ -33,8 +39,8 @@ class Action(NamedTuple):
     gas_limit: int
     value: int = 0
     call: bytes = b""
-    listed: tuple[Recipient, ...] = ()
-    """The accounts in its access list."""
+    listed: tuple[Listed, ...] = ()
+    """The access list."""
 
 
 Step = tuple[Wallet, Action]

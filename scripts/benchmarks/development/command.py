@@ -13,7 +13,7 @@ from typing import Any, Final
 import click
 import orjson
 
-from benchmarks.anvil import find_anvil, install_anvil
+from benchmarks.anvil.program import find_anvil, install_anvil
 from benchmarks.cpu_time import cpu_meter
 from benchmarks.development.hardhat import hardhat_command
 from benchmarks.local_cluster import HOST, LAUNCHER, Node, free_port, running, scratch_folder

@@ -4,5 +4,8 @@ hot_spots, payouts         transactions that want the same accounts or slots
 one_token, far_token       payments with a token that senders of other shards use
 till                       the contract that they call
 uniswap, uniswap_code      swaps with Uniswap's own contracts
+separate_pairs, safes      independent children of one factory
+markets                    independent contracts behind one router
+deploying                  creates contracts in chosen shards
 applications               the loads that are compared with anvil
 """

@@ -1,4 +1,4 @@
-"""The six loads that stand for real use, from a payment to an exchange on four shards. Senders are on all shards."""
+"""The loads that stand for real use, from a payment to an exchange on four shards. Senders are on all shards."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from benchmarks.workloads.one_token import OneToken, Payee
+from benchmarks.workloads.separate_pairs import SeparatePairs
 from benchmarks.workloads.uniswap import UniswapV2, UniswapV3
 from cluster.commands.loadtest.payments import Transfers, issue
 from cluster.commands.loadtest.workload import Population, Script, Workload, spread_senders
@@ -47,4 +48,5 @@ APPLICATIONS: Final = {
     "v3": Application("Uniswap v3 swap, one deployer", UniswapV3()),
     "v2-spread": Application("v2, four deployers", UniswapV2(deployers=4)),
     "v2-pairs": Application("v2, four deployers, eight pairs", UniswapV2(deployers=4, pairs=8)),
+    "router": Application("v2, one router, 32 separate pairs", SeparatePairs()),
 }

@@ -14,10 +14,18 @@ from dataclasses import dataclass, replace
 from itertools import cycle, islice
 from typing import Final, NamedTuple
 
+from benchmarks.workloads.deploying import (
+    CREATION_GAS,
+    calldata,
+    calls_of,
+    check_places,
+    create,
+    last_address,
+    words,
+)
 from benchmarks.workloads.uniswap_code import creation_code
 from cluster.commands.loadtest import token
-from cluster.commands.loadtest.placement import home_shard
-from cluster.commands.loadtest.signing import CREATION, Wallet
+from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import (
     Action,
     Population,
@@ -27,10 +35,8 @@ from cluster.commands.loadtest.workload import (
     Workload,
     spread_senders,
 )
-from quarkparsec.codec.quantities import data
-from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
+from quarkparsec.errors import InvalidInput
+from quarkparsec.types import Recipient, ShardId
 
 SUPPLY, LIQUIDITY, HOLDING, AMOUNT = 10**33, 10**27, 10**24, 10**18
 """Units of a coin: in all, in each pair, with each sender, and at least in a swap."""
@@ -44,7 +50,6 @@ tick bitmap."""
 
 COIN_CALL_GAS: Final = 70_000
 LIQUIDITY_GAS: Final = 900_000
-CREATION_GAS: Final = 6_500_000
 
 
 class Owners(NamedTuple):
@@ -85,14 +90,14 @@ class Uniswap(Workload):
     async def set_up(self, stage: Stage) -> Workload:
         funders = list(stage.funders.values())[: self.deployers]
         owners = Owners(*islice(cycle(funders), len(Owners._fields)))
-        code = creation_code("v2-periphery", "ERC20") + _words(SUPPLY)
+        code = creation_code("v2-periphery", "ERC20") + words(SUPPLY)
         minters = [owners.hub, *[owners.coins] * self.pairs]
-        hub, *coins = await _create(stage, [(minter, code) for minter in minters])
+        hub, *coins = await create(stage, [(minter, code) for minter in minters])
         factory, router, lender = await self._deploy(stage, owners, hub)
         market = Market(router, hub, coins)
         placed = {router: owners.router, factory: owners.factory}
         placed |= dict(zip((hub, *coins), minters, strict=True))
-        await _check_places(stage, placed)
+        await check_places(stage, placed)
         await stage.carry_out(_handing_out(stage, owners, market, lender))
         await self._open_pairs(stage, owners, market, factory, lender)
         return replace(self, market=market)
@@ -101,12 +106,13 @@ class Uniswap(Workload):
         market, sender = self.market, population.sender
         if market is None or sender is None:
             raise InvalidInput("a script of swaps needs a market and a sender")
-        pair = market.hub, _coin_of(sender, market)
+        return self._swapping(market.router, (market.hub, _coin_of(sender, market)), sender)
 
+    def _swapping(self, router: Recipient, pair: Sequence[Recipient], sender: Recipient) -> Script:
         def swap(number: int, source: random.Random) -> Action:
             sold, bought = pair[::-1] if (number + sender[4]) % 2 else pair
             call = self._swap_call(sold, bought, source.randrange(AMOUNT, 2 * AMOUNT), sender)
-            return Action(market.router, self.gas_limit, call=call)
+            return Action(router, self.gas_limit, call=call)
 
         return swap
 
@@ -131,26 +137,26 @@ class UniswapV2(Uniswap):
     name = "Uniswap v2"
 
     async def _deploy(self, stage: Stage, owners: Owners, hub: Recipient) -> Sequence[Recipient]:
-        code = creation_code("v2-core", "UniswapV2Factory") + _words(0)
-        (factory,) = await _create(stage, [(owners.factory, code)])
-        code = creation_code("v2-periphery", "UniswapV2Router02") + _words(factory, hub)
-        (router,) = await _create(stage, [(owners.router, code)])
+        code = creation_code("v2-core", "UniswapV2Factory") + words(0)
+        (factory,) = await create(stage, [(owners.factory, code)])
+        code = creation_code("v2-periphery", "UniswapV2Router02") + words(factory, hub)
+        (router,) = await create(stage, [(owners.router, code)])
         return factory, router, router
 
     async def _open_pairs(
         self, stage: Stage, owners: Owners, market: Market, factory: Recipient, lender: Recipient
     ) -> None:
         pairs = [(market.hub, coin) for coin in market.coins]
-        calls = [_call("createPair(address,address)", *pair) for pair in pairs]
-        await stage.carry_out(_steps(owners.factory, factory, CREATION_GAS, calls))
+        calls = [calldata("createPair(address,address)", *pair) for pair in pairs]
+        await stage.carry_out(calls_of(owners.factory, factory, CREATION_GAS, calls))
         adding = "addLiquidity(address,address,uint256,uint256,uint256,uint256,address,uint256)"
-        calls = [_call(adding, *pair, *_deposit(owners.router)) for pair in pairs]
-        await stage.carry_out(_steps(owners.router, lender, LIQUIDITY_GAS, calls))
+        calls = [calldata(adding, *pair, *_deposit(owners.router)) for pair in pairs]
+        await stage.carry_out(calls_of(owners.router, lender, LIQUIDITY_GAS, calls))
 
     def _swap_call(self, sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
         signature = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
         path_offset = 5 * 32
-        return _call(signature, amount, 1, path_offset, to, UNLIMITED, 2, sold, bought)
+        return calldata(signature, amount, 1, path_offset, to, UNLIMITED, 2, sold, bought)
 
 
 class UniswapV3(Uniswap):
@@ -161,54 +167,34 @@ class UniswapV3(Uniswap):
 
     async def _deploy(self, stage: Stage, owners: Owners, hub: Recipient) -> Sequence[Recipient]:
         code = creation_code("v3-core", "UniswapV3Factory")
-        (factory,) = await _create(stage, [(owners.factory, code)])
+        (factory,) = await create(stage, [(owners.factory, code)])
         codes = (
-            creation_code("v3-periphery", "SwapRouter") + _words(factory, hub),
-            creation_code("v3-periphery", "NonfungiblePositionManager") + _words(factory, hub, 0),
+            creation_code("v3-periphery", "SwapRouter") + words(factory, hub),
+            creation_code("v3-periphery", "NonfungiblePositionManager") + words(factory, hub, 0),
         )
-        return factory, *await _create(stage, [(owners.router, code) for code in codes])
+        return factory, *await create(stage, [(owners.router, code) for code in codes])
 
     async def _open_pairs(
         self, stage: Stage, owners: Owners, market: Market, factory: Recipient, lender: Recipient
     ) -> None:
         pools = [(min(market.hub, coin), max(market.hub, coin), POOL_FEE) for coin in market.coins]
-        calls = [_call("createPool(address,address,uint24)", *pool) for pool in pools]
-        receipts = await stage.carry_out(_steps(owners.factory, factory, CREATION_GAS, calls))
-        pricing = _call("initialize(uint160)", FIRST_PRICE)
-        created = [_last_address(receipt["logs"][0]["data"]) for receipt in receipts]
+        calls = [calldata("createPool(address,address,uint24)", *pool) for pool in pools]
+        receipts = await stage.carry_out(calls_of(owners.factory, factory, CREATION_GAS, calls))
+        pricing = calldata("initialize(uint160)", FIRST_PRICE)
+        created = [last_address(receipt["logs"][0]["data"]) for receipt in receipts]
         await stage.carry_out(
             [(owners.factory, Action(pool, LIQUIDITY_GAS, call=pricing)) for pool in created]
         )
         minting = "mint((address,address,uint24,int24,int24,uint256,uint256,uint256,uint256,address,uint256))"
         terms = -TICK_MAX, TICK_MAX, *_deposit(owners.router)
-        calls = [_call(minting, *pool, *terms) for pool in pools]
-        await stage.carry_out(_steps(owners.router, lender, LIQUIDITY_GAS, calls))
+        calls = [calldata(minting, *pool, *terms) for pool in pools]
+        await stage.carry_out(calls_of(owners.router, lender, LIQUIDITY_GAS, calls))
 
     def _swap_call(self, sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
         signature = (
             "exactInputSingle((address,address,uint24,address,uint256,uint256,uint256,uint160))"
         )
-        return _call(signature, sold, bought, POOL_FEE, to, UNLIMITED, amount, 1, 0)
-
-
-async def _create(stage: Stage, codes: Sequence[tuple[Wallet, bytes]]) -> list[Recipient]:
-    """Create contracts, each in the shard of its creator."""
-    steps = [
-        (owner, Action(CREATION, CREATION_GAS, call=code, listed=(owner.recipient,)))
-        for owner, code in codes
-    ]
-    return [_last_address(each["contractAddress"]) for each in await stage.carry_out(steps)]
-
-
-async def _check_places(stage: Stage, owners: dict[Recipient, Wallet]) -> None:
-    """Raise Rejected unless each contract is in its owner's shard. The load would be an easier one."""
-    if stage.shard_count == 1:
-        return
-    for contract, owner in owners.items():
-        found = int((await stage.client.call("qp_getAddress", data(contract)))["shardId"], 16)
-        wanted = home_shard(owner.recipient, stage.shard_count)
-        if found != wanted:
-            raise Rejected(f"{data(contract)} lives in shard {found}, not in shard {wanted}")
+        return calldata(signature, sold, bought, POOL_FEE, to, UNLIMITED, amount, 1, 0)
 
 
 def _handing_out(stage: Stage, owners: Owners, market: Market, lender: Recipient) -> list[Step]:
@@ -223,9 +209,9 @@ def _handing_out(stage: Stage, owners: Owners, market: Market, lender: Recipient
     for holder, coin, amount, spender in holdings:
         minter = owners.hub if coin == market.hub else owners.coins
         giving = token.transfer_call(holder.recipient, amount)
-        allowing = _call("approve(address,uint256)", spender, UNLIMITED)
-        steps += _steps(minter, coin, COIN_CALL_GAS, [giving])
-        steps += _steps(holder, coin, COIN_CALL_GAS, [allowing])
+        allowing = calldata("approve(address,uint256)", spender, UNLIMITED)
+        steps += calls_of(minter, coin, COIN_CALL_GAS, [giving])
+        steps += calls_of(holder, coin, COIN_CALL_GAS, [allowing])
     return steps
 
 
@@ -237,22 +223,3 @@ def _coin_of(sender: Recipient, market: Market) -> Recipient:
 def _deposit(owner: Wallet) -> tuple[int | bytes, ...]:
     """The arguments with which both versions take liquidity: two amounts, two minimums, owner and deadline."""
     return LIQUIDITY, LIQUIDITY, 0, 0, owner.recipient, UNLIMITED
-
-
-def _steps(sender: Wallet, to: Recipient, gas_limit: int, calls: Sequence[bytes]) -> list[Step]:
-    return [(sender, Action(to, gas_limit, call=call)) for call in calls]
-
-
-def _call(signature: str, *arguments: int | bytes) -> bytes:
-    return keccak(signature.encode())[:4] + _words(*arguments)
-
-
-def _words(*values: int | bytes) -> bytes:
-    return b"".join(
-        (each % 2**256).to_bytes(32) if isinstance(each, int) else each.rjust(32, b"\0")
-        for each in values
-    )
-
-
-def _last_address(text: str) -> Recipient:
-    return Recipient(bytes.fromhex(text[-2 * RECIPIENT_BYTES :]))

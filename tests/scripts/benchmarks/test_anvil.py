@@ -1,4 +1,4 @@
-"""The comparison with anvil says what it needs, and compares medians."""
+"""The comparison with anvil says what it needs, and takes its ratios within rounds."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from benchmarks.anvil import ANVIL, BASELINE, OURS, costs, find_anvil, install_anvil, rates
+from benchmarks.anvil.command import ANVIL, BASELINE, OURS, costs, rates
+from benchmarks.anvil.program import find_anvil, install_anvil
 from benchmarks.baseline import checked_out
 from benchmarks.local_cluster import running_cluster
 from benchmarks.reads import Served
@@ -38,9 +39,9 @@ def test_ratios_are_taken_within_a_round_so_a_slow_minute_does_not_change_them()
     assert costs(runs, "v1") == {
         "QuarkParsec": "200 (100 to 900)",
         "v1": "500 (200 to 1,800)",
-        "ours ÷ v1's": "0.50 (0.40 to 0.50)",
+        "ours ÷ v1's": "0.46 ± 0.03",
         "anvil": "150 (100 to 1,350)",
-        "anvil's ÷ ours": "1.50 (0.50 to 1.50)",
+        "ours ÷ anvil's": "0.96 ± 0.35",
     }
 
 
@@ -55,10 +56,12 @@ def test_without_npm_the_cluster_takes_every_load_but_the_swaps(
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
-    sizes = "--rounds 1 --transactions 8 --questions 100 --uses 8 --shards 2"
+    sizes = "--rounds 1 --transactions 4 --questions 100 --singles 5 --uses 4 --scale 2 --shards 2"
     saved = results_of(f"against-anvil --alone {sizes}", tmp_path)
-    assert [list(row) for row in saved["against-anvil"]] == 14 * [["load", "batch", "ours"]]
-    assert [row[0] for row in saved["tables"][1]["rows"][12:]] == ["payment", "one ERC-20 token"]
+    assert [list(row) for row in saved["against-anvil"]] == 19 * [["load", "batch", "ours"]]
+    assert [row[0] for row in saved["tables"][1]["rows"][17:]] == ["payment", "one ERC-20 token"]
+    lone = [row["ours"][0]["latency"]["samples"] for row in saved["against-anvil"][12:17]]
+    assert lone == [10, 1, 10, 10, 10]
 
 
 @needs_git

@@ -7,7 +7,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from benchmarks.anvil import WRITES
+from benchmarks.anvil.loads import WRITES
 from benchmarks.report.command import RESULTS, headlines, write_manual, write_report
 from benchmarks.report.contents import PART_NAMES, SOURCES
 from benchmarks.report.manual import (

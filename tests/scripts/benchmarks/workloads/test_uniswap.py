@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from benchmarks.local_cluster import LocalCluster, running_cluster
-from benchmarks.workloads import uniswap
+from benchmarks.workloads import deploying
 from benchmarks.workloads.applications import APPLICATIONS
 
 from cluster.commands.loadtest.workload import Action
@@ -45,6 +45,6 @@ def test_a_router_that_has_followed_its_factory_is_noticed(
     def unlisted(*fields: Any, **named: Any) -> Action:
         return Action(*fields, **named)._replace(listed=())
 
-    monkeypatch.setattr(uniswap, "Action", unlisted)
+    monkeypatch.setattr(deploying, "Action", unlisted)
     with pytest.raises(Rejected, match="lives in shard 1, not in shard 0"):
         local.load(APPLICATIONS["v2-spread"].workload, 8, senders=4)

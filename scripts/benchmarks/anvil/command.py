@@ -1,0 +1,183 @@
+"""The command line of the comparison with anvil, and its tables."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from functools import partial
+from typing import Any
+
+import click
+
+from benchmarks.anvil.loads import CHOICES, BurstSizes, Load, chosen_loads
+from benchmarks.anvil.program import find_anvil, install_anvil, running_anvil
+from benchmarks.baseline import checked_out
+from benchmarks.bursts import take_turns
+from benchmarks.cpu_time import peak_memory_kib
+from benchmarks.local_cluster import Node, running_cluster
+from benchmarks.options import count_option, shards_option, slaves_option
+from benchmarks.reads import Served
+from benchmarks.results import Results, benchmark, console
+from benchmarks.rounds import ratio, summary
+from cluster.commands.loadtest.options import (
+    TRANSACTIONS_MAX,
+    backlog_option,
+    number_option,
+    timeout_option,
+)
+
+OURS, BASELINE, ANVIL = "ours", "baseline", "theirs"
+"""The keys of the nodes, also in the JSON file."""
+
+
+Rounds = Mapping[str, Sequence[Served]]
+"""What one load came to, by node."""
+
+
+@benchmark("against-anvil")
+@count_option("--rounds", 8, "bursts of each load that are measured, after one that warms up")
+@count_option(
+    "--transactions",
+    3_000,
+    "plain writes in a burst; a fifth without batches",
+    1,
+    TRANSACTIONS_MAX,
+)
+@count_option("--questions", 3_000, "queries in a burst; a fifth without batches", 100)
+@count_option("--singles", 200, "requests in a lone client's burst; a tenth for one wallet")
+@count_option("--uses", 1_000, "transactions in an application's burst", 1, TRANSACTIONS_MAX)
+@number_option("--scale", 1, "Make every burst so many times as large.", 1, 100)
+@shards_option()
+@slaves_option
+@click.option(
+    "--baseline", metavar="COMMIT", help="Also run a cluster of this commit, on the same Python."
+)
+@click.option("--alone", is_flag=True, help="Leave anvil out.")
+@click.option(
+    "--only",
+    multiple=True,
+    type=click.Choice(CHOICES),
+    help="Run only this load, or all plain writes, reads or lone clients. Can be repeated.",
+)
+@backlog_option(4_000)
+@timeout_option
+def against_anvil(
+    results: Results,
+    rounds: int,
+    scale: int,
+    shards: int,
+    slaves: int,
+    baseline: str | None,
+    alone: bool,
+    only: tuple[str, ...],
+    **given: Any,
+) -> None:
+    """Compare a cluster with anvil, foundry's development node in Rust.
+
+    The nodes stay up, and get short bursts in turn: plain writes and reads, lone clients, and applications. These
+    are payments, one token, and swaps on Uniswap v2 and v3; v2-spread has its contracts on four shards, v2-pairs
+    has eight pairs, too, and router has 32 pairs without a common token. --backlog and --timeout-s are for the
+    applications. npm installs anvil and Uniswap's contracts if they are missing.
+
+    A figure is the median of the rounds, with their range. A ratio is the geometric mean of the rounds' ratios, with
+    its standard error.
+    """
+    program = None if alone else find_anvil() or install_anvil()
+    sizes = BurstSizes(*(scale * given.pop(name) for name in BurstSizes._fields))
+    loads = list(chosen_loads(only, sizes, given))
+    title = f"{shards} shards on {slaves} slaves"
+    measured, peaks_mib = {}, {}
+    with ExitStack() as stack:
+        code = stack.enter_context(checked_out(baseline)) if baseline else None
+        nodes: dict[str, Node] = {OURS: stack.enter_context(running_cluster(shards, slaves))}
+        if code:
+            nodes[BASELINE] = stack.enter_context(running_cluster(shards, slaves, code=code))
+        if program:
+            nodes[ANVIL] = stack.enter_context(running_anvil(program))
+            title += f", and {nodes[ANVIL].call('web3_clientVersion')}"
+        for load in loads:
+            measured[load] = _measure(results, nodes, rounds, load)
+            peaks_mib[load] = peak_memory_kib(nodes[OURS].pid) / 1_024
+    title += f", {rounds} round{'s' * (rounds > 1)}"
+    _show(results, f"CPU µs each: {title}", measured, partial(costs, baseline=baseline))
+    _show(results, f"rates: {title}", measured, rates)
+    if wallets := {load: runs for load, runs in measured.items() if load.waits_for_blocks}:
+        _show(results, "time to a receipt, median ms", wallets, partial(waits, baseline=baseline))
+    _show_bursts(results, measured, peaks_mib)
+
+
+def _measure(results: Results, nodes: Mapping[str, Node], rounds: int, load: Load) -> Rounds:
+    with console.status(f"{load.name}, {load.batch} in a request"):
+        bursts = {
+            name: load.prepare(node, load.size, 1 + rounds)
+            for name, node in nodes.items()
+            if not (name == ANVIL and load.waits_for_blocks)
+        }
+        runs = take_turns(bursts, rounds)
+    saved = {"load": load.name, "batch": load.batch, **runs}
+    results.saved.setdefault("against-anvil", []).append(saved)
+    return runs
+
+
+def _show_bursts(
+    results: Results, measured: Mapping[Load, Rounds], peaks_mib: Mapping[Load, float]
+) -> None:
+    rows = []
+    for load, runs in measured.items():
+        seconds = summary((load.size / each.per_s for each in runs[OURS]), 2)
+        rows.append((load.name, load.batch, load.size, seconds, peaks_mib[load]))
+    headings = "load", "in a request", "in a burst", "seconds", "peak memory so far, MiB"
+    results.show("bursts on QuarkParsec", headings, rows)
+
+
+def _show(
+    results: Results,
+    title: str,
+    measured: Mapping[Load, Rounds],
+    cells_of: Callable[[Rounds], Mapping[str, str]],
+) -> None:
+    """A table with the columns that any of the loads has."""
+    cells = {load: cells_of(runs) for load, runs in measured.items()}
+    columns = max(cells.values(), key=len)
+    rows = [
+        (load.name, load.batch, *(own.get(each, "") for each in columns))
+        for load, own in cells.items()
+    ]
+    results.show(title, ("load", "in a request", *columns), rows)
+
+
+def costs(runs: Rounds, baseline: str | None) -> dict[str, str]:
+    """The CPU time of each node, and how ours compares with the others, by heading."""
+    spent = {node: [each.cpu_us for each in own] for node, own in runs.items()}
+    return _compared(spent, baseline)
+
+
+def waits(runs: Rounds, baseline: str | None) -> dict[str, str]:
+    """The median latency of each node, and how ours compares with the others, by heading."""
+    medians = {
+        node: [each.latency.p50_ms for each in own if each.latency] for node, own in runs.items()
+    }
+    return _compared(medians, baseline, digits=1)
+
+
+def _compared(
+    figures: Mapping[str, Sequence[float]], baseline: str | None, digits: int = 0
+) -> dict[str, str]:
+    cells = {"QuarkParsec": summary(figures[OURS], digits)}
+    for node, name in (BASELINE, baseline), (ANVIL, "anvil"):
+        if name and node in figures:
+            cells[name] = summary(figures[node], digits)
+            cells[f"ours ÷ {name}'s"] = ratio(figures[OURS], figures[node])
+    return cells
+
+
+def rates(runs: Rounds) -> dict[str, str]:
+    """Our rate with the longest wait in any round, and anvil's rate, by heading."""
+    longest_ms = max(each.latency.max_ms for each in runs[OURS] if each.latency)
+    cells = {
+        "QuarkParsec/s": summary(each.per_s for each in runs[OURS]),
+        "longest wait, ms": f"{longest_ms:,.0f}",
+    }
+    if ANVIL in runs:
+        cells["anvil/s"] = summary(each.per_s for each in runs[ANVIL])
+    return cells

@@ -1,0 +1,140 @@
+"""The loads of the comparison. Each raises Rejected unless all of it succeeds."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache, partial
+from itertools import product
+from typing import Any, Final, NamedTuple
+
+from benchmarks.anvil.lone_client import SEND, SEND_AND_WAIT, send_singly
+from benchmarks.anvil.program import Anvil
+from benchmarks.bursts import Bursts
+from benchmarks.cpu_time import cpu_us
+from benchmarks.local_cluster import Node
+from benchmarks.reads import IN_FLIGHT, Holders, Inquiry, Served, ask_many, create_holders
+from benchmarks.results import console
+from benchmarks.workloads.applications import APPLICATIONS, Application
+from benchmarks.workloads.uniswap import Uniswap
+from benchmarks.workloads.uniswap_code import install_uniswap
+from cluster.commands.loadtest.payments import TokenTransfers, Transfers
+from cluster.commands.loadtest.workload import Workload
+from cluster.rpc_client import CALLS_PER_BATCH
+from quarkparsec.errors import Unavailable
+
+ANVIL_RECEIPTS: Final = 20
+"""The receipts that are checked after each burst. anvil needs minutes for all those of large blocks."""
+BACKLOG: Final = 15_000
+"""Plain writes that may wait for a block. With a block each second, fewer would limit anvil's rate."""
+SENDERS: Final = 100
+BATCHES: Final = {1: 5, CALLS_PER_BATCH: 1}
+"""The calls in a request, and by what a burst is divided so that it stays short."""
+WRITES: Final = {"transfer": Transfers(), "ERC-20, a token for each shard": TokenTransfers()}
+LONE_WRITES: Final = {
+    "single": ("one client's payments", SEND, 1, 1),
+    "wallet": ("a wallet that waits for receipts", SEND_AND_WAIT, 1, 10),
+    "wallets": ("ten such wallets", SEND_AND_WAIT, 10, 1),
+}
+"""The title, the method, the number of clients, and by what a burst is divided."""
+LONE_READS: Final = {"balance": Inquiry.BALANCE, "call": Inquiry.CALL}
+CHOICES: Final = ("writes", "reads", "lone", *LONE_WRITES, *LONE_READS, *APPLICATIONS)
+
+Burst = Callable[[], Served]
+
+
+class BurstSizes(NamedTuple):
+    """The transactions or queries in a burst, by the options' names."""
+
+    transactions: int
+    questions: int
+    singles: int
+    uses: int
+
+
+class Load(NamedTuple):
+    """A row of the tables."""
+
+    name: str
+    batch: int
+    """The calls in one of its requests."""
+    size: int
+    """The calls in a burst."""
+    prepare: Callable[[Node, int, int], Burst]
+    """Sets a node up for bursts of a size, and for so many of them."""
+    waits_for_blocks: bool = False
+    """Then anvil is left out, since its block time is all that would be measured."""
+
+
+def chosen_loads(
+    only: Sequence[str], sizes: BurstSizes, plan: Mapping[str, Any]
+) -> Iterator[Load]:
+    """The loads of these CHOICES, or all. `plan` is for the applications. Raises Unavailable."""
+    chosen = set(only or CHOICES)
+    if "writes" in chosen:
+        for name, batch in product(WRITES, BATCHES):
+            writing = partial(_writing, WRITES[name], {"batch": batch, "backlog": BACKLOG})
+            yield Load(name, batch, max(1, sizes.transactions // BATCHES[batch]), writing)
+    if "reads" in chosen:
+        for is_new, query, batch in product((False, True), Inquiry, BATCHES):
+            name = f"{query}, never the same" if is_new else query
+            reading = partial(_reading, query, is_new, batch, IN_FLIGHT)
+            yield Load(name, batch, sizes.questions // BATCHES[batch], reading)
+    for key, (name, method, clients, divisor) in LONE_WRITES.items():
+        if chosen & {key, "lone"}:
+            paying = partial(_paying, method, clients)
+            yield Load(name, 1, max(1, sizes.singles // divisor), paying, method == SEND_AND_WAIT)
+    for key, query in LONE_READS.items():
+        if chosen & {key, "lone"}:
+            name = f"one client's {query}, never the same"
+            yield Load(name, 1, sizes.singles, partial(_reading, query, True, 1, 1))
+    for name, workload in _applications(only):
+        using = partial(_writing, workload, {"senders": SENDERS, **plan})
+        yield Load(name, CALLS_PER_BATCH, sizes.uses, using)
+
+
+def _applications(only: Sequence[str]) -> list[Application]:
+    """The chosen ones, with their contracts installed. Raises Unavailable if one that was named can't run."""
+    chosen = [each for name, each in APPLICATIONS.items() if not only or name in only]
+    without_swaps = [each for each in chosen if not isinstance(each.workload, Uniswap)]
+    try:
+        if chosen != without_swaps:
+            install_uniswap()
+    except Unavailable as error:
+        if only:
+            raise
+        console.print(f"{error}\nSo the swaps are left out.", style="yellow", markup=False)
+        return without_swaps
+    return chosen
+
+
+def _writing(
+    workload: Workload, plan: Mapping[str, Any], node: Node, size: int, times: int
+) -> Burst:
+    sampled = ANVIL_RECEIPTS if isinstance(node, Anvil) else None
+    bursts = Bursts(node, workload, size * times, sampled_receipts=sampled, **plan)
+
+    def burst() -> Served:
+        report = bursts.send(size)
+        return Served(report.committed_per_s, cpu_us(report), report.waits)
+
+    return burst
+
+
+def _paying(method: str, clients: int, node: Node, size: int, times: int) -> Burst:
+    bursts = Bursts(node, APPLICATIONS["payment"].workload, size * times, senders=SENDERS)
+    return lambda: node.run(send_singly, node, bursts.take(size), method, clients)
+
+
+def _reading(
+    query: Inquiry, is_new: bool, batch: int, clients: int, node: Node, size: int, _times: int
+) -> Burst:
+    source = random.Random()  # noqa: S311 - unseeded, or a load would repeat the accounts of another
+    draw = partial(_holders(node).request, query, source, is_new=is_new)
+    return lambda: asyncio.run(ask_many(node, draw, size, batch, clients))
+
+
+@cache
+def _holders(node: Node) -> Holders:
+    return node.run(lambda _: create_holders(node))

@@ -1,0 +1,106 @@
+"""Payments from Safes of one factory. Safe's bytecode has its own licence, so it is fetched from npm."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final
+
+from benchmarks.npm import bytecode_in, packed
+from benchmarks.workloads.deploying import (
+    CREATION_GAS,
+    PLACEMENT,
+    calldata,
+    create,
+    last_address,
+    words,
+)
+from cluster.commands.loadtest.workload import (
+    VALUE,
+    Action,
+    Population,
+    Script,
+    Stage,
+    Workload,
+    spread_senders,
+)
+from quarkparsec.errors import InvalidInput
+from quarkparsec.types import Recipient, ShardId, home_key
+
+PACKAGE: Final = "@safe-global/safe-contracts@1.4.1"
+OPENING_GAS: Final = 400_000
+SAVINGS: Final = 10**12
+"""The wei in each Safe."""
+SENT_BY_OWNER: Final = b"\1"
+"""The type of signature that is valid because the owner is the caller."""
+
+
+@dataclass(frozen=True)
+class Safes(Workload):
+    """Each sender owns a Safe, and has it pay accounts of the sender's shard. All Safes run one contract's code."""
+
+    anywhere: bool = False
+    """Whether a Safe asks for the home of its own address, and not for its owner's."""
+    safe_of: Mapping[Recipient, Recipient] = field(default_factory=dict)
+    """The Safe of each owner, after the set-up."""
+
+    name = "Safes"
+    gas_limit = 150_000
+
+    def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
+        return spread_senders(count, shards, 1)
+
+    def set_up_gas(self, senders: int) -> int:
+        return 2 * CREATION_GAS + senders * (OPENING_GAS + self.gas_limit)
+
+    async def set_up(self, stage: Stage) -> Workload:
+        funder = next(iter(stage.funders.values()))
+        codes = _code("Safe.sol/Safe"), _code("proxies/SafeProxyFactory.sol/SafeProxyFactory")
+        singleton, factory = await create(stage, [(funder, code) for code in codes])
+        owners = [each.recipient for each in stage.senders]
+        receipts = await stage.carry_out(
+            [(funder, self._opening(factory, singleton, each)) for each in owners]
+        )
+        safes = [last_address(each["logs"][0]["address"]) for each in receipts]
+        await stage.carry_out([(funder, Action(each, self.gas_limit, SAVINGS)) for each in safes])
+        return replace(self, safe_of=dict(zip(owners, safes, strict=True)))
+
+    def script(self, shard_id: ShardId, population: Population) -> Script:
+        owner = population.sender
+        if owner is None:
+            raise InvalidInput("a script for a Safe needs a sender")
+
+        def pay(_: int, source: random.Random) -> Action:
+            call = _payment(owner, source.choice(population.senders[shard_id]))
+            return Action(self.safe_of[owner], self.gas_limit, call=call)
+
+        return pay
+
+    def _opening(self, factory: Recipient, singleton: Recipient, owner: Recipient) -> Action:
+        signature = "setup(address[],uint256,address,bytes,address,address,uint256,address)"
+        owners_offset, threshold, data_offset = 8 * 32, 1, 10 * 32
+        setup = calldata(signature, owners_offset, threshold, 0, data_offset, 0, 0, 0, 0)
+        setup += words(1, owner) + _sized(b"")
+        call = calldata("createProxyWithNonce(address,bytes,uint256)", singleton, 3 * 32, 0)
+        place = PLACEMENT if self.anywhere else (PLACEMENT, home_key(owner))
+        return Action(factory, OPENING_GAS, call=call + _sized(setup), listed=(place,))
+
+
+def _payment(owner: Recipient, payee: Recipient) -> bytes:
+    """A Safe that is given no gas limit and no gas price reverts if its payment fails."""
+    signature = "execTransaction(address,uint256,bytes,uint8,uint256,uint256,uint256,address,address,bytes)"
+    data_offset, signatures_offset = 10 * 32, 11 * 32
+    head = calldata(signature, payee, VALUE, data_offset, 0, 0, 0, 0, 0, 0, signatures_offset)
+    return head + _sized(b"") + _sized(words(owner, 0) + SENT_BY_OWNER)
+
+
+def _sized(content: bytes) -> bytes:
+    return words(len(content)) + content + bytes(-len(content) % 32)
+
+
+def _code(name: str) -> bytes:
+    archive = packed(
+        PACKAGE, without_npm="Safe's contracts come from npm; install Node.js with npm"
+    )
+    return bytecode_in(archive, f"build/artifacts/contracts/{name}.json")
