@@ -65,6 +65,9 @@ _LIBRARIES: Final = (
         "mclbn256", "mclbn256", "runners.evm.precompiles.alt_bn128", "arithmetic on alt_bn128", 160
     ),
     _Library("coincurve", "coincurve", "crypto.secp256k1", "checking signatures", 60),
+    _Library(
+        "btclib-secp256k1", "btclib_secp256k1", "crypto.secp256k1", "checking signatures", 60
+    ),
     _Library("safe-pysha3", "sha3", "crypto.keccak", "hashing in Lua contracts", 3),
 )
 

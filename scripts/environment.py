@@ -33,8 +33,8 @@ from typing import NoReturn
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
 CONSTRAINTS = ROOT / "scripts" / "constraints.txt"
-PYTHONS = ("3.13", "3.12", "3.11", "3.14")
-"""The versions for which the packages have wheels, best first. 3.14 lacks the fast library for signatures."""
+PYTHONS = ("3.13", "3.14", "3.12", "3.11")
+"""The versions for which the packages have wheels, best first."""
 RUNNING = f"{sys.version_info[0]}.{sys.version_info[1]}"
 LOCK = "quarkparsec.lock"
 INCOMPLETE = "quarkparsec.incomplete"
@@ -187,8 +187,6 @@ def _check_is_no_link(folder: Path) -> None:
 def _create(folder: Path, lock: int) -> None:
     _check_is_no_link(folder)
     _say(f"Creating a virtual environment in {folder.name}/\n")
-    if folder == VENV and PYTHONS[-1] == RUNNING:
-        _say(f"Note: signatures are checked about 100 times faster on Python {PYTHONS[0]}\n")
     _empty(folder)
     venv.create(folder, symlinks=True)
     command = [str(folder / "bin" / "python"), "-I", "-m", "ensurepip", "--default-pip"]

@@ -1,4 +1,4 @@
-"""The curve secp256k1, by libsecp256k1 (coincurve) where that can be loaded, else by eth-keys' Python code.
+"""The curve secp256k1, by libsecp256k1 where that can be loaded, else by eth-keys' Python code.
 
 Both give the same bytes. A public key is x ‖ y, and a signature is r ‖ s ‖ parity. Callers check that private keys, r
 and s are above 0 and below the curve's order, and that the parity is 0 or 1.
@@ -6,38 +6,80 @@ and s are above 0 and below the curve's order, and that the parity is 0 or 1.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from functools import partial
+from typing import Final
 
 from quarkparsec.libraries import OptionalLibrary
 
 Signer = Callable[[bytes], bytes]
 """Signs a 32-byte hash (RFC 6979, low s)."""
 
-with OptionalLibrary("coincurve") as _library:
-    from coincurve import GLOBAL_CONTEXT, PrivateKey
-    from coincurve._libsecp256k1 import ffi, lib
+_UNCOMPRESSED: Final = 2
+"""The flag SECP256K1_EC_UNCOMPRESSED."""
+_HAS_COINCURVE: Final = sys.version_info < (3, 14)
+"""Whether coincurve has wheels for this Python. btclib-secp256k1 binds the same C functions."""
 
-    _SIGNATURE, _POINT, _KEY = map(
+with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _library:
+    if _HAS_COINCURVE:
+        from coincurve import GLOBAL_CONTEXT
+        from coincurve._libsecp256k1 import ffi, lib
+
+        _context = GLOBAL_CONTEXT.ctx
+    else:
+        from btclib_secp256k1 import ffi, lib  # type: ignore[no-redef]
+        from btclib_secp256k1.context import ctx
+
+        _context = ctx
+
+    _SIGNATURE, _POINT, _BYTES = map(
         ffi.typeof,
         ("secp256k1_ecdsa_recoverable_signature *", "secp256k1_pubkey *", "unsigned char[65]"),
     )
 
     def public_key_of(private_key: bytes) -> bytes:
         """The public key of a private one."""
-        key: bytes = PrivateKey(private_key).public_key.format(compressed=False)
-        return key[1:]
+        point = ffi.new(_POINT)
+        lib.secp256k1_ec_pubkey_create(_context, point, _secret(private_key))
+        return _coordinates(point)
 
     def signer_of(private_key: bytes) -> Signer:
         """What signs with this key."""
-        return partial(PrivateKey(private_key).sign_recoverable, hasher=None)
+        return partial(_sign, _secret(private_key))
+
+    def _secret(private_key: bytes) -> bytes:
+        """A key in the 32 bytes that the library reads. No call fails with a key that has passed this check."""
+        secret = bytes(private_key).lstrip(b"\0").rjust(32, b"\0")
+        if len(secret) != 32 or not lib.secp256k1_ec_seckey_verify(_context, secret):
+            raise ValueError("a private key must be above 0 and below the curve's order")
+        return secret
+
+    def _sign(secret: bytes, message_hash: bytes) -> bytes:
+        if len(message_hash) != 32:
+            raise ValueError("a hash must have 32 bytes")
+        made, numbers, parity = ffi.new(_SIGNATURE), ffi.new(_BYTES), ffi.new("int *")
+        lib.secp256k1_ecdsa_sign_recoverable(
+            _context, made, message_hash, secret, ffi.NULL, ffi.NULL
+        )
+        lib.secp256k1_ecdsa_recoverable_signature_serialize_compact(
+            _context, numbers, parity, made
+        )
+        numbers[64] = parity[0]
+        return bytes(ffi.buffer(numbers))
+
+    def _coordinates(point: object) -> bytes:
+        key = ffi.new(_BYTES)
+        lib.secp256k1_ec_pubkey_serialize(_context, key, [65], point, _UNCOMPRESSED)
+        coordinates: bytes = ffi.buffer(key)[1:]
+        return coordinates
 
     def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
         """The key that made a signature, or None if no key can have made it."""
-        # The library is called directly, because coincurve's classes are slow. It relies on these sizes.
+        # The library is called directly, because the bindings' wrappers are slow. It relies on these sizes.
         if len(message_hash) != 32 or len(signature) != 65 or signature[64] > 3:
             return None
-        context, parsed, point = GLOBAL_CONTEXT.ctx, ffi.new(_SIGNATURE), ffi.new(_POINT)
+        context, parsed, point = _context, ffi.new(_SIGNATURE), ffi.new(_POINT)
         if not (
             lib.secp256k1_ecdsa_recoverable_signature_parse_compact(
                 context, parsed, signature, signature[64]
@@ -45,12 +87,10 @@ with OptionalLibrary("coincurve") as _library:
             and lib.secp256k1_ecdsa_recover(context, point, parsed, message_hash)
         ):
             return None
-        key = ffi.new(_KEY)
-        lib.secp256k1_ec_pubkey_serialize(context, key, [65], point, lib.SECP256K1_EC_UNCOMPRESSED)
-        coordinates: bytes = ffi.buffer(key)[1:]
-        return coordinates
+        return _coordinates(point)
 
-    # The binding is private, so a name may be gone.
+    # coincurve's binding is private, so a name may be gone.
+    public_key_of(b"\x01" * 32)
     recover_public_key(bytes(32), signer_of(b"\x01" * 32)(bytes(32)))
 
 if _library.failure:

@@ -11,6 +11,7 @@ from cluster import ROOT, engine
 from cluster.engine import CACHED_MAX, cache_folder, cached, wanted_engine
 from quarkparsec import limits
 from quarkparsec.errors import InvalidInput
+from tests.crypto.test_secp256k1 import BINDING
 
 
 @pytest.fixture
@@ -145,7 +146,7 @@ def test_another_release_or_limit_gets_machine_code_of_its_own(compiler, monkeyp
         ("llvmlite", "the plain interpreter (", 7),
         ("blake2b", "blake2b-py is missing", 190),
         ("mclbn256", "mclbn256 is missing", 160),
-        ("coincurve", "coincurve is missing", 60),
+        (BINDING, f"{BINDING.replace('_', '-')} is missing", 60),
         ("sha3", "safe-pysha3 is missing", 3),
     ],
 )
@@ -168,7 +169,7 @@ def test_a_node_with_all_libraries_says_nothing(caplog, monkeypatch):
     assert "QUARKPARSEC_ENGINE says so" in caplog.text
 
 
-OPTIONAL = ("llvmlite", "blake2b", "mclbn256", "coincurve", "sha3")
+OPTIONAL = ("llvmlite", "blake2b", "mclbn256", BINDING, "sha3")
 USE_ALL = """
 from cluster import engine
 from quarkparsec.crypto import keccak, secp256k1
@@ -211,7 +212,7 @@ def use_all(*folders):
 def test_any_failure_of_a_library_leads_to_its_fallback_and_is_named(tmp_path, source):
     for module in OPTIONAL:
         (tmp_path / module).mkdir()
-        for name in ("__init__", "binding", "ir", "mclbn256", "_libsecp256k1"):
+        for name in ("__init__", "binding", "ir", "mclbn256", "_libsecp256k1", "context"):
             (tmp_path / module / f"{name}.py").write_text(source)
     broken = use_all(tmp_path)
     assert broken.stdout == use_all().stdout

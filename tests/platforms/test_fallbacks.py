@@ -19,6 +19,7 @@ from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm import precompiles
 from quarkparsec.runners.evm.precompiles import alt_bn128, alt_bn128_py_ecc, blake2f
+from tests.crypto.test_secp256k1 import BINDING
 from tests.runners.evm.precompiles.test_alt_bn128 import INFINITY, g1, g2, twist_points, word
 
 ORDER: Final = alt_bn128_py_ecc.curve.curve_order
@@ -61,8 +62,8 @@ def slow_keccak() -> Any:
 
 @pytest.fixture(scope="module")
 def slow_secp256k1() -> Any:
-    copy = without("coincurve", secp256k1)
-    assert not hasattr(copy, "PrivateKey")
+    copy = without(BINDING, secp256k1)
+    assert not hasattr(copy, "lib")
     return copy
 
 

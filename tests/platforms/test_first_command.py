@@ -80,7 +80,8 @@ def test_the_first_command_leads_to_a_payment(version: str, tmp_path: Path) -> N
         pay_and_call(run, ["scripts/send.py"], url)
     assert (tmp_path / ".venv" / "lib" / f"python{version}").is_dir()
     assert not re.search(
-        "can't be loaded|plain interpreter", (tmp_path / "console.log").read_text()
+        "can't be loaded|plain interpreter|signatures is slow",
+        (tmp_path / "console.log").read_text(),
     )
     if version == min(PYTHONS):
         accelerators = ["blake2b-py", "coincurve", "mclbn256", "safe-pysha3"]

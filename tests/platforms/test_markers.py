@@ -19,6 +19,7 @@ X86, ARM, MAC = MACHINES = (("linux", "x86_64"), ("linux", "aarch64"), ("darwin"
 
 WHEELS: Final = {
     "blake2b-py==0.4.0": set(product((X86, MAC), PYTHONS)),
+    "btclib-secp256k1==0.8.0.13": set(product(MACHINES, ("3.14",))),  # where coincurve has none
     "coincurve==21.0.0": set(product(MACHINES, ("3.11", "3.12", "3.13"))),
     "llvmlite==0.50.0": set(product(MACHINES, PYTHONS)),
     "mclbn256==1.3.5": set(product((X86, MAC), PYTHONS)),

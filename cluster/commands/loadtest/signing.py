@@ -1,7 +1,4 @@
-"""Signs many transactions fast, with libsecp256k1 on every core.
-
-`quarkparsec.chain.signer` takes twice as long, because it loads the private key for each signature.
-"""
+"""Signs many transactions fast, with libsecp256k1 on every core."""
 
 from __future__ import annotations
 
