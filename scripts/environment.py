@@ -1,8 +1,9 @@
 """Creates the Python environment of the scripts on first use: a virtual environment with pinned wheels.
 
 setup.cfg says which packages are needed, and scripts/constraints.txt in which versions. In a virtual environment,
-`ensure` installs them. Outside of one, it creates `.venv` beside setup.cfg and runs the same script again there. A
-program that needs other versions of the same packages gets a second environment inside the first (`ensure_beside`).
+`ensure` installs them. Outside of one, it creates `.venv` beside setup.cfg and runs the same script again there,
+with an optimised Python if the PATH has one. A program that needs other versions of the same packages gets a second
+environment inside the first (`ensure_beside`).
 
 An environment is changed only under a lock, and has a mark for as long as it is incomplete. So whoever gets the lock
 and finds the mark knows that an earlier run was killed, and starts again.
@@ -19,6 +20,7 @@ import hashlib
 import os
 import platform
 import re
+import runpy
 import shlex
 import shutil
 import subprocess
@@ -36,6 +38,16 @@ CONSTRAINTS = ROOT / "scripts" / "constraints.txt"
 PYTHONS = ("3.13", "3.14", "3.12", "3.11")
 """The versions for which the packages have wheels, best first."""
 RUNNING = f"{sys.version_info[0]}.{sys.version_info[1]}"
+BUILD = ROOT / "cluster" / "local" / "sizing" / "python_build.py"
+PROBE = """
+import ctypes, ensurepip, runpy, ssl, sys, sysconfig, venv, zlib
+if sys.implementation.name == "cpython" and not sysconfig.get_config_var("Py_GIL_DISABLED"):
+    if sys.prefix == sys.base_prefix and sys.maxsize > 2**32:
+        print("%d.%d" % sys.version_info[:2], runpy.run_path(sys.argv[1])["is_optimised"]())
+"""
+"""Prints an interpreter's version and whether it is optimised, if it can make an environment for the node."""
+PROBE_TIMEOUT_S = 30
+"""A command that hangs must not hold up the start for ever."""
 LOCK = "quarkparsec.lock"
 INCOMPLETE = "quarkparsec.incomplete"
 KEEP = "quarkparsec.keep"
@@ -90,7 +102,9 @@ def _provide(folder: Path, requirements: list[str], constraints: Path) -> None:
     if _has(folder, requirements, constraints) and _works(folder):
         return
     if not _works(folder):
-        _check_can_create(folder)
+        _check_is_no_link(folder)
+    if folder == VENV and ((folder / INCOMPLETE).exists() or not _works(folder)):
+        _choose_python()
     with _locked(folder) as lock:
         try:
             if (folder / INCOMPLETE).exists() or not _works(folder):
@@ -159,23 +173,44 @@ def _works(folder: Path) -> bool:
     return done.returncode == 0
 
 
-def _check_can_create(folder: Path) -> None:
-    """Return if this interpreter is a supported one. Otherwise run the script with one that is on the PATH."""
-    _check_is_no_link(folder)
-    if RUNNING in PYTHONS:
+def _choose_python() -> None:
+    """Run the script with an interpreter from the PATH, if that is supported or optimised and this one isn't."""
+    is_supported = RUNNING in PYTHONS
+    if is_supported and runpy.run_path(str(BUILD))["is_optimised"]():
         return
-    for version in PYTHONS:
-        python = shutil.which(f"python{version}")
-        # A version manager has such a command even for a version that isn't selected.
-        if (
-            python
-            and version in subprocess.run([python, "-V"], capture_output=True, text=True).stdout
-        ):
-            _run_again(Path(python))
+    plain = []
+    for python, is_optimised in _pythons_on_path():
+        if is_optimised:
+            _say(f"Note: using {python}, which is an optimised build\n")
+            _run_again(python)
+        plain.append(python)
+    if is_supported:
+        return
+    if plain:
+        _run_again(plain[0])
     _fail(
-        f"{_versions()}, but this is {RUNNING}; "
-        f"install one, for example with `uv python install {PYTHONS[0]}`"
+        f"{_versions()}, but this is {RUNNING}; install one with its module venv, "
+        f"for example with `uv python install {PYTHONS[0]}`"
     )
+
+
+def _pythons_on_path() -> Iterator[tuple[Path, bool]]:
+    """The interpreters that work, and whether each is optimised. The version that the user has called is first."""
+    folders = dict.fromkeys(filter(os.path.isabs, os.get_exec_path()))
+    for version in sorted(PYTHONS, key=lambda each: each != RUNNING):
+        for python in (Path(folder, f"python{version}") for folder in folders):
+            # A version manager has such a command even for a version that isn't selected.
+            try:
+                said = subprocess.check_output(
+                    [python, "-I", "-c", PROBE, BUILD],
+                    stdin=subprocess.DEVNULL,
+                    stderr=subprocess.DEVNULL,
+                    timeout=PROBE_TIMEOUT_S,
+                ).split()
+            except (OSError, subprocess.SubprocessError):
+                continue
+            if said[:1] == [version.encode()]:
+                yield python, said[1:] == [b"True"]
 
 
 def _check_is_no_link(folder: Path) -> None:

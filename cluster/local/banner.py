@@ -11,6 +11,7 @@ from cluster.gateway.page.faucet import load_faucet_key
 from cluster.gateway.page.playground import page_link
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
+from cluster.local.sizing.python_build import is_optimised
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.types import home_key, shard_of
 
@@ -52,6 +53,8 @@ def banner(
         yield f"history    {config.retention}; earlier blocks are pruned (--keep-blocks {config.keep_blocks})"
     where = f"in memory; until the end, the log is in {directory.logs}"
     yield f"data       {where if in_memory else directory.path}"
+    if not is_optimised():
+        yield "python     not an optimised (PGO) build, so the node is slower: see docs/reference/platforms.md"
     accounts = list(_accounts(balances, shard_count))
     if accounts:
         yield f"\n{'account':42}  {'private key':66}  shard   ether"

@@ -94,6 +94,9 @@ def make_project(root: Path) -> Project:
     (root / "scripts").mkdir()
     shutil.copy(environment.__file__, root / "scripts")
     (root / "scripts" / "constraints.txt").write_text("tiny==1\nabsent==1\n")
+    build = root / environment.BUILD.relative_to(environment.ROOT)
+    build.parent.mkdir(parents=True)
+    build.write_text("import os\ndef is_optimised(): return 'OPTIMISED' in os.environ")
     (root / "scripts" / "first.py").write_text(SCRIPT)
     publish(root, "tiny", 1)
     project = Project(root)
@@ -252,3 +255,27 @@ def test_an_unsupported_python_hands_over_to_one_on_the_path(project: Project) -
     assert not project.venv.exists()
     (path / f"python{environment.RUNNING}").symlink_to(PYTHON)
     assert project.run(PRETEND="3.99", PATH=str(path)).endswith("ran\n")
+
+
+def command_in(folder: Path, lines: str) -> Path:
+    """A shell script with the name of this Python."""
+    folder.mkdir()
+    path = folder / f"python{environment.RUNNING}"
+    path.write_text(f"#!/bin/sh\n{lines}\n")
+    path.chmod(0o755)
+    return path
+
+
+def test_an_optimised_python_that_works_is_preferred(project: Project, finished: Path) -> None:
+    commands = {
+        "plain": f'exec {PYTHON} "$@"',
+        "broken": "exit 127",
+        "of-an-environment": f'OPTIMISED=1 exec {finished}/bin/python "$@"',
+        "optimised": f'echo "$1" >> ran; OPTIMISED=1 exec {PYTHON} "$@"',
+    }
+    found = [command_in(project.root / name, lines) for name, lines in commands.items()]
+    path = ":".join(str(each.parent) for each in found)
+    first, *_, last = project.run(PATH=path).splitlines()
+    assert (first, last) == (f"Note: using {found[-1]}, which is an optimised build", "ran")
+    assert project.run(PATH=path) == "ran\n"
+    assert (project.root / "ran").read_text().split() == ["-I", "scripts/first.py"]
