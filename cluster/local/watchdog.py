@@ -211,8 +211,8 @@ async def _stop(process: asyncio.subprocess.Process) -> None:
     with contextlib.suppress(ProcessLookupError):
         process.terminate()
         try:
-            async with asyncio.timeout(STOP_TIMEOUT_MS / 1000):
-                await process.wait()
+            # In a task that has been cancelled, the asyncio.timeout of Python 3.11.2 raises no TimeoutError.
+            await asyncio.wait_for(process.wait(), STOP_TIMEOUT_MS / 1000)
         except TimeoutError:
             process.kill()
             await process.wait()
