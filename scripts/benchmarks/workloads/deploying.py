@@ -15,7 +15,6 @@ from quarkparsec.errors import Rejected
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 CREATION_GAS: Final = 6_500_000
-PLACEMENT: Final = Recipient((0x5150).to_bytes(RECIPIENT_BYTES))
 
 _Used = TypeVar("_Used")
 

@@ -10,7 +10,6 @@ from typing import Final
 from benchmarks.npm import bytecode_in, packed
 from benchmarks.workloads.deploying import (
     CREATION_GAS,
-    PLACEMENT,
     calldata,
     create,
     last_address,
@@ -25,6 +24,7 @@ from cluster.commands.loadtest.workload import (
     Workload,
     spread_senders,
 )
+from quarkparsec.chain.creation import PLACEMENT
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Recipient, ShardId, home_key
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field, replace
 
 from benchmarks.workloads.deploying import (
     CREATION_GAS,
-    PLACEMENT,
     assign,
     calldata,
     calls_of,
@@ -38,6 +37,7 @@ from cluster.commands.loadtest.workload import (
     Workload,
     chunks,
 )
+from quarkparsec.chain.creation import PLACEMENT
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Recipient, ShardId, home_key
 
