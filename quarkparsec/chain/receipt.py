@@ -81,6 +81,8 @@ class BlockReceipts(tuple[Receipt, ...]):
 
     def encode(self, gas_totals: Sequence[int] | None = None) -> list[bytes]:
         """The consensus encodings. `gas_totals` replace the cumulative gas, which counts only within the shard."""
+        if not self:  # the block of a shard that only lends or is paid
+            return []
         totals = self._totals if gas_totals is None else columns.scalars(gas_totals)
         blooms = columns.strings(self._column("bloom"))
         bodies = columns.lists(self._statuses, totals, blooms, self._logs)

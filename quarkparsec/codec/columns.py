@@ -6,10 +6,20 @@ a line of Python for each item. The results are those of `rlp`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from operator import add
+from typing import Final
 
 from quarkparsec.codec import rlp
+
+CACHED_NUMBERS_MAX: Final = 4_096
+"""Sizes and numbers whose encodings are kept, under 1 MB of each kind. The same ones occur in block after block."""
+
+_string_prefix, _list_prefix, _scalar = (
+    lru_cache(CACHED_NUMBERS_MAX)(encode)
+    for encode in (rlp.string_prefix, rlp.list_prefix, rlp.encode_scalar)
+)
 
 
 def strings(values: Sequence[bytes]) -> list[bytes]:
@@ -17,22 +27,15 @@ def strings(values: Sequence[bytes]) -> list[bytes]:
     sizes = list(map(len, values))
     if 1 in sizes:  # such a string may be its own encoding
         return list(map(rlp.encode_bytes, values))
-    return list(map(add, _each(rlp.string_prefix, sizes), values))
+    return list(map(add, map(_string_prefix, sizes), values))
 
 
 def scalars(values: Sequence[int]) -> list[bytes]:
     """The encodings of non-negative numbers."""
-    return _each(rlp.encode_scalar, values)
+    return list(map(_scalar, values))
 
 
 def lists(*columns: Iterable[bytes]) -> list[bytes]:
     """The encodings of lists. Each has one member of every column, and those are encoded already."""
     payloads = list(map(b"".join, zip(*columns, strict=False)))
-    return list(map(add, _each(rlp.list_prefix, list(map(len, payloads))), payloads))
-
-
-def _each(encode: Callable[[int], bytes], numbers: Sequence[int]) -> list[bytes]:
-    """Most columns have few distinct numbers, so each is encoded only once."""
-    distinct = dict.fromkeys(numbers)
-    encoded = dict(zip(distinct, map(encode, distinct), strict=True))
-    return list(map(encoded.__getitem__, numbers))
+    return list(map(add, map(_list_prefix, map(len, payloads)), payloads))

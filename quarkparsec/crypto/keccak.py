@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, Final
 
 from quarkparsec.libraries import OptionalLibrary
@@ -23,6 +24,11 @@ def keccak(data: bytes) -> Hash32:
     """The 32-byte Keccak-256 hash of `data`."""
     digest: Hash32 = keccak_256(data).digest()
     return digest
+
+
+def keccak_each(items: Iterable[bytes]) -> list[Hash32]:
+    """The hash of each item. A call of `keccak` for each would cost more."""
+    return [each.digest() for each in map(keccak_256, items)]
 
 
 EMPTY_HASH: Final = keccak(b"")

@@ -18,7 +18,7 @@ from itertools import repeat
 from typing import Final
 
 from quarkparsec.codec import columns, rlp
-from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak, keccak_each
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.trie.nodes import (
@@ -151,9 +151,9 @@ class _ListTrie:
             )
         if len(rest) == 1 and index:  # nearly all leaves: a branch has them without any path
             values = columns.strings([*map(items.__getitem__, range(index, index + stop - start))])
-            leaves = list(map(_refer_to, columns.lists(repeat(_NO_PATH), values)))
+            leaves = columns.lists(repeat(_NO_PATH), values)
             after = BRANCH_WIDTH - rest[0] - len(leaves)
-            return _reference(EMPTY * rest[0] + b"".join(leaves) + EMPTY * after)
+            return _reference(EMPTY * rest[0] + _refer_to_all(leaves) + EMPTY * after)
         return self.branch(start, stop, depth, lambda *child: self.hash(items, *child))
 
 
@@ -168,6 +168,13 @@ def _reference(members: bytes) -> Reference:
 
 def _refer_to(node: bytes) -> Reference:
     return node if len(node) <= INLINE_BYTES_MAX else hash_reference(keccak(node))
+
+
+def _refer_to_all(nodes: Sequence[bytes]) -> bytes:
+    """The references to nodes, one after the other."""
+    if min(map(len, nodes)) <= INLINE_BYTES_MAX:
+        return b"".join(map(_refer_to, nodes))
+    return rlp.string_prefix(32).join((b"", *keccak_each(nodes)))
 
 
 def _root(reference: Reference) -> Hash32:
