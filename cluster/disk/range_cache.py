@@ -7,6 +7,7 @@ scans would get slower with every test.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
@@ -32,11 +33,10 @@ class _Range:
         self.rows: Final = MemoryStore()
         self.taken_bytes = 0
 
-    def take(self, batch: Mapping[bytes, bytes | None]) -> None:
-        start, stop = self.start, self.stop
-        if own := {key: value for key, value in batch.items() if start <= key < stop}:
-            self.taken_bytes += sum([len(key) + len(value or b"") for key, value in own.items()])
-            self.rows.write(own, sync=False)
+    def take(self, own: Mapping[bytes, bytes | None]) -> None:
+        """Write rows that lie in this range."""
+        self.taken_bytes += sum(map(len, own)) + sum(map(len, filter(None, own.values())))
+        self.rows.write(own, sync=False)
 
 
 class RangeCache:
@@ -57,8 +57,10 @@ class RangeCache:
     def follow(self, batch: Mapping[bytes, bytes | None]) -> None:
         """The database has taken a write batch."""
         self._writes += 1
+        keys = sorted(batch) if self._ranges else []
         for each in list(self._ranges):
-            each.take(batch)
+            if own := keys[bisect_left(keys, each.start) : bisect_left(keys, each.stop)]:
+                each.take({key: batch[key] for key in own})
             if each.taken_bytes > RANGE_BYTES_MAX:
                 self._ranges.remove(each)
 

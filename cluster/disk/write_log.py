@@ -71,7 +71,7 @@ class WriteLog:
         sync_folder(self._folder)
 
     def _size_bytes(self) -> int:
-        return os.fstat(self._descriptor).st_size
+        return os.lseek(self._descriptor, 0, os.SEEK_END)  # cheaper than fstat
 
     def _note_synced(self, size_bytes: int) -> None:
         if sys.platform == "linux":

@@ -9,7 +9,7 @@ import asyncio
 import logging
 import math
 from collections.abc import Callable, Iterable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Final
 
@@ -55,6 +55,7 @@ class JournalFile:
         self._crashes = 0
         """The crashes in a row before this process."""
         self._has_failed = False
+        self._last_write: Future[None] | None = None
         self._saving: asyncio.Task[None] | None = None
 
     def load(self) -> list[Stranded]:
@@ -102,8 +103,8 @@ class JournalFile:
         async with self._turn:
             write = self._update(due_ms, self._crashes_if_killed())
             if write is not None:
-                loop = asyncio.get_running_loop()
-                await asyncio.shield(loop.run_in_executor(self._thread, self._write, write))
+                self._last_write = self._thread.submit(self._write, write)
+                await asyncio.shield(asyncio.wrap_future(self._last_write))
             return not self._has_failed
 
     def save_now(self) -> None:
@@ -127,7 +128,8 @@ class JournalFile:
         return self._crashes + 1 if now_ms() - self._began_ms < STEADY_MS else 0
 
     def _flush(self, due_ms: float, crashes: int) -> None:
-        self._thread.submit(lambda: None).result()  # the write under way may fail
+        if self._last_write is not None and not self._last_write.done():
+            wait((self._last_write,))  # it may fail
         if (write := self._update(due_ms, crashes)) is not None:
             self._write(write)
 
