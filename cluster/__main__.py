@@ -29,6 +29,7 @@ from cluster.exit_status import Removed
 from cluster.identity import Identity, load_identity
 from cluster.lifeline import end_with_parent
 from cluster.limits import THREAD_STACK_BYTES
+from cluster.local.sizing.huge_pages import use_huge_pages
 from cluster.logs import LogOptions, start_logging
 from cluster.migration.directory import migrate
 from cluster.open_files import allow_open_files
@@ -239,7 +240,11 @@ def _end(reason: str, status: int = exit_status.FAILED) -> NoReturn:
 
 
 async def _until_signal(identity: Identity, name: str, work: Work) -> None:
-    await work(identity, name, stop_signal())
+    merging = asyncio.create_task(use_huge_pages())
+    try:
+        await work(identity, name, stop_signal())
+    finally:
+        merging.cancel()
 
 
 if __name__ == "__main__":

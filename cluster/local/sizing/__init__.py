@@ -1,1 +1,6 @@
-"""How many processes a new cluster gets: `cores` counts what the machine allows, and `choice` divides it."""
+"""Fits a cluster to its machine.
+
+cores, choice  how many processes a new cluster gets
+python_build   whether the interpreter is an optimised one
+huge_pages     larger pages for each process's memory
+"""
