@@ -28,7 +28,7 @@ with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _
 
         _context = GLOBAL_CONTEXT.ctx
     else:
-        from btclib_secp256k1 import ffi, lib  # type: ignore[no-redef]
+        from btclib_secp256k1 import ffi, lib
         from btclib_secp256k1.context import ctx
 
         _context = ctx
