@@ -64,7 +64,7 @@ class Load(NamedTuple):
     prepare: Callable[[Node, int, int], Burst]
     """Sets a node up for bursts of a size, and for so many of them."""
     waits_for_blocks: bool = False
-    """Then anvil is left out, since its block time is all that would be measured."""
+    """Whether each request does. That leaves anvil out, since only its block time would be measured."""
 
 
 def chosen_loads(

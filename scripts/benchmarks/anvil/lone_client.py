@@ -31,7 +31,7 @@ SEND_AND_WAIT: Final = "eth_sendRawTransactionSync"
 async def send_singly(
     client: RpcClient, node: Node, streams: Sequence[Stream], method: str, clients: int
 ) -> Served:
-    """So many clients share the senders, and each waits for every answer. Raises Rejected unless all succeed."""
+    """Divide the senders among clients that wait for every answer. Raises Rejected unless all succeed."""
     taken_ms: list[float] = []
 
     async def send(own: Sequence[Signed]) -> None:

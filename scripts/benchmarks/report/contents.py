@@ -6,8 +6,8 @@ from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
 ROUNDS: Final = 3
-LAST_RELEASE: Final = "edd686be"
-"""The commit of 0.3.0."""
+LAST_RELEASE: Final = "cecdfec9"
+"""The commit of 0.4.0."""
 
 
 class PagePart(NamedTuple):
@@ -32,10 +32,11 @@ class Source(NamedTuple):
 
 MAIN: Final = {
     "against-anvil": Source(
-        f"--baseline {LAST_RELEASE} --transactions 15000 --questions 5000 --uses 2000",
-        {"throughput": PagePart()},
+        f"--baseline {LAST_RELEASE} --rounds 4",
+        {"throughput": PagePart(("CPU", "rates", "time"))},
         runs=1,
     ),
+    "routers": Source("--transactions 1920", {"routers": PagePart()}, runs=1),
     "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),
     "development": Source("--rounds 3 --steps 100", {"development": PagePart()}, runs=1),
     "scale": Source(

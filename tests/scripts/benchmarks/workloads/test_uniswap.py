@@ -7,9 +7,12 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from benchmarks.bursts import Bursts
 from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.workloads import deploying
 from benchmarks.workloads.applications import APPLICATIONS
+from benchmarks.workloads.safes import Safes
+from benchmarks.workloads.separate_pairs import SeparatePairs
 
 from cluster.commands.loadtest.workload import Action
 from quarkparsec.errors import Rejected
@@ -37,6 +40,24 @@ def test_every_swap_succeeds_with_contracts_on_so_many_shards(
     used = {swap["to"], *(log["address"] for log in swap["logs"])}
     assert len(used) == 4
     assert len({local.call("qp_getAddress", each)["shardId"] for each in used}) == shards
+
+
+@pytest.mark.parametrize(
+    ("workload", "shards"),
+    [(SeparatePairs(pairs=4), 1), (SeparatePairs(pairs=4, scattered=True), 2), (Safes(), 1)],
+    ids=["pairs", "scattered", "safes"],
+)
+def test_a_factorys_children_live_with_their_users(local, workload, shards) -> None:
+    bursts = Bursts(local, workload, 4, senders=4)
+    first = local.head()
+    bursts.send(4)
+    blocks = range(first + 1, local.head() + 1)
+    receipts = [each for n in blocks for each in local.call("eth_getBlockReceipts", hex(n))]
+    assert len(receipts) == 4
+    for receipt in receipts:
+        used = {receipt["from"], *(log["address"] for log in receipt["logs"])}
+        assert len(used) > 1
+        assert len({local.call("qp_getAddress", each)["shardId"] for each in used}) == shards
 
 
 def test_a_router_that_has_followed_its_factory_is_noticed(
