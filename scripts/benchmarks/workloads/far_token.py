@@ -1,4 +1,4 @@
-"""Payments with a token on the first shard, from senders on the last. No two senders touch the same slot.
+"""Payments with a token on the first shard, from senders on the last. No two senders touch the same slot of it.
 
 If they call the token, its shard executes the calls. If they call a forwarder on their own shard, that shard
 executes them, and the token's shard only locks, lends, takes back, hashes and writes the slots. The second way shows
@@ -31,9 +31,11 @@ PAYEES: Final = 10
 """The payees of each sender. Together they are about as many as other loads have on two shards."""
 
 _FORWARD: Final = assemble(
-    "68 0 0 CALLDATACOPY 0 0 68 0 0 68 CALLDATALOAD GAS CALL ISZERO 0 JUMPI"
+    "PUSH0 SLOAD 1 ADD PUSH0 SSTORE "
+    "68 PUSH0 PUSH0 CALLDATACOPY PUSH0 PUSH0 68 PUSH0 PUSH0 68 CALLDATALOAD GAS CALL ISZERO 0 JUMPI"
 )
-"""Passes a transfer on to the token whose address follows it. If that fails, so does the jump."""
+"""Passes a transfer on to the token whose address follows it. If that fails, so does the jump. It counts its
+calls, since they would run in the token's shard if they wrote only there."""
 
 FORWARDER: Final = Contract(
     assemble(f"0x{_FORWARD.hex()} 0 MSTORE {len(_FORWARD)} {32 - len(_FORWARD)} RETURN"),
