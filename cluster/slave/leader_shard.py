@@ -42,6 +42,7 @@ from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
+from quarkparsec.wire.queries import QueryRequest, Response
 
 
 class Siblings(Protocol):
@@ -191,6 +192,9 @@ class LeaderShard(OpenShard):
         """Begin to apply the root blocks of which only the slave has heard."""
         if self.complete_until > self.epoch:
             self.driver.step(self._siblings.head_log.commit_for(self.machine))
+
+    def answer_at_once(self, asked: QueryRequest) -> Response | None:
+        return None if self.complete_until > self.epoch else super().answer_at_once(asked)
 
     async def reached(self, epoch: int) -> None:
         epoch = max(epoch, self.complete_until)

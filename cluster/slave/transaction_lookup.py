@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable, Iterable, Iterator
 from contextlib import aclosing
-from itertools import islice
 from typing import Final
 
 from cluster.slave.leader_shard import LeaderShard
@@ -23,9 +22,6 @@ from quarkparsec.wire.queries import (
     TransactionResponse,
 )
 
-GUESSES_MAX: Final = 4
-"""Shards that are searched besides the likely ones. After that, the gateway asks all slaves about all shards."""
-
 
 class TransactionLookup:
     """A slave's part in a gateway's search (quarkparsec/gateway/search.py)."""
@@ -35,7 +31,11 @@ class TransactionLookup:
 
     async def find(self, request: FindTransaction) -> TransactionResponse:
         """The transaction, in a block or in a pool. Raises Elsewhere, Unavailable."""
-        return TransactionResponse(*await self._search(WHERE, _find, request))
+        result = await self._search(WHERE, _find, request)
+        for shard in filter(None, map(self._registry.led.get, request.likely)):
+            if (key := shard.machine.routes.taken.get(Hash32(request.hash))) is not None:
+                return TransactionResponse(*result, routed_to=key)
+        return TransactionResponse(*result)
 
     async def find_status(self, request: FindStatus) -> StatusResponse:
         """How far the transaction has come. Raises Elsewhere, Unavailable."""
@@ -51,7 +51,8 @@ class TransactionLookup:
         epoch, version, heads = Epoch(request.epoch), self._registry.version, list[Epoch]()
         found: Sought | None = None
         likely = request.likely if isinstance(request, FindTransaction) else ()
-        order = self._guesses(likely) if likely else self._in_order()
+        led = [each for each in dict.fromkeys(likely) if each in self._registry.led]
+        order = led if likely else self._in_order()
         async with aclosing(self._ready(order, epoch)) as shards:
             async for shard in shards:
                 with shard.in_use():
@@ -88,11 +89,6 @@ class TransactionLookup:
                 yield shard
         if away is not None:
             raise away
-
-    def _guesses(self, likely: Iterable[ShardId]) -> list[ShardId]:
-        """The likely shards, then those that had the latest transactions: a call may have run in one of them."""
-        latest = islice(reversed(self._registry.active), GUESSES_MAX)
-        return [each for each in dict.fromkeys((*likely, *latest)) if each in self._registry.led]
 
     def _in_order(self) -> Iterator[ShardId]:
         """All shards. Clients mostly ask for new transactions, so the shards that had the latest come first.

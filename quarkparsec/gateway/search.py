@@ -5,7 +5,8 @@
                                               └──────────────────────── Begin ────────────────────┘
 
 A transaction waits in its sender's shard, and ends in a block of that shard or of the one that executed it. The
-gateway that admitted it knows both, and asks their slaves first. Then it asks all slaves, by these rules:
+gateway that admitted it knows both, and asks their slaves first. If the call has taken a route, its sender's shard
+says where to. Then the gateway asks all slaves, by these rules:
 
 1. Shards don't commit an epoch at the same instant. So a transaction may have left one shard's pool before the other
    shard shows its block. That block is no later than the last one that the first shard has applied. So if no slave
@@ -200,11 +201,18 @@ class Search(Generic[Sought]):
         """Process the answer of a likely slave. If it is away, the next one may have the transaction."""
         if not isinstance(outcome, QuarkparsecError):
             self._best = self._query.best((self._best, outcome.found))
+            if isinstance(outcome, TransactionResponse) and outcome.routed_to is not None:
+                self._follow_route(shard_of(outcome.routed_to, self._topology.shard_count))
         elif not isinstance(outcome, Unavailable):
             return SearchFailed(outcome)
         if self._best is not None and self._query.is_final(self._best):
             return Found(self._best)
         return self._ask_next()
+
+    def _follow_route(self, shard_id: ShardId) -> None:
+        if shard_id not in self._shards:
+            self._shards = shard_id, *self._shards
+            self._likely.insert(0, self._topology.holder(shard_id))
 
     def _hear(
         self, outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]

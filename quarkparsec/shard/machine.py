@@ -112,6 +112,7 @@ class ShardMachine:
         self._chain: Final = ShardChain(genesis, store, shard_state)
         self.pool: Final = Pool(rules_of(genesis, self.root_head.rules))
         self.shard_state: Final = self._chain.state
+        self.routes: Final = self._chain.hints.routes
         self.blocks: Final = self._chain.blocks
         self._term = 0
         self._round = _NO_ROUND

@@ -99,7 +99,7 @@ class ShardChain:
             self.blocks.next_rules(),
         )
         """The last root block that has been applied here. Its epoch is 0 until the master has named one."""
-        self._hints: Final = Hints()
+        self.hints: Final = Hints()
         self._genesis: Final = genesis
         self._store: Final = store
 
@@ -115,7 +115,7 @@ class ShardChain:
         is_divided = event.shard_count == self.state.shard_count
         invariant(follows and is_divided, "an epoch follows the root chain's head")
         opening = open_block(self._genesis, self.block_hash, event, self.blocks.root_hash)
-        return begin_round(event, opening, self.state, pool, self._hints)
+        return begin_round(event, opening, self.state, pool, self.hints)
 
     def journal(self) -> Journal:
         """The accounts as the next block finds them."""

@@ -239,6 +239,8 @@ class TransactionResponse(BusMessage, frozen=True, tag="TransactionAnswer"):
     """The last root block that any of its shards had applied."""
     topology: int
     """The version of the topology that the slave knew."""
+    routed_to: ShardKey | None = None
+    """Where one of the likely shards has sent the transaction, if it has taken a route."""
 
 
 class FindStatus(BusMessage, frozen=True):

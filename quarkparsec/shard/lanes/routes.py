@@ -22,12 +22,15 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import is_variable
-from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, ShardKey, Slot, shard_of
+from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardId, ShardKey, Slot, shard_of
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.lanes import ROUTE_OFFSETS_MAX, Route
 
 ROUTES_MAX: Final = 32_768
 """The routes that a shard remembers. Each takes about 200 bytes."""
+
+TAKEN_MAX: Final = 16_384
+"""The routed calls whose destination a shard remembers: those of several seconds at its full speed."""
 
 LAYOUTS_MAX: Final = 1_024
 """Pairs of a function and a length of data for which a shard remembers where the written contracts are named."""
@@ -48,6 +51,8 @@ class Routes:
     def __init__(self) -> None:
         self._offsets: Final[Cache[bytes, tuple[int, ...]]] = Cache(LAYOUTS_MAX)
         self._keys: Final[Cache[bytes, ShardKey]] = Cache(ROUTES_MAX)
+        self.taken: Final[Cache[Hash32, ShardKey]] = Cache(TAKEN_MAX)
+        """Where the latest routed calls were sent. Without that, each search for a receipt would ask all slaves."""
 
     def key_of(self, call: Transaction) -> ShardKey | None:
         """The key under which similar calls should have run; None if nothing is known."""

@@ -55,6 +55,13 @@ def test_a_call_runs_at_its_market_once_any_sender_of_its_shard_has_traded_there
     assert [shards.slot(each, 0) for each in MARKETS] == [0, 3, 0, 2]
 
 
+def test_the_shard_of_a_sender_knows_where_the_receipt_of_a_routed_call_is():
+    shards = exchange()
+    trade(shards, ALICE, 3)
+    shards.run(call := order(shards, ALICE, MARKETS[3]))
+    assert shards.hints[2].routes.taken.get(call.hash) == home_key(MARKETS[3])
+
+
 def test_a_market_that_the_data_does_not_name_is_remembered_by_sender():
     by_number = assemble(f"0 0 0 0 0 0x{MARKETS[0].hex()} 0 CALLDATALOAD ADD GAS CALL")
     shards = exchange(more={ENTRANCE: by_number})

@@ -184,6 +184,8 @@ class Submitter:
         is_turn: bool = False,
     ) -> Outgoing:
         item = Submit(next(self._numbers), tuple(map(self._submitted, candidates)), is_turn)
+        routed = [each for each in candidates if each.usual_key is not None]
+        self._routes.taken.put_all({each.transaction.hash: each.frame_key for each in routed})
         self._sent[destination] = _Sent(item, candidates, now_ms)
         return destination, item
 
