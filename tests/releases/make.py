@@ -3,8 +3,8 @@ answers.
 
     PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
 
-The chain has blocks whose shards interleave, calls with several transactions, spread contracts, a split, and changes
-of rules, also one to come.
+The chain has blocks whose shards interleave, calls with several transactions, routed calls, spread contracts, a
+split, and changes of rules, also one to come.
 """
 
 import json
@@ -58,6 +58,7 @@ def live(cluster):
         load.send(TRANSACTIONS, delegations=True)
         load.settle()
         operator.wait_until_swept()
+    load.interleave_swaps()
     operator.request("admin_changeRules", LISTS)
     for shard in range(4):
         pay(JsonRpc(cluster.url), rich(), somebody("paid under lists", shard).address, 1)
