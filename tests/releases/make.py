@@ -25,7 +25,7 @@ from tests.releases.stored import FOLDER
 from tests.releases.test_reopen import script
 
 PORT = 19_460
-"""The ports between the processes follow from it, and are stored. No other test or stored chain uses those."""
+"""The ports between the processes follow from it, and are stored."""
 TRANSACTIONS = 30
 HOLDING = {"fork": "osaka", "gasLimit": hex(20_000_000), "coinbase": "0x" + "c5" * 20}
 UPCOMING = {"gasLimit": hex(25_000_000), "coinbase": "0x" + "c6" * 20}

@@ -28,6 +28,9 @@ The archives, each with its data format and its contents:
     cecdfec-backup    7   a backup of that chain
     cecdfec-pruned    7   such a chain after pruning
     cecdfec-dev       7   such a development chain, with a snapshot
+    c8c384f           8   like `ef427d0`, with revision 2 of the rules: routed calls, and references to their code
+    c8c384f-backup    8   a backup of that chain
+    c8c384f-dev       8   like `ffb7593-dev`, with revision 2 of the rules
 """
 
 import json
