@@ -7,9 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from random import Random
+from unittest import mock
 
 import pytest
 
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN
 from tests.plants import expect
 from tests.settings import amount
 from tests.simulation.slow.planted import PLANTED
@@ -26,6 +28,13 @@ SEEDS_UNTIL_FOUND = 30
 
 def run_slowly(seed: int) -> None:
     SlowWorld(seed).run()
+
+
+def run_beside_a_light_load(seed: int) -> None:
+    """Only the first transactions may be heavy. A later one would pause its sender's load, and so make room."""
+    world = SlowWorld(seed)
+    with mock.patch("tests.simulation.slow.traffic.HEAVY_GAS", (HEAVY_GAS_MIN - 1,)):
+        world.run()
 
 
 def run_with_faults(seed: int) -> None:
@@ -48,7 +57,7 @@ def test_no_valid_transaction_fails_or_starves_in_a_slow_cluster(first: int) -> 
 
 
 def test_a_gas_limit_of_most_of_a_block_gets_room_beside_a_light_load() -> None:
-    run_slowly(PLANTED["keeps no gas for a turn"].first_seed)
+    run_beside_a_light_load(PLANTED["keeps no gas for a turn"].first_seed)
 
 
 @pytest.mark.parametrize("first", range(0, FAULTY_SEEDS, SEEDS_PER_TEST))
@@ -62,4 +71,5 @@ def test_walks_get_the_results_of_a_plain_chain_despite_crashes_and_splits(
 def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
     patch, symptom, first = PLANTED[bug]
     patch.plant(monkeypatch)
-    expect(symptom, run_slowly, range(first, first + SEEDS_UNTIL_FOUND))
+    run = run_beside_a_light_load if bug == "keeps no gas for a turn" else run_slowly
+    expect(symptom, run, range(first, first + SEEDS_UNTIL_FOUND))

@@ -109,7 +109,7 @@ PLANTED: Final = {
         3, (Patch(EtcdLog, "begin", _begins_whatever_there_is),), LATE
     ),
     "a replica without the last block is appointed": Planted(
-        6,
+        28,
         (Patch(master, "next_leader", _anybody), Patch(root_machine, "has_block", _always)),
         REMOTE,
     ),

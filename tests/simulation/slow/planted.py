@@ -47,5 +47,5 @@ PLANTED: Final = {
         Patch(submitter, "SETBACKS_MAX", 0), Symptom("a valid transaction is dropped")
     ),
     "gives no turns": Planted(Patch(Pace, "_next_turn", lambda *_: None), STARVES, 2),
-    "keeps no gas for a turn": Planted(Patch(Pace, "slow_work", _keeps_no_gas), STARVES, 7),
+    "keeps no gas for a turn": Planted(Patch(Pace, "slow_work", _keeps_no_gas), STARVES, 178),
 }
