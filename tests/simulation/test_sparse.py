@@ -18,9 +18,7 @@ def run(seed, machines, faults=None):
     random = Random(seed)
     drawn = draw_traffic(random, ("far", "call", "relay", "spawn", "create"), Splits(4, 1))
     to_send = dict(random.sample(list(drawn.to_send.items()), 2))
-    world = World(seed, machines, faults, Traffic(drawn.groups, to_send))
-    world._has_walks = True  # with late messages, ordinary calls get turns, and may outlast them
-    return world.run()
+    return World(seed, machines, faults, Traffic(drawn.groups, to_send)).run()
 
 
 @pytest.mark.parametrize("first", range(0, 4 * SEEDS_PER_TEST, SEEDS_PER_TEST))

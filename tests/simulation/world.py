@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 from hashlib import blake2b
 from heapq import heappop, heappush
 from random import Random
@@ -162,6 +162,11 @@ class World:
         self._clock: Final = WallClock(self, Random(f"clock {seed}"))
         self._lookups: Final = Lookups(self, Random(f"lookups {seed}"))
         self._safety_events = SAFETY_EVENTS * (1 + traffic.splits)
+
+    @cached_property
+    def _with_turn(self) -> set[bytes]:
+        """The blocks of shards that had a turn. Late messages can leave it no time for its last calls."""
+        return set()
 
     def _build(self, traffic: Traffic) -> None:
         genesis, machines = self.genesis, self._machines
@@ -322,7 +327,8 @@ class World:
             self.checker.shard_announced(self._shard_id(process), effect.block)
             # A turn would hide every bug that keeps batches from finding what a transaction needs.
             has_missed = effect.tickets and effect.tickets.endings.get(TicketEnding.NEEDS_TURN)
-            require(self._has_walks or not has_missed, "an ordinary transaction needs a turn")
+            may_miss = self._has_walks or effect.block.hash in self._with_turn
+            require(may_miss or not has_missed, "an ordinary transaction needs a turn")
         elif isinstance(effect, root_states.Excluded):
             require(not self._is_calm, f"a shard that is there is left out: {effect.reason}")
         elif isinstance(effect, shard_events.SplitDatabase):
@@ -337,6 +343,8 @@ class World:
             return
         if isinstance(machine.state, Storing | InDoubt):
             self.checker.shard_sealed(machine.state)
+            if machine.state.open_round.draft.has_turn:
+                self._with_turn.add(machine.state.built.hash)
         if machine.root_head.epoch == 0 or isinstance(machine.state, Splitting | Settling):
             return
         shard_id = self._shard_id(process)
