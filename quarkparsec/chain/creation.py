@@ -47,14 +47,13 @@ KEY_CHOICES: Final[tuple[KeyChoice, ...]] = ("random", "recipient", "network")
 def requested_key(transaction: Transaction) -> ShardKey | None:
     """The key that a transaction's access list asks for its new contracts; None if it doesn't name PLACEMENT.
 
-    That is the end of the entry's first storage key, so an address there stands for its home key. Without a storage
-    key it is the end of the transaction's hash, which divides contracts evenly among the shards.
+    That is the end of the entry's storage key, so an address there stands for its home key. Of several, the lowest
+    counts, because tools sort and merge such lists. Without any, it is the end of the transaction's hash, which
+    divides contracts evenly among the shards.
     """
-    for recipient, slots in transaction.access_list:
-        if recipient == PLACEMENT:
-            word = slots[0] if slots else transaction.hash
-            return ShardKey(int.from_bytes(word[-SHARD_KEY_BYTES:], "big"))
-    return None
+    entries = [slots for recipient, slots in transaction.access_list if recipient == PLACEMENT]
+    word = min([slot for slots in entries for slot in slots], default=transaction.hash)
+    return ShardKey(int.from_bytes(word[-SHARD_KEY_BYTES:], "big")) if entries else None
 
 
 def random_key(entropy: bytes) -> ShardKey:

@@ -177,6 +177,14 @@ def test_a_factory_gives_its_child_the_requested_key(word, key, is_known):
     assert (shards.contracts[child], shards.balance(child, key % 4)) == (key, 6)
 
 
+@pytest.mark.parametrize("keys", [(7, 5), (5, 7)])
+def test_sorting_an_access_list_does_not_change_the_requested_key(keys):
+    shards = exchange()
+    request = {"listed": (PLACEMENT,), "slots": tuple(map(words, keys))}
+    shard_that_runs(shards, order(shards, ALICE, 1, to=MAKER, **request))
+    assert shards.contracts[create2_address(MAKER, 1, CHILD)] == 5
+
+
 def test_a_request_without_a_key_divides_the_children_among_all_shards():
     shards = exchange()
     for salt in range(20):
