@@ -154,8 +154,9 @@ def _unchecked(auditor: Auditor) -> Iterator[str]:
         yield f"the blocks before {auditor.first_kept:,} are pruned, so the audit began there"
     if (epochs := auditor.unreplayable) and auditor.first_kept:
         yield (
-            f"the states before block {epochs[-1]:,} are no longer kept; the hashes and roots of blocks "
-            f"{epochs[0]:,} to {epochs[-1]:,} were checked, but they were not run again"
+            f"the states before block {epochs[-1]:,} are no longer kept, or a split has divided them; "
+            f"the hashes and roots of blocks {epochs[0]:,} to {epochs[-1]:,} were checked, "
+            "but they were not run again"
         )
     elif epochs:
         yield (
