@@ -18,7 +18,7 @@ ONLY_LINUX: Final = re.compile(
 
 
 def test_only_modules_with_another_way_have_a_call_of_linux() -> None:
-    """The lifeline's other way is tested in tests/cluster/test_lifeline.py, and the rest below."""
+    """The other ways of the lifeline and of huge pages are tested beside their modules, and the rest below."""
     found = {
         (path.name, call[0])
         for path in (ROOT / "cluster").rglob("*.py")
@@ -28,6 +28,8 @@ def test_only_modules_with_another_way_have_a_call_of_linux() -> None:
         ("lifeline.py", "prctl"),
         ("cores.py", "sched_getaffinity"),
         ("cores.py", '"/proc/'),
+        ("huge_pages.py", '"/proc/'),
+        ("huge_pages.py", '"/sys/'),
         ("shared_port.py", "memfd_create"),
     }
 
