@@ -14,7 +14,7 @@ from quarkparsec.state.stored import decode_account, decode_word, read_code, rea
 from quarkparsec.state.tables import ACCOUNT, STORAGE, storage_prefix
 from quarkparsec.state.visibility import is_contract
 from quarkparsec.store import Reader
-from quarkparsec.types import RECIPIENT_BYTES, Epoch, Recipient, ShardId, Slot, home_key
+from quarkparsec.types import RECIPIENT_BYTES, Epoch, Recipient, ShardId, ShardKey, Slot, home_key
 
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
@@ -37,16 +37,16 @@ class AllAccounts:
     def __init__(self, shards: Mapping[ShardId, Reader], epoch: Epoch) -> None:
         self._shards: Final = shards
         self._epoch: Final = epoch
-        self._at_home: Final[set[Recipient]] = set()
-        """Contracts without code that live away from their homes. Only the home knows that they are contracts."""
+        self._at_home: Final[dict[Recipient, ShardKey]] = {}
+        """The keys of contracts without code. Only their homes know that they are contracts."""
         self.spread_prefixes: Final[set[bytes]] = set()
         """For each spread contract, how the addresses of its parts begin."""
         for reader in shards.values():
             place = read_place(reader)
             for recipient, account in self._entries(reader):
-                is_away = place.owns(home_key(recipient)) and not place.owns(account.shard_key)
-                if is_away and not account.has_code:
-                    self._at_home.add(recipient)
+                home = home_key(recipient)
+                if place.owns(home) and account.shard_key != home and not account.has_code:
+                    self._at_home[recipient] = account.shard_key
                 if account.spread is Spread.STORAGE:
                     self.spread_prefixes.add(prefix_of(recipient))
 
@@ -86,7 +86,7 @@ class AllAccounts:
         )
 
     def _is_main(self, reader: Reader, recipient: Recipient, account: Account) -> bool:
-        is_home = account.shard_key == home_key(recipient) or recipient in self._at_home
+        is_home = account.shard_key == self._at_home.get(recipient, home_key(recipient))
         return is_home or is_contract(account, partial(read_code, reader))
 
     def _entries(self, reader: Reader) -> Iterator[tuple[Recipient, Account]]:
