@@ -41,7 +41,7 @@ class Safes(Workload):
     """Each sender owns a Safe, and has it pay accounts of the sender's shard. All Safes run one contract's code."""
 
     anywhere: bool = False
-    """Whether a Safe asks for the home of its own address, and not for its owner's."""
+    """Whether a Safe gets its key from the hash of its creation, and not from its owner's home."""
     safe_of: Mapping[Recipient, Recipient] = field(default_factory=dict)
     """The Safe of each owner, after the set-up."""
 
