@@ -37,6 +37,8 @@ Nonce = NewType("Nonce", int)
 
 RECIPIENT_BYTES = 20
 SLOT_BYTES = 32
+SELECTOR_BYTES = 4
+"""A selector is the beginning of a call's data, and names the function."""
 WORD_MAX = 2**256 - 1
 SHARD_KEY_BYTES = 4
 ADDRESS_BYTES = RECIPIENT_BYTES + SHARD_KEY_BYTES

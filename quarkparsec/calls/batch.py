@@ -14,7 +14,6 @@ from __future__ import annotations
 import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from typing import Final
 
 from quarkparsec.calls.execution import TIMED_OUT, Scene, to_answer
 from quarkparsec.calls.remote_reader import RemoteReader
@@ -24,11 +23,9 @@ from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.call import CallResult
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.prediction import Predictor, predictor
-from quarkparsec.types import Epoch
+from quarkparsec.types import SELECTOR_BYTES, Epoch
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.queries import CallResponse, CallResponses, ReadOnlyCall
-
-SELECTOR_BYTES: Final = 4
 
 
 def run_calls(

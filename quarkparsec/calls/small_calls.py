@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from quarkparsec.cache import Cache
-from quarkparsec.calls.batch import SELECTOR_BYTES, run_calls
+from quarkparsec.calls.batch import run_calls
 from quarkparsec.calls.execution import Scene
 from quarkparsec.calls.gas_budget import OverBudget, on_budget
 from quarkparsec.calls.messages import ChainParameters
@@ -24,7 +24,7 @@ from quarkparsec.queries.table import read_response
 from quarkparsec.shard.blocks.rows import ROOT
 from quarkparsec.state.tables import CODE, HEAD_KEY, OLDEST_KEY, PLACE_KEY
 from quarkparsec.store import MemoryStore, Reader
-from quarkparsec.types import Recipient
+from quarkparsec.types import SELECTOR_BYTES, Recipient
 from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import CallResponse, CallResponses, QueryRequest, ReadOnlyCall
 

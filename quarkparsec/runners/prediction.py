@@ -17,9 +17,8 @@ from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.chain.rows import row_account
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.types import RECIPIENT_BYTES, Recipient
+from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, Recipient
 
-_SELECTOR_BYTES: Final = 4
 _ARGUMENTS_MAX: Final = 16
 _MAPPING_DEPTH_MAX: Final = 3
 _STRUCT_WORDS: Final = 8
@@ -140,7 +139,7 @@ class _Finder:
 
 
 def _words(call: Called) -> _Words:
-    data = call.data[_SELECTOR_BYTES : _SELECTOR_BYTES + 32 * _ARGUMENTS_MAX]
+    data = call.data[SELECTOR_BYTES : SELECTOR_BYTES + 32 * _ARGUMENTS_MAX]
     words = [_padded(call.sender)]
     for start in range(0, len(data), 32):
         words.append(data[start : start + 32].ljust(32, b"\0"))

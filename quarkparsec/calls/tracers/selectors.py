@@ -9,9 +9,9 @@ from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.codec.quantities import data
 from quarkparsec.runners.evm.watched import CALLS, CallBegun
 from quarkparsec.runners.evm.world import World
+from quarkparsec.types import SELECTOR_BYTES
 from quarkparsec.wire.traces import TraceOptions
 
-_SELECTOR_BYTES: Final = 4
 _CALLS: Final = frozenset(CALLS.values())
 
 
@@ -23,9 +23,9 @@ class Selectors(Tracer):
         self._counts: Final = Counter[str]()
 
     def begin(self, call: CallBegun, world: World) -> None:
-        size = len(call.data) - _SELECTOR_BYTES
+        size = len(call.data) - SELECTOR_BYTES
         if size >= 0 and call.kind in _CALLS and call.to not in world.rules.precompiles:
-            self._counts[f"{data(call.data[:_SELECTOR_BYTES])}-{size}"] += 1
+            self._counts[f"{data(call.data[:SELECTOR_BYTES])}-{size}"] += 1
 
     def result(self, traced: Traced) -> Any:
         return dict(self._counts)

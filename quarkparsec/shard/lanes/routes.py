@@ -22,7 +22,16 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import is_variable
-from quarkparsec.types import RECIPIENT_BYTES, Hash32, Recipient, ShardId, ShardKey, Slot, shard_of
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    SELECTOR_BYTES,
+    Hash32,
+    Recipient,
+    ShardId,
+    ShardKey,
+    Slot,
+    shard_of,
+)
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.lanes import ROUTE_OFFSETS_MAX, Route
 
@@ -41,8 +50,6 @@ callers write the same variable, so shards that borrowed it would wait for each 
 
 LEFT_BEHIND_MAX: Final = 32
 """A call stays in its usual shard if it uses this many more slots there. Elsewhere it would have to borrow them."""
-
-_SELECTOR_BYTES: Final = 4
 
 
 class Routes:
@@ -84,7 +91,7 @@ class Routes:
 
 def function_of(call: Transaction) -> bytes:
     """The contract and the selector."""
-    return (call.to or b"") + call.data[:_SELECTOR_BYTES]
+    return (call.to or b"") + call.data[:SELECTOR_BYTES]
 
 
 def _layout_of(call: Transaction) -> bytes:
