@@ -55,7 +55,10 @@ SHARED_CALLS: Final = 1
 RUNS_ANYWHERE: Final = 2
 """The revision from which a call may run in any shard, and a shard keeps references to the code that it borrows."""
 
-LATEST_REVISION: Final = RUNS_ANYWHERE
+FEE_RULES: Final = 3
+"""The revision from which a chain can have rules for its base fee, and a deny-list."""
+
+LATEST_REVISION: Final = FEE_RULES
 """The revision to which this release takes a chain."""
 
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))

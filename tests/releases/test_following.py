@@ -46,7 +46,7 @@ def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_up
             pay_at(producer, 2)
             last = catch_up(new, producer)
             rise = int(new.rpc("qp_getRules", hex(last))["since"], 16)
-            assert [revision_of(new, each) for each in (rise - 1, rise)] == [REVISIONS[release], 2]
+            assert [revision_of(new, each) for each in (rise - 1, rise)] == [REVISIONS[release], 3]
             with cluster_in(
                 tmp_path, "old", *following, "--follow", new.url, installed=old
             ) as follower:
@@ -57,7 +57,7 @@ def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_up
 
 
 def check_that_it_stops_before(rise, follower):
-    words = f"from block {rise} on, the chain goes on with revision 2"
+    words = f"from block {rise} on, the chain goes on with revision 3"
 
     def has_stopped():
         return words in (network_of(follower)["trouble"] or "") and head_of(follower) == rise - 1

@@ -56,8 +56,8 @@ def change(driven, wanted):
 
 def test_a_new_chain_begins_with_true_blocks_of_the_latest_revision():
     driven = joined()
-    assert driven.store.get(FORMAT_ROW) == b"8"
-    assert block(driven).rules == GENESIS.rules._replace(since=1, history_since=1, revision=2)
+    assert driven.store.get(FORMAT_ROW) == b"9"
+    assert block(driven).rules == GENESIS.rules._replace(since=1, history_since=1, revision=3)
 
 
 def test_a_chain_of_revision_0_rises_with_the_first_epoch_after_the_upgrade():
@@ -68,9 +68,9 @@ def test_a_chain_of_revision_0_rises_with_the_first_epoch_after_the_upgrade():
     open_orders(driven)
     driven.give(AllUpgraded())
     changed = block(driven).rules  # the first block with new rules brings a mark of its own
-    assert (changed.since, changed.revision, driven.store.get(FORMAT_ROW)) == (3, 0, b"8")
+    assert (changed.since, changed.revision, driven.store.get(FORMAT_ROW)) == (3, 0, b"9")
     driven = joined(driven.store)
-    assert block(driven).rules == block(driven).rules == changed._replace(since=4, revision=2)
+    assert block(driven).rules == block(driven).rules == changed._replace(since=4, revision=3)
 
 
 def test_an_older_chain_switches_with_the_first_epoch_after_the_upgrade():
@@ -84,7 +84,7 @@ def test_an_older_chain_switches_with_the_first_epoch_after_the_upgrade():
         change(driven, MORE_GAS)
     assert block(driven).rules is None
     first = block(joined(driven.store)).rules
-    assert (first.since, first.revision) == (3, 2)
+    assert (first.since, first.revision) == (3, 3)
 
 
 def test_a_change_opens_an_epoch_and_holds_from_the_next_one():

@@ -186,7 +186,7 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
     }
     assert door.request("qp_getRules", "0x2") == old
     upcoming = [{"atBlock": "0x4", "gasLimit": hex(2**25)}]
-    true = old | {"trueBlocks": True, "revision": "0x2"}
+    true = old | {"trueBlocks": True, "revision": "0x3"}
     assert door.request("qp_getRules") == true | {"since": "0x3", "upcoming": upcoming}
     assert door.request("qp_getRules", "pending") == true | {
         "since": "0x4",
