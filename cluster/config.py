@@ -34,6 +34,7 @@ from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.proxies import parse_proxies
 from quarkparsec.migration.files import current_config
+from quarkparsec.operator_limits import Limits, Written, read_limits
 from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import Recipient
@@ -201,6 +202,14 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The URLs of the clusters that this one follows."""
     trust: str | msgspec.UnsetType = msgspec.UNSET
     """The address of the first producer, if the genesis file names none."""
+    limits: dict[str, Written] | msgspec.UnsetType = msgspec.UNSET
+    """[The limits that differ from the defaults](limits.md#limits-that-the-operator-sets), by the names of their
+    flags, such as `{"rpc.evmtimeout": "10s"}`."""
+
+    @property
+    def limits_in_force(self) -> Limits:
+        """All limits that an operator can set. Raises InvalidInput."""
+        return read_limits(self.limits or {})
 
     @property
     def trusted(self) -> Recipient | None:
@@ -313,6 +322,7 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
         check_url(url)
     if config.trust:
         read_checked_address(config.trust)
+    read_limits(config.limits or {})
     _check_ports(config)
 
 

@@ -146,10 +146,10 @@ arrive."""
 
 HTTP_HALF_CLOSED_MS: Final = 5_000
 """The time for an answer once the client has closed its side of the connection. It may still read, or have left:
-TCP doesn't tell which. This is longer than a call may run, and than a receipt takes."""
+TCP doesn't tell which. This is longer than a call may usually run, and than a receipt takes."""
 
 HTTP_RESPONSE_TIMEOUT_MS: Final = 30_000
-"""The time for one answer, including a whole batch of calls."""
+"""The time for one answer, including a whole batch of calls. It grows with the operator's timeouts."""
 
 HTTP_PIECE_BYTES: Final = 2**18
 """Answers are sent in pieces of this size. A client that reads gets each piece at once."""
@@ -314,7 +314,7 @@ LONG_CALLS_MAX: Final = 3
 """How many of them may be long; one client may have two. The remaining sandbox is for quick calls."""
 
 SANDBOX_MEMORY_BYTES_MAX: Final = 384 * 2**20
-"""The memory that CALL_GAS_MAX can pay for, in addition to the EVM and full caches."""
+"""The memory that the usual gas cap can pay for, in addition to the EVM and full caches."""
 
 FORK_ORDER_BYTES: Final = 32
 """The length of every order to the fork server. It separates the orders in a stream, each with its own socket."""

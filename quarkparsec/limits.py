@@ -2,7 +2,8 @@
 
 A queue, an input or a wait without a limit is a bug. An inner limit of one module stands in that module.
 
-Those that only JSON-RPC needs are in jsonrpc/limits.py, and those of the processes in cluster/limits.py.
+Those that only JSON-RPC needs are in jsonrpc/limits.py, and those of the processes in cluster/limits.py. Those
+that an operator sets are in operator_limits.py.
 """
 
 from __future__ import annotations
@@ -146,24 +147,6 @@ SIGNATURES_MAX: Final = 4_096
 
 # --- the pool of one shard
 
-POOL_TRANSACTIONS_MAX: Final = 16_384
-"""Ten full blocks of transfers. geth's pool holds 5,120 + 1,024 for a whole chain."""
-
-POOL_BYTES_MAX: Final = 64 * 2**20
-"""The total size of a pool. A pool full of large transactions must not exhaust the process's memory."""
-
-POOL_ACCOUNT_GUARANTEED: Final = 16
-"""Transactions of one account that an account with more of them can't push out (geth's AccountSlots)."""
-
-POOL_ACCOUNT_PENDING_MAX: Final = 1_024
-"""Executable transactions of one account, if there is room. A pool has room for 16 such accounts."""
-
-POOL_ACCOUNT_QUEUED_MAX: Final = 256
-"""Transactions of one account that wait for an earlier nonce: what parallel requests can shuffle (geth: 64)."""
-
-POOL_LIFETIME_MS: Final = 3 * 3_600_000
-"""A transaction that gets into no block for this long is dropped (geth's Lifetime)."""
-
 REFUSED_TRANSACTIONS_MAX: Final = 4_096
 """Dropped transactions whose reasons a shard remembers: about 2 MB."""
 
@@ -182,10 +165,6 @@ ARRIVALS_AFTER_START_MS: Final = 30_000
 ARRIVALS_MS: Final = 300_000
 """A slave remembers new transactions for this long after a gateway has asked. Filters are polled that often, as in
 geth."""
-
-REPLACEMENT_BUMP_PERCENT: Final = 10
-"""A replacement must raise both fee cap and tip by this much (geth's PriceBump). Otherwise replacing would be
-free."""
 
 FREE_REPLACEMENTS_MAX: Final = 16
 """Where gas is free, the transaction with one nonce can be replaced this often without a higher price. That is enough
@@ -223,9 +202,6 @@ LOG_PAGE_BYTES: Final = 2**20
 
 # --- calls and traces
 
-CALL_GAS_MAX: Final = 50_000_000
-"""Gas of one eth_call or eth_estimateGas; geth's RPCGasCap."""
-
 CALL_OUTPUT_BYTES_MAX: Final = 2**20
 """What one eth_call may return. Its gas would pay for five times as much, but many calls run at once."""
 
@@ -234,9 +210,6 @@ SIMULATED_BLOCKS_MAX: Final = 256
 
 SIMULATED_BYTES_MAX: Final = 4 * 2**20
 """What its calls may be, return and log. In JSON, that takes twice as much."""
-
-CALL_TIME_MS_MAX: Final = 2_000
-"""CPU time of one eth_call or eth_estimateGas, because gas doesn't measure time."""
 
 SHARED_CALLS_MS: Final = 20
 """CPU time for all calls of one batch. Those that are left run on their own."""
@@ -259,25 +232,12 @@ PREDICTORS_MAX: Final = 256
 READ_AHEAD_MS: Final = 0.5
 """How long a slave goes on reading words for one query of a sandbox. That blocks its event loop."""
 
-CALL_WAIT_MS_MAX: Final = 8_000
-"""How long a call may take in all, with waiting for a core and for the state of other shards. A sandbox that shares a
-core with a busy process gets a quarter of it, and so CALL_TIME_MS_MAX in this time."""
-
-TRACE_TIME_MS_MAX: Final = 5_000
-"""CPU time of one trace, and of the transactions before it in its block; also geth's default."""
-
-TRACE_WAIT_MS_MAX: Final = 8_000
-"""How long one may take in all. The gateway waits a little longer for any answer."""
-
 STORAGE_ROWS_MAX: Final = 100_000
 """Words of one contract and rows of their history that a shard reads for a page of debug_storageRangeAt. A sandbox
-gets them in about half of TRACE_WAIT_MS_MAX."""
-
-TRACE_BYTES_MAX: Final = 24_000_000
-"""What a shard's traces may take in one answer. It fits in a frame between processes."""
+gets them in about half of a trace's usual time."""
 
 CALL_USE_HALVES_MS: Final = 5_000
-"""The half-life of the time that a client's long calls have used: a few times CALL_TIME_MS_MAX."""
+"""The half-life of the time that a client's long calls have used: a few times a call's usual timeout."""
 
 LIGHT_USE_MS_MAX: Final = 500
 """While a client's long calls have used less than this, its next calls are assumed to be quick."""
@@ -328,7 +288,7 @@ SCOUTING_MS: Final = 500
 """CPU time for all of them. It isn't taken from the call's own."""
 
 SCOUTED_ENTRIES_MAX: Final = 25_000
-"""Accounts and words that they find: more than CALL_GAS_MAX pays for in one run."""
+"""Accounts and words that they find: more than the usual gas cap pays for in one run."""
 
 SCOUTED_CODE_BYTES_MAX: Final = 16 * 2**20
 """When they have brought so much code, nothing more is fetched in advance."""

@@ -8,21 +8,30 @@ slave only answers over such a link. Its own messages to other processes go over
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any, Final, NamedTuple
 
 from cluster.bus.connection import Connection, Credentials, stay_connected
+from cluster.limits import REQUEST_TIMEOUT_MS
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.session import Peer, Role
 
+TimeoutOf = Callable[[Message], int]
+"""The milliseconds that the answer to a request may take."""
+
+
+def _usual_timeout_ms(_: Message) -> int:
+    return REQUEST_TIMEOUT_MS
+
 
 class PeerLink:
     """The latest connection to one slave; a `PeerHandler` of the bus."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, timeout_ms: TimeoutOf = _usual_timeout_ms) -> None:
         self.name: Final = name
+        self._timeout_ms: Final = timeout_ms
         self._connection: Connection | None = None
 
     @property
@@ -33,7 +42,7 @@ class PeerLink:
         """Ask the slave. Raises Unavailable while it is away."""
         if self._connection is None:
             raise Unavailable(f"{self.name} can't be reached")
-        return self._connection.request(message)
+        return self._connection.request(message, self._timeout_ms(message))
 
     def notify(self, message: Message) -> None:
         """Send the slave a notice. It is dropped while the slave is away."""
@@ -71,7 +80,10 @@ class _Reach(NamedTuple):
 class SlaveLinks:
     """A link to each slave, except from a slave to itself."""
 
-    def __init__(self, credentials: Credentials) -> None:
+    def __init__(
+        self, credentials: Credentials, timeout_ms: TimeoutOf = _usual_timeout_ms
+    ) -> None:
+        self._timeout_ms: Final = timeout_ms
         self._credentials: Final = credentials
         self._reached: Final[dict[str, _Reach]] = {}
 
@@ -108,6 +120,6 @@ class SlaveLinks:
         self._reached.clear()
 
     def _reach(self, place: SlavePlace) -> _Reach:
-        link = PeerLink(place.name)
+        link = PeerLink(place.name, self._timeout_ms)
         connecting = stay_connected(place.host, place.port, self._credentials, link)
         return _Reach(place, link, asyncio.get_running_loop().create_task(connecting))

@@ -80,7 +80,9 @@ class ChainService:
         self._disks: Final = disks
         self._console: Final = console
         stored = RootStore(disks.root).head_number()
-        self._chain: Final = DevChain(identity.genesis, disks, self)
+        self._chain: Final = DevChain(
+            identity.genesis, disks, self, identity.config.limits_in_force
+        )
         if (kept := self._chain.head.number) < stored:
             log.warning(
                 "a shard has lost writes, so the chain goes back from block %d to %d", stored, kept

@@ -38,6 +38,7 @@ from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import UNPROTECTED, Transaction, decode_transaction
 from quarkparsec.errors import QuarkparsecError, Rejected, TooManyResults, Unavailable
 from quarkparsec.gateway.backpressure import Backpressure
+from quarkparsec.gateway.fee_cap import check_fee
 from quarkparsec.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.node import Acknowledged
@@ -294,13 +295,14 @@ class Admission:
         self, raws: Sequence[bytes], sender: Recipient | None = None
     ) -> tuple[_Waiting, dict[int, Verdict]]:
         """The valid transactions and the errors of the others, by their positions."""
-        chain_id = self._router.genesis.chain_id
+        chain_id, limits = self._router.genesis.chain_id, self._router.limits
         valid: _Waiting = {}
         refused: dict[int, Verdict] = {}
         for position, raw in enumerate(raws):
             named = impersonated_in(raw) if self._is_development else sender
             try:
                 transaction = decode_transaction(raw, named, cluster=chain_id)
+                check_fee(transaction, limits)
             except QuarkparsecError as error:
                 refused[position] = error
                 continue

@@ -104,6 +104,7 @@ class ClusterNode:
         self.chain_id = self.cluster_id = identity.genesis.chain_id
         self._replica_count: Final = identity.config.replicas
         self._router: Final = router
+        self.limits: Final = router.limits
         self.start: Final = router.start
         self.until_led: Final = router.root.until_led
         self._admission: Final = admission

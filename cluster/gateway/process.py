@@ -241,6 +241,7 @@ def _public_server(
         find_file=PageFiles(identity, config) if config.has_page else lambda _: None,
         scrape=scrapes.handle if config.metrics else None,
         share=share,
+        extra_wait_ms=node.limits.extra_wait_ms,
     )
 
 

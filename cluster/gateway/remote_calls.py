@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Final, TypeVar
 
+from msgspec.structs import replace
+
 from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
@@ -26,6 +28,7 @@ from quarkparsec.jsonrpc.node import (
 )
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.runners.call_message import CallMessage, encode_call
+from quarkparsec.runners.evm.faults import OUT_OF_GAS
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardId, ShardKey, Wei, shard_of
 from quarkparsec.wire.amounts import Amount, to_amount
 from quarkparsec.wire.queries import (
@@ -155,6 +158,9 @@ class RemoteCalls:
         return answer
 
     def _error_of(self, answer: CallResponse, key: ShardKey) -> Rejected:
+        limits = self._router.limits
+        if answer.error == OUT_OF_GAS and answer.gas_used >= limits.call_gas:
+            answer = replace(answer, error=f"{OUT_OF_GAS}; {limits.cite('rpc.gascap')}")
         return error_of(
             answer, _elsewhere(answer, key), development=self._router.genesis.development
         )

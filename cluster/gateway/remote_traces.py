@@ -83,7 +83,7 @@ class RemoteTraces:
             return (await self._router.slaves.request_replica(shard_id, query, Traces)).traces
 
         traces = await self._router.settled(attempt)
-        results.add(sum(len(trace.json) for trace in traces))
+        results.add(sum(len(trace.json) for trace in traces), self._router.limits)
         return traces
 
 

@@ -52,6 +52,7 @@ from cluster.local.joining.kept_ports import kept_ports
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.layout import DataDirectory, Options, Plan, check_options
+from cluster.local.limit_options import limit_options, limits_of
 from cluster.local.log_files import open_console
 from cluster.local.ports import PortReservations, reserve_client_ports, reserve_ports
 from cluster.local.readiness import Readiness
@@ -140,6 +141,7 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     show_default="8545, or a follower's as before",
 )
 @rule_options
+@limit_options
 @click.option(
     "--admin-port",
     type=click.IntRange(0, 65_535),
@@ -193,7 +195,7 @@ def main(
     The first start creates the chain in the data directory; later starts continue it.
     """
     console = open_console(logs)
-    rules = rules_of(options)
+    rules, limits = rules_of(options), limits_of(options)
     if not (clean or in_memory):
         options |= kept_ports(data_dir, click.get_current_context())
     if options["admin_port"] is None:
@@ -203,7 +205,7 @@ def main(
     options["cores"] = max(1, (options["cores"] or usable_cores()) // count)
     if in_memory:
         options["dev"], data_dir = True, _temporary_folder()
-    wanted = Options(**options, rules=rules, joining=joining)
+    wanted = Options(**options, rules=rules, limits=limits, joining=joining)
     if count > 1 and wanted.dev:
         raise InvalidInput(
             "a development chain can go back, so it can't be followed; leave out --dev"

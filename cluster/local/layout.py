@@ -29,7 +29,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 import shutil
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -59,6 +59,7 @@ from cluster.local.chosen_chain import continue_chain, new_chain
 from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import member_names
 from cluster.local.joining.chain import Joining, check_followable, followed_chain
+from cluster.local.limit_options import with_limits
 from cluster.local.lost_member import mark_as_new
 from cluster.local.ports import PortReservations, check_can_listen
 from cluster.local.rollback import Rollback
@@ -80,6 +81,7 @@ from quarkparsec.chain.genesis import Genesis, edited_since
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
+from quarkparsec.operator_limits import Written
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.retention.window import parse_retention
 from quarkparsec.root.store import RootStore
@@ -110,6 +112,8 @@ class Options(NamedTuple):
     """The processes behind the JSON-RPC port. None: as many as before, or else as many as suit the cores."""
     cores: int = SMALL_MACHINE_CORES
     """What a new cluster may use."""
+    limits: Mapping[str, Written] = {}
+    """The limits to change, by their names."""
 
     @property
     def rpc_ports(self) -> RpcPorts:
@@ -248,6 +252,7 @@ class DataDirectory:
         else:
             plan = _plan_first_start(options, ports, track)
         config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
+        config = with_limits(config, options.limits)
         config = _with_sources(with_gateway_processes(config, options.gateways), options.joining)
         check_config(config, has_begun=plan.source is None and bool(self.chains))
         return plan._replace(config=config)

@@ -25,12 +25,12 @@ from quarkparsec.calls.messages import (
     ChainParameters,
     SandboxQuery,
     SandboxResponse,
-    TraceQuery,
     parameters_of,
+    wait_ms_of,
 )
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Unavailable, answer_of
-from quarkparsec.limits import CALL_WAIT_MS_MAX, TRACE_WAIT_MS_MAX
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.store import Source
 from quarkparsec.wire.envelope import Message, raise_failure
 from quarkparsec.wire.queries import QueryRequest, ReadLogs, ReadOnlyCall, Response
@@ -103,8 +103,8 @@ class LoopCalls:
 class Calls:
     """The sandboxes of one slave, and the queue for them."""
 
-    def __init__(self, genesis: Genesis, ask: AskCluster) -> None:
-        self._chain: Final = parameters_of(genesis)
+    def __init__(self, genesis: Genesis, ask: AskCluster, limits: Limits = DEFAULT_LIMITS) -> None:
+        self._chain: Final = parameters_of(genesis, limits)
         self._ask: Final = ask
         self._queue: Final[FairQueue[Turn]] = FairQueue(SANDBOXES_MAX, LONG_CALLS_MAX)
         self._sandboxes: Final[set[Sandbox]] = set()
@@ -120,8 +120,7 @@ class Calls:
             last, client, time_ms = query.last, SEARCHES, REQUEST_TIMEOUT_MS
         else:
             last, client = query.environment.epoch, query.client
-            is_trace = isinstance(query, TraceQuery)
-            time_ms = (TRACE_WAIT_MS_MAX if is_trace else CALL_WAIT_MS_MAX) + CALL_GRACE_MS
+            time_ms = wait_ms_of(query, self._chain.limits) + CALL_GRACE_MS
         await shard.reached(last)
         if isinstance(query, ReadOnlyCall) and (
             small := await self._on_loop.answer(shard.store, query)

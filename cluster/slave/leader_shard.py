@@ -19,6 +19,7 @@ from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Unavailable
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.queries.shard import Shard
 from quarkparsec.replication.leader import Regrouped, lead
 from quarkparsec.replication.stream import ToReplica
@@ -83,6 +84,7 @@ class LeaderShard(OpenShard):
         send: Callable[[FromShard | LaneMessages], None],
         siblings: Siblings,
         meter: SlaveMeter,
+        limits: Limits = DEFAULT_LIMITS,
     ) -> None:
         super().__init__(genesis, shard_id, store)
         self._siblings: Final = siblings
@@ -91,7 +93,7 @@ class LeaderShard(OpenShard):
         """The CPU time that the meter knows of."""
         self.state: Final = open_shard(self.store, genesis, shard_id)
         self.machine: Final = ShardMachine(
-            genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms()
+            genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms(), limits
         )
         self.starvation: Final = StarvationDetector(self.machine.pool)
         self._term: Final = group.term

@@ -26,7 +26,7 @@ from cluster.slave.pooled import to_pooled, to_stranded
 from cluster.slave.replicas import Peers
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, ExecutionFault, QuarkparsecError, Rejected, Unavailable
-from quarkparsec.limits import POOL_LIFETIME_MS, POOL_TRANSACTIONS_MAX
+from quarkparsec.operator_limits import Limits
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.txpool.journal import Waiting
 from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, stranded_of
@@ -60,6 +60,7 @@ class PoolKeeper:
         led: Mapping[ShardId, LeaderShard],
         topology: Callable[[], Topology | None],
         peers: Peers,
+        limits: Limits,
     ) -> None:
         """`led` are the open shards that the slave leads."""
         self._chain_id: Final = genesis.chain_id
@@ -67,6 +68,7 @@ class PoolKeeper:
         self._led: Final = led
         self._topology: Final = topology
         self._peers: Final = peers
+        self._limits: Final = limits
         self._journal: Final = JournalFile(folder, genesis, self._waiting)
         self._stranded: Final = {each.hash: each for each in self._journal.load()}
         self._passing: Final[dict[ShardId, asyncio.Task[None]]] = {}
@@ -106,7 +108,10 @@ class PoolKeeper:
     async def answer(self, message: PoolPassedOn) -> Nothing:
         """Take transactions from another slave, which forgets them at the answer. Raises Unavailable."""
         topology = self._topology()
-        if topology is None or len(self._stranded) >= POOL_TRANSACTIONS_MAX * topology.shard_count:
+        if (
+            topology is None
+            or len(self._stranded) >= self._limits.pool_transactions * topology.shard_count
+        ):
             raise Unavailable(f"{self._name} can't take waiting transactions now")
         self.hear(message)
         if not await self._journal.save():
@@ -216,7 +221,7 @@ class PoolKeeper:
 
         The shard has gone on elsewhere. Its pool would have dropped those that are too old, and so does this.
         """
-        deadline_ms = now_ms() - POOL_LIFETIME_MS
+        deadline_ms = now_ms() - self._limits.pool_lifetime_ms
         if forgets:
             self._forget(each for each in stranded if each.arrived_ms <= deadline_ms)
         fresh = in_nonce_order(each for each in stranded if each.arrived_ms > deadline_ms)

@@ -76,7 +76,9 @@ class Slave:
         self._address: Final = config.host, config.port
         self._chain_id: Final = identity.genesis.chain_id
         self._master: Connection | None = None
-        self._calls: Final = Calls(identity.genesis, self._ask_for_call)
+        self._calls: Final = Calls(
+            identity.genesis, self._ask_for_call, identity.config.limits_in_force
+        )
         self.lanes: Final = LaneLinks(identity.credentials(Role.SLAVE, name), self._step)
         self.registry: Final = ShardRegistry(
             identity, name, self._send, self.lanes, self.request_master

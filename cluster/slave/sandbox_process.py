@@ -36,21 +36,18 @@ from quarkparsec.calls.execution import find
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
-    SandboxQuery,
     SandboxRead,
     SandboxReady,
     SandboxResponse,
     SandboxTask,
     ToSandbox,
-    TraceQuery,
+    wait_ms_of,
 )
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
 from quarkparsec.calls.scouting import StartTimer, answer_call
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.limits import (
-    CALL_WAIT_MS_MAX,
     FRAME_BYTES_MAX,
-    TRACE_WAIT_MS_MAX,
 )
 from quarkparsec.runners.evm.native.layout import ARENA_BYTES
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
@@ -92,11 +89,11 @@ class SandboxProcess:
         try:
             if isinstance(query, ReadLogs):
                 return find(reader, query)
-            start_timer = _timers(query)
+            start_timer = _timers(wait_ms_of(query, chain.limits))
             block_hash = query.environment.block_hash
             shards = RemoteShards(query.shard_count, block_hash, self._known, self._ask)
             if not isinstance(query, CallQuery):  # a block that runs again needs no scouting
-                timer = start_timer(time_ms_of(query))
+                timer = start_timer(time_ms_of(query, chain.limits))
                 return run_query(chain, reader, shards.request, query, timer)
             return answer_call(chain, reader, shards, query, start_timer)
         except QuarkparsecError as error:
@@ -120,9 +117,8 @@ class SandboxProcess:
         return _decoder.decode(payload)
 
 
-def _timers(query: SandboxQuery) -> StartTimer:
-    """Timers for the call that begins now. They raise Unavailable once it has taken too long in all."""
-    wait_ms = TRACE_WAIT_MS_MAX if isinstance(query, TraceQuery) else CALL_WAIT_MS_MAX
+def _timers(wait_ms: int) -> StartTimer:
+    """Timers for the call that begins now. They raise Unavailable once it has taken `wait_ms` in all."""
     waited_s = time.monotonic() + wait_ms / 1000
 
     def is_over(earliest_s: float, worked_s: float) -> bool:

@@ -75,6 +75,7 @@ class ShardRegistry:
         self.active: Final[dict[ShardId, None]] = {}
         """The shards that have had transactions, the latest one last."""
         self._identity: Final = identity
+        self._limits: Final = identity.config.limits_in_force
         self._name: Final = name
         self._send: Final = send
         self.folders: Final = ShardFolders(identity.folder / name)
@@ -103,6 +104,7 @@ class ShardRegistry:
             self.led,
             lambda: self._topology,
             peers,
+            self._limits,
         )
         self._opening: Final[set[ShardId]] = set()
         """Shards that a thread is opening."""
@@ -392,7 +394,14 @@ class ShardRegistry:
             on_failure.callback(store.close)
             group = self._known.groups[shard_id]
             shard = LeaderShard(
-                self._identity.genesis, shard_id, store, group, self._send, self, self._meter
+                self._identity.genesis,
+                shard_id,
+                store,
+                group,
+                self._send,
+                self,
+                self._meter,
+                self._limits,
             )
             on_failure.pop_all()
         return shard

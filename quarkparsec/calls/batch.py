@@ -15,7 +15,7 @@ import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 
-from quarkparsec.calls.execution import TIMED_OUT, Scene, to_answer
+from quarkparsec.calls.execution import Scene, timed_out, to_answer
 from quarkparsec.calls.remote_reader import RemoteReader
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import READ_AHEAD_CALLS_MIN, READ_AHEAD_WORDS_MAX, SMALL_OUTPUT_BYTES_MAX
@@ -37,7 +37,7 @@ def run_calls(
         try:
             (result,) = scene.run((first,), out_of_time)
         except OutOfTime as error:
-            raise Rejected(TIMED_OUT) from error
+            raise timed_out(scene.limits) from error
         return to_answer(scene.journal, result)
     calls = [first] + [
         CallMessage(each.sender, each.to, each.gas_limit, data=each.data, frame_key=key)

@@ -11,7 +11,8 @@ from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.simulation import simulate
 from quarkparsec.calls.storage_range import answer_storage
 from quarkparsec.calls.tracing import trace_again, trace_call
-from quarkparsec.limits import CALL_TIME_MS_MAX, SHARED_CALLS_MS, TRACE_TIME_MS_MAX
+from quarkparsec.limits import SHARED_CALLS_MS
+from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.store import Reader
 from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
@@ -24,13 +25,13 @@ CallQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | TraceCall
 ExecutingQuery = CallQuery | TraceTransactions | StorageQuery
 
 
-def time_ms_of(query: ExecutingQuery) -> int:
+def time_ms_of(query: ExecutingQuery, limits: Limits) -> int:
     """The CPU time that a query may take."""
     if isinstance(query, TraceCall | TraceTransactions):
-        return query.options.time_ms
+        return min(query.options.time_ms, limits.trace_time_ms)
     if isinstance(query, ReadOnlyCall) and query.others is not None:
-        return SHARED_CALLS_MS
-    return TRACE_TIME_MS_MAX if isinstance(query, StorageQuery) else CALL_TIME_MS_MAX
+        return min(SHARED_CALLS_MS, limits.call_time_ms)
+    return limits.trace_time_ms if isinstance(query, StorageQuery) else limits.call_time_ms
 
 
 def run_query(

@@ -12,12 +12,13 @@ from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
 from quarkparsec.errors import Elsewhere, Rejected
-from quarkparsec.limits import CALL_GAS_MAX, CALL_OUTPUT_BYTES_MAX
+from quarkparsec.limits import CALL_OUTPUT_BYTES_MAX
+from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage, decode_call
 from quarkparsec.runners.evm.access_list import list_accesses
 from quarkparsec.runners.evm.call import CallResult, call_each
-from quarkparsec.runners.evm.estimate import AlwaysFails, estimate_gas
+from quarkparsec.runners.evm.estimate import AlwaysFails, NeedsMoreGas, estimate_gas
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.validity import check_target
@@ -33,8 +34,6 @@ from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.queries import AccessesResponse, CallResponse
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
-
-TIMED_OUT: Final = "execution aborted (timeout = 2s)"
 
 EVERYWHERE: Final = Place(ShardId(0), 1)
 """The only shard of a cluster of one: every account lives there."""
@@ -56,6 +55,7 @@ class Scene:
         view, lend = shards_of(reader, ask, query, transaction.named)
         block = block_of(chain, reader, query.environment)._replace(console=console)
         self.reader: Final = reader
+        self.limits: Final = chain.limits
         self.state: Final = ClusterState(
             view, Epoch(query.environment.epoch), lend, transaction.named
         )
@@ -90,17 +90,28 @@ def estimate(
 ) -> CallResponse | AccessesResponse:
     """Estimate the gas of a call, or find its access list. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     journal, wanted, block = scene.journal, scene.message(query.call), scene.block
+    limits = chain.limits
     try:
         if isinstance(query, queries.ListAccesses):
             access_list, result = list_accesses(journal, wanted, block, out_of_time)
             return AccessesResponse(access_list, result.gas_used, result.error or "")
-        gas_max = Gas(min(CALL_GAS_MAX, _rules_in(chain, query.environment).transaction_gas_limit))
-        gas = estimate_gas(journal, wanted, block, gas_max, out_of_time)
+        most = _rules_in(chain, query.environment).transaction_gas_limit
+        gas = estimate_gas(journal, wanted, block, Gas(min(limits.call_gas, most)), out_of_time)
     except AlwaysFails as failed:
         return to_answer(journal, failed.result)
+    except NeedsMoreGas as error:
+        if error.allowance != limits.call_gas:
+            raise
+        raise Rejected(f"{error}; {limits.cite('rpc.gascap')}") from error
     except OutOfTime as error:
-        raise Rejected(TIMED_OUT) from error
+        raise timed_out(limits) from error
     return CallResponse(b"", gas, "")
+
+
+def timed_out(limits: Limits) -> Rejected:
+    """The error of a call that computes for too long. It begins like geth's."""
+    time = limits.written("rpc.evmtimeout")
+    return Rejected(f"execution aborted (timeout = {time}); {limits.cite('rpc.evmtimeout')}")
 
 
 def shards_of(

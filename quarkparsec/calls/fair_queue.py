@@ -28,12 +28,12 @@ from dataclasses import dataclass
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from quarkparsec.limits import (
-    CALL_TIME_MS_MAX,
     CALL_USE_HALVES_MS,
     CALLERS_KNOWN_MAX,
     CALLS_WAITING_MAX,
     LIGHT_USE_MS_MAX,
 )
+from quarkparsec.operator_limits import DEFAULT_LIMITS
 
 Call = TypeVar("Call", bound=Hashable)
 
@@ -160,7 +160,7 @@ class FairQueue(Generic[Call]):
             turn.is_long = True
         if turn.is_long or all(self._is_long(each, now_ms) for each in self._waiting.values()):
             return True
-        self._use.add(turn.client, CALL_TIME_MS_MAX, now_ms)
+        self._use.add(turn.client, DEFAULT_LIMITS.call_time_ms, now_ms)
         return False
 
     def has_priority(self, call: Call) -> bool:

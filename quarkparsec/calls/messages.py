@@ -26,6 +26,7 @@ import msgspec
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, encode_rules
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
@@ -61,7 +62,7 @@ SandboxQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | ReadLogs |
 
 
 class ChainParameters(msgspec.Struct, frozen=True, tag=True):
-    """The parts of the genesis file that calls depend on. A sandbox gets them first."""
+    """The parts of the genesis file that calls depend on, and the operator's limits. A sandbox gets them first."""
 
     chain_id: int
     rules: ChainRules
@@ -71,9 +72,10 @@ class ChainParameters(msgspec.Struct, frozen=True, tag=True):
     everywhere: frozenset[Recipient]
     first_block: int = 0
     well_known: frozenset[Recipient] = frozenset()
+    limits: Limits = DEFAULT_LIMITS
 
 
-def parameters_of(genesis: Genesis) -> ChainParameters:
+def parameters_of(genesis: Genesis, limits: Limits = DEFAULT_LIMITS) -> ChainParameters:
     """Take them from a genesis file."""
     return ChainParameters(
         genesis.chain_id,
@@ -82,7 +84,13 @@ def parameters_of(genesis: Genesis) -> ChainParameters:
         genesis.everywhere,
         genesis.first_block,
         frozenset(genesis.well_known),
+        limits,
     )
+
+
+def wait_ms_of(query: SandboxQuery, limits: Limits) -> int:
+    """How long a call or a trace may take in all."""
+    return limits.trace_wait_ms if isinstance(query, TraceQuery) else limits.call_wait_ms
 
 
 def environment_in(block: ShardBlock, shard_count: int) -> BlockEnvironment:

@@ -25,7 +25,6 @@ from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.remote_reader import RemoteShards
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.limits import (
-    CALL_GAS_MAX,
     LENT_AT_ONCE_MAX,
     SCOUTED_CODE_BYTES_MAX,
     SCOUTED_ENTRIES_MAX,
@@ -56,10 +55,13 @@ def answer_call(
 ) -> SandboxResponse:
     """Answer a query whose code may read any shard. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     run, scout = partial(run_query, chain, reader), _Scout(shards)
-    time_ms = time_ms_of(query)
+    time_ms = time_ms_of(query, chain.limits)
     if isinstance(query, ReadOnlyCall) and query.others is not None:  # no time for a second run
         return run(shards.request, query, start_timer(time_ms))
-    scouting_is_over, plain = start_timer(min(SCOUTING_MS, time_ms)), _plain(query)
+    scouting_is_over, plain = (
+        start_timer(min(SCOUTING_MS, time_ms)),
+        _plain(query, chain.limits.call_gas),
+    )
     if not isinstance(query, TraceCall):  # a trace is too costly to be recorded in vain
         ask, is_over = (
             scout.first_run(scouting_is_over, goes_on=plain is query),
@@ -83,13 +85,13 @@ def answer_call(
     return run(scout.last_run(), query, start_timer(time_ms))
 
 
-def _plain(query: CallQuery) -> CallQuery:
+def _plain(query: CallQuery, gas_cap: int) -> CallQuery:
     """The cheapest query that reads the same: it runs the code once, and records nothing."""
     if isinstance(query, ReadOnlyCall | Simulate):
         return query
     call = query.call
     if isinstance(query, EstimateGas):  # its sender may not be able to pay for all the gas
-        gas = call.gas_limit or CALL_GAS_MAX
+        gas = call.gas_limit or gas_cap
         call = replace(call, gas_limit=gas, max_fee_per_gas=b"", max_priority_fee_per_gas=b"")
     return ReadOnlyCall(
         query.shard_id, query.shard_count, call, query.environment, query.client, query.overrides

@@ -21,7 +21,7 @@ import msgspec
 from msgspec.structs import replace
 
 from quarkparsec.calls.cluster_state import ClusterState
-from quarkparsec.calls.execution import EVERYWHERE, TIMED_OUT, block_of, shards_of
+from quarkparsec.calls.execution import EVERYWHERE, block_of, shards_of, timed_out
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny
@@ -42,7 +42,6 @@ from quarkparsec.chain.transaction import (
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import (
-    CALL_GAS_MAX,
     SIMULATED_BLOCKS_MAX,
     SIMULATED_BYTES_MAX,
 )
@@ -117,7 +116,11 @@ def simulate(
         view, lend = shards_of(reader, ask, query, named)
         state = ClusterState(view, epoch, lend, named)
         simulation = _Simulation(
-            state, block_of(chain, reader, query.environment), query, out_of_time
+            state,
+            block_of(chain, reader, query.environment),
+            query,
+            out_of_time,
+            chain.limits.call_gas,
         )
         for address in named:
             simulation.journal.ensure(address)
@@ -125,7 +128,7 @@ def simulate(
     except Refused as refusal:
         return Simulated((), BrokenRule(refusal.code, str(refusal)))
     except OutOfTime as error:
-        raise Rejected(TIMED_OUT) from error
+        raise timed_out(chain.limits) from error
 
 
 def planned_blocks(query: Simulate) -> list[PlannedBlock]:
@@ -168,6 +171,7 @@ class _Simulation:
         committed: BlockContext,
         query: Simulate,
         out_of_time: Callable[[], bool],
+        gas_cap: int,
     ) -> None:
         """`committed`: what the first block inherits."""
         self.journal: Final = Journal(state, EVERYWHERE)
@@ -186,7 +190,7 @@ class _Simulation:
         self._upcoming: Final[dict[int | None, RuleChange]] = {
             each.block: each for each in changes
         }
-        self._gas_left = CALL_GAS_MAX
+        self._gas_left = gas_cap
         self._bytes_left = SIMULATED_BYTES_MAX
 
     def run(self, planned: PlannedBlock) -> SimulatedBlock:

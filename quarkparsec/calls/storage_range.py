@@ -18,11 +18,12 @@ from quarkparsec.calls.hash_order import first_words
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.past_epoch import PastEpoch
 from quarkparsec.calls.past_shard import AskAny
-from quarkparsec.calls.tracing import TIMED_OUT
+from quarkparsec.calls.tracing import TIMED_OUT, trace_timed_out
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import TicketLeg
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.runners.evm import world
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -44,6 +45,8 @@ def answer_storage(
         return list_storage(reader, query)
     try:
         return replay_storage(chain, reader, ask, query, out_of_time)
+    except world.OutOfTime as error:
+        raise trace_timed_out(chain.limits) from error
     except Corrupt as error:  # no reason to stop the shard, as with a trace
         raise Rejected(f"the block can't be run again: {error}") from error
 
@@ -111,5 +114,5 @@ def _changed(journal: Journal, holders: bytes) -> list[Word]:
 def _in_time(transactions: Iterable[Due], out_of_time: OutOfTime) -> Iterator[Due]:
     for due in transactions:
         if out_of_time():
-            raise Rejected(TIMED_OUT)
+            raise world.OutOfTime(TIMED_OUT)
         yield due

@@ -28,13 +28,14 @@ from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.referred_accounts import ReferredAccounts
 from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.calls.tracers.table import tracer_for
-from quarkparsec.calls.tracers.tracer import TOO_LARGE, Traced, Tracer
+from quarkparsec.calls.tracers.tracer import Traced, Tracer, too_large
 from quarkparsec.calls.transfer_parties import TransferParties
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
-from quarkparsec.limits import NONCE_MAX, TRACE_BYTES_MAX
+from quarkparsec.limits import NONCE_MAX
+from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.call import prepare
@@ -50,10 +51,18 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.traces import Trace, TraceCall, Traces, TraceTransactions
+from quarkparsec.wire.traces import Trace, TraceCall, TraceOptions, Traces, TraceTransactions
 
 TIMED_OUT: Final = "execution timeout"
 """The error of a trace that takes too long, as geth says it."""
+
+
+def trace_timed_out(limits: Limits, options: TraceOptions | None = None) -> Rejected:
+    """The error of a trace that takes too long. It names the operator's limit, unless the client has set a lower
+    one."""
+    if options is not None and options.time_ms < limits.trace_time_ms:
+        return Rejected(TIMED_OUT)
+    return Rejected(f"{TIMED_OUT}; {limits.cite('rpc.tracetimeout')}")
 
 
 def trace_again(
@@ -64,10 +73,11 @@ def trace_again(
     out_of_time: Clock,
 ) -> Traces:
     """Trace transactions of one shard block. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    query = replace(query, options=_limited(query.options, chain))
     try:
-        return _traces(_Replay(chain, reader, ask, query, out_of_time), query.position)
+        return _traces(_Replay(chain, reader, ask, query, out_of_time), query)
     except OutOfTime as error:
-        raise Rejected(TIMED_OUT) from error
+        raise trace_timed_out(chain.limits, query.options) from error
     except (
         Corrupt
     ) as error:  # no reason to stop the shard: if its disk is damaged, that is found elsewhere
@@ -90,11 +100,11 @@ def trace_call(
         raise Rejected(f"nonce has max value: {nonce}")
     transaction = replace(wanted.unsigned(), nonce=nonce)
     journal.begin_transaction(wanted.frame_key)
-    tracer, trial = tracer_for(query.options), Trial(Gas(0), out_of_time)
+    tracer, trial = tracer_for(_limited(query.options, chain)), Trial(Gas(0), out_of_time)
     try:
         done = run_traced(TracedState(journal), transaction, block, terms, trial, tracer)
     except OutOfTime as error:
-        raise Rejected(TIMED_OUT) from error
+        raise trace_timed_out(chain.limits, query.options) from error
     if not isinstance(done, Done):
         raise Unavailable(f"the call can't run: {done}")
     traced = Traced(transaction, done, Epoch(query.environment.epoch), None, 0)
@@ -118,14 +128,19 @@ def run_traced(
     return outcome
 
 
-def _traces(replay: _Replay, wanted: int | None) -> Traces:
+def _limited(options: TraceOptions, chain: ChainParameters) -> TraceOptions:
+    return replace(options, bytes_max=chain.limits.trace_bytes)
+
+
+def _traces(replay: _Replay, query: TraceTransactions) -> Traces:
+    wanted, bytes_max = query.position, query.options.bytes_max
     traces, size_bytes = [], 0
     for position, due in enumerate(replay.run()):
         if wanted in (position, None):
             traces.append(replay.trace(position, due))
             size_bytes += len(traces[-1].json)
-        if size_bytes > TRACE_BYTES_MAX:
-            raise Rejected(TOO_LARGE)
+        if size_bytes > bytes_max:
+            raise too_large(bytes_max)
         if wanted == position:
             break
     return Traces(traces)

@@ -35,6 +35,7 @@ from quarkparsec.development.sequencer import Sealed, Sequencer
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.next_block import next_rules, plan_after
 from quarkparsec.limits import BLOCK_HASH_WINDOW, CHOSEN_TIME_S_MAX, MINED_BLOCKS_MAX, SUPPLY_MAX
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.root.blocks import check_split, is_swept, still_upcoming
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.gaps import Gap
@@ -74,9 +75,12 @@ class Listener(Protocol):
 class DevChain:
     """A development chain: its blocks, pools, snapshots and time."""
 
-    def __init__(self, genesis: Genesis, disks: Disks, listener: Listener) -> None:
+    def __init__(
+        self, genesis: Genesis, disks: Disks, listener: Listener, limits: Limits = DEFAULT_LIMITS
+    ) -> None:
         """Open the chain on its disks, or begin it. Raises Corrupt."""
         self.genesis: Final = genesis
+        self.limits: Final = limits
         self.databases: Final = DevDatabases(genesis, disks)
         self._listener: Final = listener
         self._record = read_record(self.databases.root)
@@ -92,7 +96,7 @@ class DevChain:
         """What the amendments after the head put in place of each shard's rows."""
         self._minted = 0
         self._take_amendments(read_amendments(self.databases.root, self.head.number))
-        self.pools = Pools(rules_of(self.genesis, self._rules), self.head.shard_count)
+        self.pools = Pools(rules_of(self.genesis, self._rules), self.head.shard_count, self.limits)
         self.take_over(candidates_of(waiting, self.genesis.chain_id))
 
     @property
@@ -346,7 +350,7 @@ class DevChain:
         if count > 0:
             waiting, self.pools = (
                 self.waiting(),
-                Pools(self.pools.of_shard[0].rules, self.head.shard_count),
+                Pools(self.pools.of_shard[0].rules, self.head.shard_count, self.limits),
             )
             time_ms = max(1_000 * order.timestamp, 1_000 * (self.head.header.timestamp + 1))
             self._record = self._record.at(

@@ -7,6 +7,7 @@ from heapq import heapify, heappop, heapreplace
 from typing import Final
 
 from quarkparsec.chain.fees import BASE_FEE_MIN, effective_gas_price
+from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.outcome import Failed
 from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run
 from quarkparsec.shard.candidate import Candidate, Invalid
@@ -20,8 +21,8 @@ from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, Wei, shard_of
 class Pools:
     """One pool for each shard. Nothing expires, so a count of arrivals takes the place of their time."""
 
-    def __init__(self, rules: AdmissionRules, shard_count: int) -> None:
-        self.of_shard: Final = [Pool(rules) for _ in range(shard_count)]
+    def __init__(self, rules: AdmissionRules, shard_count: int, limits: Limits) -> None:
+        self.of_shard: Final = [Pool(rules, limits) for _ in range(shard_count)]
         self._arrivals = 0
 
     def __iter__(self) -> Iterator[Pooled]:

@@ -42,7 +42,7 @@ class Reading:
     ) -> None:
         """`console` gets the calls of console.log that read-only calls make."""
         self._chain: Final = chain
-        self._parameters: Final = parameters_of(chain.genesis)
+        self._parameters: Final = parameters_of(chain.genesis, chain.limits)
         self._start_timer: Final = start_timer
         self._console: Final = console
 
@@ -64,7 +64,8 @@ class Reading:
                 query.handle(self._shard(shard_of(key, message.shard_count), pending))
             )
 
-        reader, timer = self._reader(shard_id, pending), self._start_timer(time_ms_of(message))
+        reader = self._reader(shard_id, pending)
+        timer = self._start_timer(time_ms_of(message, chain.limits))
         return run_query(self._parameters, reader, ask, message, timer, self._console)
 
     def find(self, request: queries.FindTransaction | queries.FindStatus) -> Message:

@@ -13,13 +13,7 @@ MEMORY_BUDGET_BYTES: Final = 128 * 2**20
 FILTER_BLOCKS_MAX: Final = 1_024
 """Blocks that one poll of a filter covers: almost a minute. The next poll goes on from there."""
 
-LOG_RESULTS_MAX: Final = 10_000
-"""Logs that one search returns (the usual limit of public providers)."""
-
-LOG_RESPONSE_BYTES_MAX: Final = 10_000_000
-"""The size of the logs of one answer in JSON: 10,000 logs with 200 bytes of data each."""
-
-REMOVED_LOG_BYTES_MAX: Final = LOG_RESPONSE_BYTES_MAX
+REMOVED_LOG_BYTES_MAX: Final = 10_000_000
 """The logs of dropped blocks that a development chain's gateway keeps for filters. One poll returns them all."""
 
 RPC_BODY_BYTES_MAX: Final = 5 * 2**20
@@ -109,14 +103,10 @@ OVERRIDE_BYTES_MAX: Final = 2**20
 """The code and storage that one call may assume: 16,000 slots, or 21 codes of the largest size."""
 
 SIMULATED_CALLS_MAX: Final = 1_000
-"""Calls in one eth_simulateV1. More wouldn't be done in CALL_TIME_MS_MAX."""
+"""Calls in one eth_simulateV1. More wouldn't be done in a call's usual time."""
 
 TRACED_BLOCKS_MAX: Final = 100
 """Blocks with transactions that one trace_filter runs again. Small ones take about 20 ms each."""
-
-TRACE_RESPONSE_BYTES_MAX: Final = 30_000_000
-"""The traces that one request gets from all shards and blocks. Together with the answer that is made of them, they
-fit in one client's half of MEMORY_BUDGET_BYTES."""
 
 LOG_RANGE_BLOCKS_MAX: Final = 10_000
 """Blocks that one eth_getLogs may cover. It reads one bloom filter for each."""

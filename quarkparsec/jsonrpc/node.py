@@ -35,6 +35,7 @@ from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.following.range_assembly import RangeReader
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
+from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.accounts import AccountInfo
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.query import Query, Result
@@ -318,6 +319,10 @@ class Node(Protocol):
     @property
     def first_rules(self) -> ChainRules:
         """The rules of the genesis file. They are those of every block that names none."""
+
+    @property
+    def limits(self) -> Limits:
+        """The limits that the operator has set."""
 
     @property
     def is_development(self) -> bool:

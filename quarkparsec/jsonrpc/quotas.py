@@ -29,15 +29,13 @@ from typing import Final, Self
 
 from quarkparsec.errors import TooManyResults, Unavailable
 from quarkparsec.jsonrpc.limits import (
-    LOG_RESPONSE_BYTES_MAX,
-    LOG_RESULTS_MAX,
     MEMORY_BUDGET_BYTES,
     RPC_BUDGET_PER_SECOND,
     RPC_BUDGET_SECONDS,
     RPC_BYTES_PER_UNIT,
     SMALL_RESPONSE_BYTES_MAX,
-    TRACE_RESPONSE_BYTES_MAX,
 )
+from quarkparsec.operator_limits import Limits
 
 
 class RateLimiter:
@@ -176,7 +174,8 @@ class ResponseBytes:
 class LogResults:
     """Counts the results of one search in all shards."""
 
-    def __init__(self, add_bytes: Callable[[int], bool]) -> None:
+    def __init__(self, add_bytes: Callable[[int], bool], limits: Limits) -> None:
+        self._limits: Final = limits
         self._add_bytes: Final = add_bytes
         """Makes room for the results in this process, and returns whether there was any."""
         self._count = 0
@@ -186,11 +185,15 @@ class LogResults:
         """Count more results of a shard. Raises TooManyResults, or Unavailable if there is no room now."""
         self._count += count
         self._size_bytes += size_bytes
-        if self._count > LOG_RESULTS_MAX:
-            raise TooManyResults(f"query returned more than {LOG_RESULTS_MAX} results")
-        if self._size_bytes > LOG_RESPONSE_BYTES_MAX:
+        limits = self._limits
+        if self._count > limits.log_count:
             raise TooManyResults(
-                f"response size should not greater than {LOG_RESPONSE_BYTES_MAX} bytes"
+                f"query returned more than {limits.log_count} results; {limits.cite('rpc.logcap')}"
+            )
+        if self._size_bytes > limits.log_bytes:
+            raise TooManyResults(
+                f"response size should not greater than {limits.log_bytes} bytes; "
+                + limits.cite("rpc.logsizecap")
             )
         if not self._add_bytes(size_bytes):
             raise Unavailable("too many large searches at once, try again in a moment")
@@ -205,13 +208,13 @@ class TraceResults:
         self._add_bytes: Final = add_bytes
         self._size_bytes = 0
 
-    def add(self, size_bytes: int) -> None:
+    def add(self, size_bytes: int, limits: Limits) -> None:
         """Count more traces of a shard. Raises TooManyResults, or Unavailable if there is no room now."""
         self._size_bytes += size_bytes
-        if self._size_bytes > TRACE_RESPONSE_BYTES_MAX:
+        if self._size_bytes > limits.all_traces_bytes:
             raise TooManyResults(
-                f"the traces are larger than {TRACE_RESPONSE_BYTES_MAX} bytes; "
-                "ask for fewer blocks, or for single transactions"
+                f"the traces are larger than {limits.all_traces_bytes} bytes; "
+                f"ask for fewer blocks, or for single transactions; {limits.cite('rpc.tracesizecap')}"
             )
         if not self._add_bytes(size_bytes):
             raise Unavailable("too many large traces at once, try again in a moment")

@@ -37,6 +37,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.effects import STOPPED, Effects, Job, JobDone, Persisted, Tick
 from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard import invariants
 from quarkparsec.shard.blocks import rows
@@ -105,12 +106,13 @@ class ShardMachine:
         store: Store,
         shard_state: ShardState,
         clock_ms: int = 0,
+        limits: Limits = DEFAULT_LIMITS,
     ) -> None:
         """`clock_ms`: the wall clock. A shard whose database may get lost needs it for its incarnation."""
         self.shard_id: Final = shard_id
         self._genesis: Final = genesis
         self._chain: Final = ShardChain(genesis, store, shard_state)
-        self.pool: Final = Pool(rules_of(genesis, self.root_head.rules))
+        self.pool: Final = Pool(rules_of(genesis, self.root_head.rules), limits)
         self.shard_state: Final = self._chain.state
         self.routes: Final = self._chain.hints.routes
         self.blocks: Final = self._chain.blocks

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from quarkparsec.limits import TRACE_TIME_MS_MAX
+from quarkparsec.operator_limits import DEFAULT_LIMITS, TIME_UNLIMITED_MS
 from quarkparsec.wire.overrides import Overrides
 from quarkparsec.wire.queries import AtKey, BlockEnvironment, BusMessage, UnsignedCall
 
@@ -51,13 +51,16 @@ class TraceOptions(msgspec.Struct, frozen=True):
     enable_return_data: bool = False
     limit: int = 0
     """How many instructions the struct logger shows; 0 for all."""
-    time_ms: int = TRACE_TIME_MS_MAX
+    time_ms: int = TIME_UNLIMITED_MS
+    """The client's own timeout. It counts if it is shorter than the operator's."""
     calls: CallFilter = CallFilter()
     """What a search looks for. Other calls never leave the sandbox."""
     parts: frozenset[str] = frozenset()
     """What a replay shows: some of REPLAY_PARTS."""
     ignored_opcodes: frozenset[int] | None = None
     """The instructions that erc7562Tracer doesn't count; None for its usual ones."""
+    bytes_max: int = DEFAULT_LIMITS.trace_bytes
+    """How large a trace may be. The slave sets it."""
 
 
 class PastBlock(msgspec.Struct, frozen=True, array_like=True):

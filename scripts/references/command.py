@@ -20,6 +20,7 @@ WRITERS: Final[Mapping[str, Mapping[str, Callable[[], str]]]] = {
     "docs/reference/dev-methods.md": {"methods": methods.development_methods},
     "docs/reference/genesis.md": {"fields": files.genesis_fields},
     "docs/reference/json-rpc.md": {"methods": methods.public_methods},
+    "docs/reference/limits.md": {"limits": files.operator_limits},
     "docs/reference/metrics.md": {"metrics": monitoring.metrics},
     "docs/reference/python.md": {"names": python_names},
 }

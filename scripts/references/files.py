@@ -1,4 +1,4 @@
-"""The references of `cluster.json`, from the docstrings of its fields, and of genesis files."""
+"""The references of `cluster.json`, from the docstrings of its fields, of its limits, and of genesis files."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from cluster import ROOT
 from cluster.config import ClusterConfig, EtcdConfig, GatewayConfig, ProcessConfig
 from quarkparsec.chain.genesis.fields import FIELDS
 from quarkparsec.errors import InvalidInput
+from quarkparsec.operator_limits import DEFAULT_LIMITS, RESULT_BYTES_MAX, TABLE
 from references.markdown import table
 
 
@@ -40,6 +41,24 @@ def struct_table(kind: type[msgspec.Struct]) -> str:
         raise InvalidInput(f"{kind.__name__}.{unexplained[0]} needs a docstring, for the manual")
     rows = [(f"`{field.name}`", meanings[field.name], _default(field)) for field in fields]
     return table(("field", "meaning", "default"), rows)
+
+
+def operator_limits() -> str:
+    """The limits that an operator sets."""
+    rows = [
+        (
+            f"`--{name}`",
+            limit.meaning
+            + (
+                f" At most `{limit.unit.write(limit.most)}`."
+                if limit.most == RESULT_BYTES_MAX
+                else ""
+            ),
+            f"`{DEFAULT_LIMITS.written(name)}`",
+        )
+        for name, (_, limit) in TABLE.items()
+    ]
+    return table(("flag", "meaning", "default"), rows)
 
 
 def genesis_fields() -> str:

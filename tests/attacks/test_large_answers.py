@@ -80,7 +80,8 @@ def test_searches_that_find_too_much_end_quickly_and_break_no_connection(target:
     assert refusals
     for reply in refusals:
         words = "response size should not greater than 10000000 bytes"
-        assert reply.json()["error"] == {"code": -32005, "message": words}
+        error = reply.json()["error"]
+        assert (error["code"], error["message"][: len(words)]) == (-32005, words)
     busy = {reply.body for reply in replies if reply.status != 200}
     assert busy <= {b"too many large answers at once, try again in a moment"}
 

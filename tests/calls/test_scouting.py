@@ -11,12 +11,12 @@ import pytest
 from quarkparsec.calls import dispatch, scouting, tracing
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.limits import (
-    CALL_TIME_MS_MAX,
     LENT_AT_ONCE_MAX,
     SCOUTING_PASSES_MAX,
     SHARED_CALLS_MS,
     SINGLE_QUERIES_MAX,
 )
+from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.queries import accounts
 from quarkparsec.queries.accounts import Lend, LendMany
 from quarkparsec.queries.table import decode_query
@@ -159,11 +159,11 @@ def test_a_call_has_all_its_time_after_scouting_has_used_up_its_own() -> None:
 
     def start_timer(time_ms: int) -> Callable[[], bool]:
         timers.append((time_ms, cluster.asked))
-        return lambda: time_ms < CALL_TIME_MS_MAX and cluster.asked > SINGLE_QUERIES_MAX
+        return lambda: time_ms < DEFAULT_LIMITS.call_time_ms and cluster.asked > SINGLE_QUERIES_MAX
 
     cluster.start_timer = start_timer
     assert cluster.number() == 101
-    assert timers[-1] == (CALL_TIME_MS_MAX, SINGLE_QUERIES_MAX + 1)
+    assert timers[-1] == (DEFAULT_LIMITS.call_time_ms, SINGLE_QUERIES_MAX + 1)
 
 
 def test_a_shard_of_an_earlier_release_is_asked_word_by_word() -> None:

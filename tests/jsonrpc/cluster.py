@@ -48,6 +48,7 @@ from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.views.marks import index_of
+from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.queries.accounts import AccountInfo, ReadAccount, info_of
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.queries.query import Query, Result
@@ -266,6 +267,7 @@ class MemoryCluster:
 
     upstream = None
     is_development = False
+    limits = DEFAULT_LIMITS
 
     def last_seen_head(self) -> RootBlock:
         return self.roots[-1]
@@ -457,7 +459,7 @@ class MemoryCluster:
         )
         is_empty_list = options.tracer == "parityCalls" and not isinstance(self.trace, list)
         shown = orjson.dumps([] if is_empty_list else self.trace)
-        results.add(len(mined) * len(shown))
+        results.add(len(mined) * len(shown), self.limits)
         return [Trace(transaction_hash, shown) for transaction_hash, _ in mined]
 
     async def storage_words(self, parent: RootBlock, block: RootBlock, page: Any) -> list[Any]:

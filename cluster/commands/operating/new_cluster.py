@@ -20,6 +20,7 @@ from cluster.local.etcd_member import configuration_file
 from cluster.local.hosts import config_of_hosts
 from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.layout import DataDirectory
+from cluster.local.limit_options import limit_options, limits_of, with_limits
 from cluster.local.rollback import Rollback
 from cluster.local.shape import RpcPorts
 from cluster.options import GenesisPath, data_dir_option, follow_options
@@ -66,6 +67,7 @@ CERTIFICATE_DAYS: Final = 36_500
     show_default="all",
 )
 @follow_options
+@limit_options
 def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) -> None:
     """Write the configuration and the secrets of a new cluster on several hosts.
 
@@ -77,7 +79,7 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
         raise InvalidInput(f"{directory.path} already exists; choose another --data-dir")
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports)
-    config = with_retention(config, options["keep_blocks"])
+    config = with_limits(with_retention(config, options["keep_blocks"]), limits_of(options))
     urls, trusted = options["follow"], options["trust"]
     with progress_bars() as track:
         text, chain = begun_chain(genesis, None, track)

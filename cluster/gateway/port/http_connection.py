@@ -63,6 +63,10 @@ class Port(Protocol):
     def read_buffer(self) -> memoryview:
         """All connections read into it, and copy from it at once."""
 
+    @property
+    def extra_wait_ms(self) -> int:
+        """How much longer than usual an answer may take."""
+
     def welcome(self, connection: HttpConnection) -> None:
         """A client has connected."""
 
@@ -232,7 +236,7 @@ class HttpConnection(asyncio.BufferedProtocol):
         if len(received) >= head.body_bytes:
             body = bytes(received[: head.body_bytes])
             del received[: head.body_bytes]
-            self._allow(HTTP_RESPONSE_TIMEOUT_MS)
+            self._allow(HTTP_RESPONSE_TIMEOUT_MS + self._port.extra_wait_ms)
             self._work = head, body
             if self._worker is None:
                 self._worker = self._loop.create_task(self._keep_working())

@@ -111,13 +111,16 @@ class HttpServer:
         at_path: Mapping[str, Handler] | None = None,
         scrape: Handler | None = None,
         share: PortShare | None = None,
+        extra_wait_ms: int = 0,
     ) -> None:
         """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
 
         Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
         With a `share`, other processes serve the same port: budgets and `connections_max` count for all together.
+        An answer may take `extra_wait_ms` longer than usual.
         """
         self.read_buffer: Final = memoryview(bytearray(SOCKET_READ_BYTES))
+        self.extra_wait_ms: Final = extra_wait_ms
         self._answer: Final = answer
         self._at_key: Final = at_key
         self._at_path: Final = at_path or {}
@@ -346,7 +349,7 @@ class HttpServer:
         subscriber: Subscriber | None = None,
     ) -> bytes:
         """Answer a body for which the connection has no deadline. Raises TimeoutError, Unavailable."""
-        async with asyncio.timeout(HTTP_RESPONSE_TIMEOUT_MS / 1000):
+        async with asyncio.timeout((HTTP_RESPONSE_TIMEOUT_MS + self.extra_wait_ms) / 1000):
             return await self._work(connection, answer_at, body, held, subscriber)
 
     async def _work(

@@ -8,7 +8,7 @@ from quarkparsec.calls.tracers.state import TracedState
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import TRACE_BYTES_MAX
+from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.watched import CallBegun, CallEnded
@@ -41,7 +41,7 @@ class Tracer:
 
     def __init__(self, options: TraceOptions) -> None:
         self.options: Final = options
-        self.room: Final = Room()
+        self.room: Final = Room(options.bytes_max)
 
     def see_before(self, state: TracedState) -> None:
         """The transaction is about to run on this state."""
@@ -64,8 +64,8 @@ class Tracer:
     def json(self, traced: Traced) -> bytes:
         """The result, encoded. Raises Rejected if it is too large."""
         encoded = to_json(self.result(traced))
-        if len(encoded) > TRACE_BYTES_MAX:
-            raise Rejected(TOO_LARGE)
+        if len(encoded) > self.options.bytes_max:
+            raise too_large(self.options.bytes_max)
         return encoded
 
     def result(self, traced: Traced) -> Any:
@@ -76,17 +76,20 @@ class Tracer:
 class Room:
     """The room that one trace has left."""
 
-    def __init__(self) -> None:
-        self._left_bytes = TRACE_BYTES_MAX
+    def __init__(self, bytes_max: int) -> None:
+        self._left_bytes = self._bytes_max = bytes_max
 
     def take(self, size_bytes: int) -> None:
         """Use some of it. Raises Rejected if there isn't enough."""
         self._left_bytes -= size_bytes
         if self._left_bytes < 0:
-            raise Rejected(TOO_LARGE)
+            raise too_large(self._bytes_max)
 
 
-TOO_LARGE: Final = (
-    f"the trace is larger than {TRACE_BYTES_MAX} bytes; "
-    "show less of each step, set a limit, or use another tracer"
-)
+def too_large(bytes_max: int) -> Rejected:
+    """The error of a trace that doesn't fit in so many bytes."""
+    return Rejected(
+        f"the trace is larger than {bytes_max} bytes; "
+        "show less of each step, set a limit, or use another tracer; "
+        + Limits(trace_bytes=bytes_max).cite("rpc.tracesizecap")
+    )

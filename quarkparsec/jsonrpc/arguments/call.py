@@ -21,7 +21,7 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_uint64,
     parse_uint256,
 )
-from quarkparsec.limits import CALL_GAS_MAX
+from quarkparsec.operator_limits import GAS_UNLIMITED
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 
@@ -43,6 +43,7 @@ class CallObject(NamedTuple):
     """A call, and what only some methods use of it."""
 
     request: CallMessage
+    """The call, without the operator's cap on its gas."""
     chain_id: int | None
     """The one that the client expects, if any."""
     nonce: int | None
@@ -50,6 +51,13 @@ class CallObject(NamedTuple):
     gas_limit: int | None
     """As the client has sent it."""
     max_fee_per_blob_gas: int | None = None
+
+    def capped(self, gas_cap: int) -> CallMessage:
+        """The call with at most so much gas."""
+        request = self.request
+        return (
+            request if request.gas_limit <= gas_cap else request._replace(gas_limit=Gas(gas_cap))
+        )
 
 
 def parse_call(value: object) -> CallObject:
@@ -69,7 +77,7 @@ def parse_call(value: object) -> CallObject:
     request = CallMessage(
         given.get("from", _NOBODY),
         given.get("to"),
-        Gas(CALL_GAS_MAX if gas_limit is None else min(gas_limit, CALL_GAS_MAX)),
+        Gas(GAS_UNLIMITED if gas_limit is None else min(gas_limit, GAS_UNLIMITED)),
         given.get("value", 0),
         data,
         max_fee,

@@ -7,16 +7,16 @@ block, but not within one.
 
 from __future__ import annotations
 
-import re
 from typing import Any, Final, NamedTuple
 
+from quarkparsec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.members import Members, as_list, optional
 from quarkparsec.jsonrpc.arguments.overrides import parse_block_overrides, parse_state_overrides
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_uint64
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
-from quarkparsec.limits import TRACE_TIME_MS_MAX
+from quarkparsec.operator_limits import TIME_UNLIMITED_MS
 from quarkparsec.wire.overrides import AccountOverride, BlockOverrides
 from quarkparsec.wire.traces import REPLAY_PARTS, TraceOptions
 
@@ -58,18 +58,6 @@ _MEMBERS: Final = Members(
 _CONFIG_MEMBERS: Final = Members("ignoredOpcodes " + " ".join(_TRACER_SWITCHES))
 _CALL_MEMBERS: Final = Members("stateOverrides blockOverrides txIndex")
 
-_UNITS_MS: Final = {
-    "ns": 1e-6,
-    "us": 1e-3,
-    "µs": 1e-3,
-    "ms": 1,
-    "s": 1_000,
-    "m": 60_000,
-    "h": 3_600_000,
-}
-_DURATION: Final = re.compile(r"(?:\d+(?:\.\d+)?(?:ns|us|µs|ms|s|m|h))+", re.ASCII)
-_PART: Final = re.compile(r"([\d.]+)(\D+)", re.ASCII)
-_DURATION_SIZE_MAX: Final = 32
 _NAME_SHOWN_MAX: Final = 80
 _OPCODE_MAX: Final = 0xFF
 
@@ -145,15 +133,9 @@ def _tracer(name: object) -> str:
 
 
 def _time_ms(duration: object) -> int:
-    """Read a duration as Go writes it, such as 1m30s."""
     if duration is None:
-        return TRACE_TIME_MS_MAX
-    is_short = type(duration) is str and len(duration) <= _DURATION_SIZE_MAX
-    if not is_short or not _DURATION.fullmatch(str(duration)):
-        raise InvalidInput(f"time: invalid duration {str(duration)[:_DURATION_SIZE_MAX]!r}")
-    parts = _PART.findall(str(duration))
-    time_ms = sum(float(count) * _UNITS_MS[unit] for count, unit in parts)
-    return int(min(time_ms, TRACE_TIME_MS_MAX))
+        return TIME_UNLIMITED_MS
+    return int(min(parse_duration_ms(duration), TIME_UNLIMITED_MS))
 
 
 def parse_replay_parts(value: object) -> TraceOptions:

@@ -32,6 +32,14 @@ class AlwaysFails(Rejected):
         """`output` is what the code reverted with."""
 
 
+class NeedsMoreGas(Rejected):
+    """The call runs out of gas with the highest limit that it may have."""
+
+    def __init__(self, allowance: int) -> None:
+        super().__init__(f"gas required exceeds allowance ({allowance})")
+        self.allowance: Final = allowance
+
+
 def estimate_gas(
     journal: Journal,
     wanted: CallMessage,
@@ -61,7 +69,7 @@ def estimate_gas(
         return Gas(TRANSFER_GAS)
     result = run(highest)
     if result is None or result.error == OUT_OF_GAS:
-        raise Rejected(f"gas required exceeds allowance ({highest})")
+        raise NeedsMoreGas(highest)
     if result.error is not None:
         raise AlwaysFails(result)
     guess = (result.gas_used + result.refund + CALL_STIPEND_GAS) * 64 // 63

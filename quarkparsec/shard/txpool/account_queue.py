@@ -18,7 +18,6 @@ from bisect import bisect_left
 from operator import attrgetter
 from typing import Final
 
-from quarkparsec.limits import POOL_ACCOUNT_PENDING_MAX, POOL_ACCOUNT_QUEUED_MAX
 from quarkparsec.shard.txpool.pooled import Pooled
 
 _nonce: Final = attrgetter("nonce")
@@ -35,10 +34,13 @@ class AccountQueue:
         "pending",
         "pending_cost",
         "queued",
+        "queued_max",
         "version",
     )
 
-    def __init__(self, nonce: int, balance: int, is_delegated: bool = False) -> None:
+    def __init__(
+        self, nonce: int, balance: int, queued_max: int, is_delegated: bool = False
+    ) -> None:
         self.nonce = nonce
         """The account's nonce after the last commit."""
         self.balance = balance
@@ -47,6 +49,7 @@ class AccountQueue:
         self.pending: list[Pooled] = []
         self.pending_cost = 0
         self.queued: list[Pooled] = []
+        self.queued_max = queued_max
         self.version = 0
         """Counts changes, for the pool's eviction order."""
 
@@ -95,12 +98,7 @@ class AccountQueue:
     def append(self, item: Pooled) -> bool:
         """Add a transaction after all others, if it is pending there. Returns whether it is."""
         count, cost = len(self.pending), self.pending_cost + item.cost
-        if (
-            item.nonce != self.nonce + count
-            or cost > self.balance
-            or count >= POOL_ACCOUNT_PENDING_MAX
-            or self.queued
-        ):
+        if item.nonce != self.nonce + count or cost > self.balance or self.queued:
             return False
         self.pending.append(item)
         self.pending_cost = cost
@@ -155,9 +153,8 @@ class AccountQueue:
         """Move transactions that have become executable from queued to pending."""
         moved = 0
         for item in self.queued:
-            full = len(self.pending) >= POOL_ACCOUNT_PENDING_MAX
             unpayable = self.pending_cost + item.cost > self.balance
-            if full or unpayable or item.nonce != self.next_nonce:
+            if unpayable or item.nonce != self.next_nonce:
                 break
             self.pending.append(item)
             self.pending_cost += item.cost
@@ -172,8 +169,8 @@ class AccountQueue:
         self.queued[:0] = demoted
 
     def _trim_queued(self) -> list[Pooled]:
-        excess = self.queued[POOL_ACCOUNT_QUEUED_MAX:]
-        del self.queued[POOL_ACCOUNT_QUEUED_MAX:]
+        excess = self.queued[self.queued_max :]
+        del self.queued[self.queued_max :]
         return excess
 
     def _queued_index(self, nonce: int) -> int:

@@ -16,7 +16,6 @@ from __future__ import annotations
 from heapq import heapify, heappop, heappush
 from typing import Final
 
-from quarkparsec.limits import POOL_ACCOUNT_GUARANTEED
 from quarkparsec.shard.txpool.account_queue import AccountQueue
 from quarkparsec.types import Recipient
 
@@ -31,7 +30,8 @@ _STALE_ENTRIES_MAX: Final = 1_024
 class EvictionOrder:
     """The accounts of a pool, ordered by which loses a transaction first."""
 
-    def __init__(self, accounts: dict[Recipient, AccountQueue]) -> None:
+    def __init__(self, accounts: dict[Recipient, AccountQueue], guaranteed: int) -> None:
+        self._guaranteed: Final = guaranteed
         self._accounts: Final = accounts
         self._heap: list[_Rank] = []
 
@@ -41,12 +41,14 @@ class EvictionOrder:
         if len(self._heap) > 2 * len(self._accounts) + _STALE_ENTRIES_MAX:
             self._heap = []
         elif self._heap:
-            heappush(self._heap, _rank(recipient, queue))
+            heappush(self._heap, _rank(recipient, queue, self._guaranteed))
 
     def first(self) -> Recipient | None:
         """The account that loses its last transaction next; None if the pool is empty."""
         if not self._heap:
-            self._heap = [_rank(who, what) for who, what in self._accounts.items()]
+            self._heap = [
+                _rank(who, what, self._guaranteed) for who, what in self._accounts.items()
+            ]
             heapify(self._heap)
         while self._heap:
             recipient, version = self._heap[0][-2:]
@@ -57,7 +59,7 @@ class EvictionOrder:
         return None
 
 
-def _rank(recipient: Recipient, queue: AccountQueue) -> _Rank:
-    excess = max(0, len(queue) - (1 if queue.is_delegated else POOL_ACCOUNT_GUARANTEED))
+def _rank(recipient: Recipient, queue: AccountQueue, guaranteed: int) -> _Rank:
+    excess = max(0, len(queue) - (1 if queue.is_delegated else guaranteed))
     fee_cap = queue.tail.transaction.max_fee_per_gas
     return not queue.queued, not queue.has_unsecured, -excess, fee_cap, recipient, queue.version

@@ -3,8 +3,8 @@
 A transaction stays in the pool until a *committed* block has made it stale, so an aborted epoch loses nothing. A
 block works on copies of the candidates, so the pool can change while the block is being built.
 
-The pool limits the number of transactions, their total size, and the transactions of each account. When it is full, a
-new executable transaction can replace the last one of another account if
+The pool limits the number of transactions, their total size, and how many are queued. When it is full, a new
+executable transaction can replace the last one of another account if
 
 - that account has queued transactions,
 - or it has more than the guaranteed number, and more than the new transaction's sender,
@@ -23,21 +23,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from heapq import heapify, heappop, heapreplace
-from typing import Final, NamedTuple
+from typing import Final
 
 from msgspec.structs import replace
 
 from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import (
-    POOL_ACCOUNT_GUARANTEED,
-    POOL_ACCOUNT_PENDING_MAX,
-    POOL_ACCOUNT_QUEUED_MAX,
-    POOL_BYTES_MAX,
-    POOL_LIFETIME_MS,
-    POOL_TRANSACTIONS_MAX,
-)
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.shard.candidate import Candidate, Invalid, Kind, kind_by_gas, kind_of
 from quarkparsec.shard.txpool.account_queue import AccountQueue
 from quarkparsec.shard.txpool.eviction import EvictionOrder
@@ -67,7 +60,7 @@ time for more."""
 MayHaveRun = Callable[[Transaction], bool]
 """Whether a stale transaction may be in the block that was committed, here or in another shard."""
 
-_CROWDED: Final = "account limit exceeded"
+_UNDERPRICED: Final = "transaction underpriced"
 _UNPAYABLE: Final = "insufficient funds for gas * price + value: the account has spent them"
 _SUPERSEDED: Final = "nonce too low: another transaction with the same nonce was committed first"
 
@@ -81,26 +74,17 @@ _LAST: Final = 2**62
 _BEFORE_ALL_TIPS: Final = -(2**257)
 
 
-class Capacity(NamedTuple):
-    """The size of a pool."""
-
-    transactions_max: int = POOL_TRANSACTIONS_MAX
-    bytes_max: int = POOL_BYTES_MAX
-
-
-DEFAULT_CAPACITY: Final = Capacity()
-
-
 class Pool:
     """Pending and queued transactions of all senders of one shard."""
 
-    def __init__(self, rules: AdmissionRules, capacity: Capacity = DEFAULT_CAPACITY) -> None:
+    def __init__(self, rules: AdmissionRules, limits: Limits = DEFAULT_LIMITS) -> None:
         self.rules = rules
-        self._capacity: Final = capacity
+        self.limits: Final = limits
         self._accounts: dict[Recipient, AccountQueue] = {}
         self._by_hash: dict[Hash32, Pooled] = {}
-        self._order: Final = EvictionOrder(self._accounts)
+        self._order: Final = EvictionOrder(self._accounts, limits.account_guaranteed)
         self.refusals: Final = Refusals()
+        self._crowded: Final = f"account limit exceeded; {limits.cite('txpool.accountqueue')}"
         self._bytes = 0
         self._sequence = 0
         self._ranking: Final = Ranking()
@@ -124,8 +108,7 @@ class Pool:
     @property
     def fullness(self) -> float:
         """How full the pool is, from 0 to 1, by the limit that is closer."""
-        capacity = self._capacity
-        return max(len(self) / capacity.transactions_max, self._bytes / capacity.bytes_max)
+        return max(len(self) / self.limits.pool_transactions, self._bytes / self.limits.pool_bytes)
 
     def count_queued(self) -> int:
         """How many transactions wait for an earlier nonce or for money."""
@@ -241,10 +224,11 @@ class Pool:
         check_admissible(transaction, self.rules)
         queue = self._accounts.get(transaction.sender)
         if queue is None:
+            queued_max = self.limits.account_queued
             queue = (
-                AccountQueue(account.nonce, account.balance, account.has_code)
+                AccountQueue(account.nonce, account.balance, queued_max, account.has_code)
                 if account
-                else AccountQueue(0, 0)
+                else AccountQueue(0, 0, queued_max)
             )
         rank = self._ranking.rank_of(candidate)
         item = Pooled.of(candidate, self.rules, now_ms, self._sequence + 1, epoch, rank)
@@ -271,7 +255,7 @@ class Pool:
             for item in dropped:
                 if item.nonce >= nonce:
                     is_payable = item.cost <= balance
-                    self.refusals.note(item, _CROWDED if is_payable else _UNPAYABLE)
+                    self.refusals.note(item, self._crowded if is_payable else _UNPAYABLE)
                 elif not may_have_run(item.transaction):
                     self.refusals.note(item, _SUPERSEDED)
             self._forget(dropped)
@@ -334,12 +318,13 @@ class Pool:
 
     def expire(self, now_ms: int) -> None:
         """Drop transactions that have waited too long."""
-        deadline_ms = now_ms - POOL_LIFETIME_MS
+        deadline_ms = now_ms - self.limits.pool_lifetime_ms
         while self._by_hash:
             oldest = next(iter(self._by_hash.values()))
             if oldest.arrived_ms > deadline_ms:
                 break
-            self.refusals.note(oldest, "no block included it in time")
+            reason = f"no block included it in time; {self.limits.cite('txpool.lifetime')}"
+            self.refusals.note(oldest, reason)
             self._remove(oldest)
 
     def take_other_half(self, shard_id: ShardId, shard_count: int) -> tuple[Candidate, ...]:
@@ -394,7 +379,9 @@ class Pool:
         check_nonce(transaction, queue.nonce)
         held = queue.find(nonce)
         if held is not None:
-            replaced = check_replacement(held.transaction, transaction, self.rules, held.replaced)
+            replaced = check_replacement(
+                held.transaction, transaction, self.rules, held.replaced, self.limits
+            )
             item = replace(item, replaced=replaced)
         pending_cost = queue.cost_before(nonce) if nonce <= queue.next_nonce else 0
         check_funds(item.cost, pending_cost, queue.balance)
@@ -403,7 +390,7 @@ class Pool:
             queue.insert(item)
             return item
         if self._is_full(0, len(transaction.raw) - len(held.transaction.raw)):
-            raise Rejected("txpool is full")
+            raise Rejected(f"txpool is full; {self.limits.cite('txpool.globalsize')}")
         if kind_of(transaction) is not Kind.PAYMENT:
             # Otherwise each replacement would get its unpaid runs anew.
             known = held.candidate
@@ -425,7 +412,7 @@ class Pool:
         queue = self._accounts[sender]
         excess = queue.remove(item)
         for each in excess:
-            self.refusals.note(each, _CROWDED)
+            self.refusals.note(each, self._crowded)
         self._forget([item, *excess])
         self._settle(sender, queue)
 
@@ -447,43 +434,57 @@ class Pool:
         """Drop transactions until a new one fits, or raise Rejected."""
         gapped = transaction.nonce > queue.next_nonce
         if gapped:
-            crowded = len(queue.queued) >= POOL_ACCOUNT_QUEUED_MAX
-        else:
-            crowded = len(queue.pending) >= POOL_ACCOUNT_PENDING_MAX
-        if crowded:
-            raise Rejected("account limit exceeded")
+            self._check_may_queue(queue)
         while self._is_full(1, len(transaction.raw)):
-            victim = None if gapped else self._order.first()
-            if victim is None:
-                raise Rejected("txpool is full")
-            _check_precedence(self._accounts[victim], queue, transaction)
-            tail = self._accounts[victim].tail
-            self.refusals.note(tail, "dropped from a full txpool")
-            self._remove(tail)
+            is_by_count = len(self) >= self.limits.pool_transactions
+            name = "txpool.globalslots" if is_by_count else "txpool.globalsize"
+            cited = self.limits.cite(name)
+            first = None if gapped else self._order.first()
+            if first is None:
+                raise Rejected(f"txpool is full; {cited}")
+            victim = self._accounts[first]
+            refusal = _why_it_stays(victim, queue, transaction, self.limits)
+            if refusal == _UNDERPRICED:
+                raise Rejected(self.limits.cite_if_set(refusal, name))
+            if refusal:
+                raise Rejected(f"{refusal}; {cited}")
+            self.refusals.note(victim.tail, f"dropped from a full txpool; {cited}")
+            self._remove(victim.tail)
+
+    def _check_may_queue(self, queue: AccountQueue) -> None:
+        """Raise Rejected if no further transaction of an account may wait for an earlier nonce."""
+        limits = self.limits
+        if len(queue.queued) >= limits.account_queued:
+            raise Rejected(self._crowded)
+        # Counting takes a look at every account.
+        if limits.pool_queued <= len(self) < limits.pool_transactions and (
+            self.count_queued() >= limits.pool_queued
+        ):
+            raise Rejected(f"txpool is full; {limits.cite('txpool.globalqueue')}")
 
     def _is_full(self, count: int, size_bytes: int) -> bool:
         return (
-            len(self._by_hash) + count > self._capacity.transactions_max
-            or self._bytes + size_bytes > self._capacity.bytes_max
+            len(self._by_hash) + count > self.limits.pool_transactions
+            or self._bytes + size_bytes > self.limits.pool_bytes
         )
 
 
-def _check_precedence(victim: AccountQueue, queue: AccountQueue, newcomer: Transaction) -> None:
-    """Raise Rejected unless a new transaction in `queue` may replace the victim's last one."""
+def _why_it_stays(
+    victim: AccountQueue, queue: AccountQueue, newcomer: Transaction, limits: Limits
+) -> str:
+    """Why a new transaction in `queue` may not replace the victim's last one; "" if it may."""
     if victim.queued:
-        return
+        return ""
     if victim is queue:
-        raise Rejected("txpool is full")
+        return "txpool is full"
     if queue.is_delegated and queue.pending:
         if victim.has_unsecured and len(victim) > len(queue) + 1:
-            return
-        raise Rejected(
-            "txpool is full: an account with a delegation gets room for only one transaction"
-        )
-    if victim.has_unsecured or len(victim) > max(POOL_ACCOUNT_GUARANTEED, len(queue) + 1):
-        return
-    if newcomer.max_fee_per_gas <= victim.tail.transaction.max_fee_per_gas:
-        raise Rejected("transaction underpriced")
+            return ""
+        return "txpool is full: an account with a delegation gets room for only one transaction"
+    if victim.has_unsecured or len(victim) > max(limits.account_guaranteed, len(queue) + 1):
+        return ""
+    is_cheap = newcomer.max_fee_per_gas <= victim.tail.transaction.max_fee_per_gas
+    return _UNDERPRICED if is_cheap else ""
 
 
 def _head(

@@ -22,7 +22,8 @@ from quarkparsec.chain.transaction import (
     check_permitted,
 )
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import FREE_REPLACEMENTS_MAX, REPLACEMENT_BUMP_PERCENT
+from quarkparsec.limits import FREE_REPLACEMENTS_MAX
+from quarkparsec.operator_limits import Limits
 from quarkparsec.state.account import Account
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_OFF, SWITCH_ON
 from quarkparsec.types import Gas, Hash32, Recipient
@@ -157,21 +158,25 @@ def check_funds(cost: int, pending_cost: int, balance: int) -> None:
 
 
 def check_replacement(
-    held: Transaction, transaction: Transaction, rules: AdmissionRules, earlier: tuple[Hash32, ...]
+    held: Transaction,
+    transaction: Transaction,
+    rules: AdmissionRules,
+    earlier: tuple[Hash32, ...],
+    limits: Limits,
 ) -> tuple[Hash32, ...]:
     """Raise Rejected unless fee cap and tip are high enough to replace `held`.
 
     Where gas is free, the same price is enough, as in Besu: an account without ether can't offer more. `earlier` has
     the transactions with this nonce that were replaced in that way. Returns them as they are afterwards.
     """
-    if is_raised(held, transaction):
+    if is_raised(held, transaction, limits):
         return earlier
     if (
         not rules.has_free_gas
         or transaction.max_fee_per_gas < held.max_fee_per_gas
         or transaction.max_priority_fee_per_gas < held.max_priority_fee_per_gas
     ):
-        raise Rejected(_UNDERPRICED)
+        raise Rejected(limits.cite_if_set(_UNDERPRICED, "txpool.pricebump"))
     if transaction.hash in earlier:  # or anybody who has seen it could undo its cancellation
         raise Rejected(f"{_UNDERPRICED}: it has been replaced itself")
     if len(earlier) >= FREE_REPLACEMENTS_MAX:
@@ -181,9 +186,9 @@ def check_replacement(
     return (*earlier, held.hash)
 
 
-def is_raised(held: Transaction, transaction: Transaction) -> bool:
+def is_raised(held: Transaction, transaction: Transaction, limits: Limits) -> bool:
     """Whether a transaction offers so much more than `held` that it replaces it on any chain."""
-    factor = 100 + REPLACEMENT_BUMP_PERCENT
+    factor = 100 + limits.price_bump_percent
     return (
         transaction.max_fee_per_gas * 100 >= held.max_fee_per_gas * factor
         and transaction.max_priority_fee_per_gas * 100 >= held.max_priority_fee_per_gas * factor

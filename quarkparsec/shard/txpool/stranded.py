@@ -61,4 +61,4 @@ def is_superseded(stranded: Stranded, pool: Pool) -> bool:
     held = pool.with_nonce(transaction.sender, transaction.nonce)
     if held is None or held.hash in (transaction.hash, *stranded.replaced):
         return False
-    return not is_raised(held.transaction, transaction)
+    return not is_raised(held.transaction, transaction, pool.limits)

@@ -7,9 +7,8 @@ from typing import Any
 
 import pytest
 
-from quarkparsec.calls.tracers.tracer import TOO_LARGE
 from quarkparsec.errors import Rejected
-from quarkparsec.limits import TRACE_BYTES_MAX
+from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.wire.traces import TraceOptions
 from tests.calls.tracers.scenes import Stage, recorded
 
@@ -55,8 +54,12 @@ def test_memory_is_shown_in_words() -> None:
 
 def test_a_trace_that_grows_too_large_ends() -> None:
     scene = SCENES["all gas used"]
-    endless = scene | {"transaction": scene["transaction"] | {"gas": TRACE_BYTES_MAX // 3}}
-    with pytest.raises(Rejected, match=TOO_LARGE):
+    endless = scene | {
+        "transaction": scene["transaction"] | {"gas": DEFAULT_LIMITS.trace_bytes // 3}
+    }
+    with pytest.raises(
+        Rejected, match=r"^the trace is larger than 24000000 bytes; .*tracesizecap is 24MB$"
+    ):
         Stage(endless).trace(TraceOptions())
 
 

@@ -90,7 +90,7 @@ def test_clients_with_calls_that_never_end_do_not_keep_others_out(
 ) -> None:
     """The calls wait for a silent shard, without any time limit. So no speed of the machine lets one end."""
     monkeypatch.setattr(sandbox_module, "ASKING_TIMEOUT_MS", HOUR_MS)
-    monkeypatch.setattr(calls_module, "CALL_WAIT_MS_MAX", HOUR_MS)
+    monkeypatch.setattr(calls_module, "wait_ms_of", lambda *_: HOUR_MS)
 
     async def silent_shard(_query: object) -> Message:
         return await asyncio.Future()

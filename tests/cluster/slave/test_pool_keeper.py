@@ -15,7 +15,7 @@ from cluster.slave.process import Slave
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import DiskFull, InvariantBroken, Rejected, Unavailable
-from quarkparsec.limits import POOL_ACCOUNT_QUEUED_MAX, POOL_LIFETIME_MS
+from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.shard import failure
 from quarkparsec.shard.states import Idle
@@ -127,7 +127,7 @@ CALL = payment(1, gas=100_000)
 
 @played()
 async def test_a_long_queue_returns_although_its_first_transaction_came_last(scene):
-    raws = [payment(each) for each in range(POOL_ACCOUNT_QUEUED_MAX + 10)]
+    raws = [payment(each) for each in range(DEFAULT_LIMITS.account_queued + 10)]
     dearer = payment(0, tip=2 * 10**9, fee_cap=2 * 10**11)
     assert not any(await scene.send(*raws, dearer))
     scene.stop()
@@ -273,7 +273,7 @@ async def test_a_leader_of_the_last_release_gets_the_pool_as_a_notice(scene):
 async def test_a_slave_that_returns_late_brings_nothing_that_would_have_expired(scene):
     await scene.send(LATER)
     scene.stop()
-    later_ms = driver.clock_ahead_ms() + POOL_LIFETIME_MS + 1_000
+    later_ms = driver.clock_ahead_ms() + DEFAULT_LIMITS.pool_lifetime_ms + 1_000
     scene.patch.setattr(journal_file, "clock_ahead_ms", lambda: later_ms)
     await scene.start()
     assert scene.pool() == {LATER}  # as far as it knows, the chain has stood still

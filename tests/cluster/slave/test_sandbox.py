@@ -16,7 +16,7 @@ from cluster.slave import sandbox as sandbox_module
 from cluster.slave.sandbox import Sandbox, Stopped, fork_server
 from quarkparsec.calls.messages import WAITED_TOO_LONG
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.limits import CALL_TIME_MS_MAX
+from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.wire.envelope import Failure
 from quarkparsec.wire.queries import CallResponse
 from tests.cluster.alive import is_alive
@@ -97,8 +97,9 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
         began = time.monotonic()
         answer = await sandbox.handle(creation(ENDLESS), fresh_store(), AMPLE_MS, yes, no)
         starved = Failure("Unavailable", WAITED_TOO_LONG)  # on busy cores, at its low priority
-        assert answer in (Failure("Rejected", "execution aborted (timeout = 2s)"), starved)
-        assert time.monotonic() - began >= CALL_TIME_MS_MAX / 1000
+        aborted = "execution aborted (timeout = 2s); the node's --rpc.evmtimeout is 2s"
+        assert answer in (Failure("Rejected", aborted), starved)
+        assert time.monotonic() - began >= DEFAULT_LIMITS.call_time_ms / 1000
         assert os.getpriority(os.PRIO_PROCESS, pid) > ordinary > 0
         assert not sandbox.is_free
 

@@ -8,7 +8,7 @@ import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.call import parse_call
-from quarkparsec.limits import CALL_GAS_MAX
+from quarkparsec.operator_limits import GAS_UNLIMITED
 from quarkparsec.types import Wei
 
 TO = "0x" + "70" * 20
@@ -28,7 +28,7 @@ def test_nothing_at_all_is_a_call_of_nobody_without_fees() -> None:
     request = call.request
     assert call.chain_id is None
     assert (request.sender, request.to, request.data) == (bytes(20), None, b"")
-    assert (request.value, request.max_fee_per_gas, request.gas_limit) == (0, 0, CALL_GAS_MAX)
+    assert (request.value, request.max_fee_per_gas, request.gas_limit) == (0, 0, GAS_UNLIMITED)
 
 
 @pytest.mark.parametrize(
@@ -69,7 +69,7 @@ def test_null_members_are_as_if_absent() -> None:
 
 
 def test_gas_is_capped() -> None:
-    assert parse_call({"gas": "0xffffffffffffffff"}).request.gas_limit == CALL_GAS_MAX
+    assert parse_call({"gas": "0xffffffffffffffff"}).capped(70_000).gas_limit == 70_000
     assert parse_call({"gas": "0x5208"}).request.gas_limit == 21_000
 
 

@@ -12,7 +12,6 @@ from quarkparsec.jsonrpc.arguments.trace_options import (
     parse_trace_options,
 )
 from quarkparsec.jsonrpc.rpc_error import RpcError
-from quarkparsec.limits import TRACE_TIME_MS_MAX
 from quarkparsec.wire.traces import TraceOptions
 
 
@@ -51,7 +50,7 @@ def test_options_are_those_of_geth_and_anvil(
 
 @pytest.mark.parametrize(
     ("text", "time_ms"),
-    [("300ms", 300), ("1.5s", 1_500), ("1s500ms", 1_500), ("2m", TRACE_TIME_MS_MAX), ("10us", 0)],
+    [("300ms", 300), ("1.5s", 1_500), ("1s500ms", 1_500), ("2m", 120_000), ("10us", 0)],
 )
 def test_a_timeout_is_respected_if_it_is_short(text: str, time_ms: int) -> None:
     assert parse_trace_options({"timeout": text}).time_ms == time_ms

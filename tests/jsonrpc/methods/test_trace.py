@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc import quotas
 from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
+from quarkparsec.operator_limits import Limits
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
 
 ANN, BEN = "0x" + "a1" * 20, "0x" + "b2" * 20
@@ -51,10 +51,8 @@ def test_a_search_ends_as_soon_as_its_client_has_no_room(
     assert len(cluster.traced) == 1
 
 
-def test_the_traces_of_all_blocks_count_together(
-    door: Door, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(quotas, "TRACE_RESPONSE_BYTES_MAX", 1_000)
+def test_the_traces_of_all_blocks_count_together(door: Door, cluster: MemoryCluster) -> None:
+    cluster.limits = Limits(trace_bytes=800)
     assert door.request("trace_block", "0x1") == door.request("trace_block", "0x2")
     assert door.refusal("trace_filter", {})["message"].startswith("the traces are larger than")
 

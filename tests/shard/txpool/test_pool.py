@@ -17,12 +17,10 @@ from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import (
     FREE_REPLACEMENTS_MAX,
-    POOL_ACCOUNT_PENDING_MAX,
-    POOL_ACCOUNT_QUEUED_MAX,
-    POOL_LIFETIME_MS,
 )
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN, MISSES_MAX, Candidate
-from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Capacity, Pool
+from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules, rules_of
 from quarkparsec.state.account import Account
@@ -295,24 +293,23 @@ def test_old_transactions_expire() -> None:
     pool = Pool(RULES)
     add(pool, signed(ALICE), now_ms=1)
     add(pool, signed(BOB), now_ms=2)
-    pool.expire(1 + POOL_LIFETIME_MS)
+    pool.expire(1 + DEFAULT_LIMITS.pool_lifetime_ms)
     assert chosen(pool) == [(BOB, 0)]
 
 
-def test_the_transactions_of_one_account_are_limited() -> None:
+def test_only_the_queued_transactions_of_one_account_are_limited() -> None:
     pool = Pool(RULES)
-    for nonce in range(POOL_ACCOUNT_PENDING_MAX):
+    for nonce in range(5_000):
         add(pool, signed(nonce=nonce))
-    with pytest.raises(Rejected, match="account limit exceeded"):
-        add(pool, signed(nonce=POOL_ACCOUNT_PENDING_MAX))
-    for nonce in range(POOL_ACCOUNT_QUEUED_MAX):
+    assert (len(pool), pool.count_queued()) == (5_000, 0)
+    for nonce in range(DEFAULT_LIMITS.account_queued):
         add(pool, signed(BOB, nonce=2 + nonce))
     with pytest.raises(Rejected, match="account limit exceeded"):
-        add(pool, signed(BOB, nonce=2 + POOL_ACCOUNT_QUEUED_MAX))
+        add(pool, signed(BOB, nonce=2 + DEFAULT_LIMITS.account_queued))
 
 
 def test_a_full_pool_evicts_from_the_account_with_the_most_transactions() -> None:
-    pool = Pool(RULES, Capacity(transactions_max=40))
+    pool = Pool(RULES, Limits(pool_transactions=40))
     for nonce in range(40):
         add(pool, signed(ALICE, nonce, price=1_000))
     add(pool, signed(BOB, price=1))
@@ -322,10 +319,10 @@ def test_a_full_pool_evicts_from_the_account_with_the_most_transactions() -> Non
 
 
 def test_a_full_pool_of_small_accounts_only_admits_a_higher_price() -> None:
-    pool = Pool(RULES, Capacity(transactions_max=2))
+    pool = Pool(RULES, Limits(pool_transactions=2))
     add(pool, signed(ALICE, price=20))
     add(pool, signed(BOB, price=30))
-    with pytest.raises(Rejected, match=r"^transaction underpriced$"):
+    with pytest.raises(Rejected, match=r"^transaction underpriced; .*globalslots is 2$"):
         add(pool, signed(CAROL, price=20))
     add(pool, signed(CAROL, price=21))
     assert chosen(pool) == [(BOB, 0), (CAROL, 0)]
@@ -345,7 +342,7 @@ def test_an_account_with_a_delegation_uses_free_room_until_it_is_drained() -> No
 
 
 def test_an_account_with_a_delegation_pushes_out_one_transaction_whatever_it_offers() -> None:
-    pool = Pool(RULES, Capacity(transactions_max=40))
+    pool = Pool(RULES, Limits(pool_transactions=40))
     for nonce in range(40):
         add(pool, signed(BOB, nonce, price=1))
     add_delegated(pool, ALICE, [0])
@@ -358,7 +355,7 @@ def test_an_account_with_a_delegation_pushes_out_one_transaction_whatever_it_off
 def test_all_but_the_first_transaction_of_a_delegated_account_give_way_to_cheaper_ones(
     delegates_later: bool,
 ) -> None:
-    pool = Pool(RULES, Capacity(transactions_max=40))
+    pool = Pool(RULES, Limits(pool_transactions=40))
     if delegates_later:
         for nonce in range(10):
             add(pool, signed(ALICE, nonce, price=9_999))
@@ -372,7 +369,7 @@ def test_all_but_the_first_transaction_of_a_delegated_account_give_way_to_cheape
 
 
 def test_accounts_with_delegations_share_the_room_of_a_full_pool() -> None:
-    pool = Pool(RULES, Capacity(transactions_max=10))
+    pool = Pool(RULES, Limits(pool_transactions=10))
     add_delegated(pool, ALICE, range(10))
     add_delegated(pool, BOB, range(5))
     with pytest.raises(Rejected, match="txpool is full"):
@@ -381,17 +378,17 @@ def test_accounts_with_delegations_share_the_room_of_a_full_pool() -> None:
 
 
 def test_transactions_behind_a_gap_are_evicted_first_and_refused_when_full() -> None:
-    pool = Pool(RULES, Capacity(transactions_max=2))
+    pool = Pool(RULES, Limits(pool_transactions=2))
     add(pool, signed(ALICE, nonce=5, price=1_000))
     add(pool, signed(BOB, price=1))
-    with pytest.raises(Rejected, match=r"^txpool is full$"):
+    with pytest.raises(Rejected, match=r"^txpool is full; .*globalslots is 2$"):
         add(pool, signed(CAROL, nonce=3, price=9_999))
     add(pool, signed(CAROL, price=1))
     assert chosen(pool) == [(BOB, 0), (CAROL, 0)]
 
 
 def test_the_pools_size_in_bytes_is_limited() -> None:
-    pool = Pool(RULES, Capacity(bytes_max=1_000))
+    pool = Pool(RULES, Limits(pool_bytes=1_000))
     add(pool, signed(ALICE, data=b"\0" * 800, gas_limit=100_000, price=5))
     with pytest.raises(Rejected, match="underpriced"):
         add(pool, signed(BOB, data=b"\0" * 800, gas_limit=100_000, price=5))
@@ -490,7 +487,7 @@ class PoolMachine(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self.pool = Pool(RULES, Capacity(transactions_max=24, bytes_max=4_000))
+        self.pool = Pool(RULES, Limits(pool_transactions=24, pool_bytes=4_000))
         self.accounts = dict.fromkeys((ALICE, BOB, CAROL), (0, 50 * 21_000 * 100))
 
     @rule(

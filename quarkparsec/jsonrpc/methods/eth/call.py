@@ -44,11 +44,14 @@ async def calls(
     """The results of many calls of one client. A call that assumes something needs a state of its own."""
     client: Client = requests[0][0]
     chain_ids, usual = (None, node.chain_id), BLOCK_OVERRIDES.default
-    shared = []
+    shared, gas_cap = [], node.limits.call_gas
     for _, wanted, block, accounts, of_block in requests:
         assumes = accounts or of_block is not usual or wanted.max_fee_per_blob_gas == 0
         shared.append(
-            (wanted.request, None if assumes or wanted.chain_id not in chain_ids else block)
+            (
+                wanted.capped(gas_cap),
+                None if assumes or wanted.chain_id not in chain_ids else block,
+            )
         )
     outcomes: Sequence[CallOutcome | None] = await read_together(
         node, shared, partial(node.call_together, client.network_address)
@@ -92,7 +95,8 @@ def check_call(node: Node, client: Client, wanted: CallObject, *overrides: Any) 
     assumed = Overrides(*overrides)
     if wanted.max_fee_per_blob_gas == 0:  # as in geth, the base fee isn't above its cap
         assumed = replace(assumed, block=replace(assumed.block, blob_base_fee=to_amount(0)))
-    return wanted.request._replace(client=client.network_address, overrides=assumed)
+    request = wanted.capped(node.limits.call_gas)
+    return request._replace(client=client.network_address, overrides=assumed)
 
 
 ARGUMENTS: Final = (

@@ -43,7 +43,7 @@ async def find_logs(
     node: Node, client: Client, wanted: LogFilter, first: Epoch, last: Epoch
 ) -> list[dict[str, Any]]:
     """The matching logs of the epochs first … last. Raises TooManyResults."""
-    results = LogResults(client.add_bytes)
+    results = LogResults(client.add_bytes, node.limits)
     return await _views(node, await node.logs(wanted, first, last, results))
 
 

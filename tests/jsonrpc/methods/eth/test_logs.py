@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.jsonrpc.limits import LOG_RANGE_BLOCKS_MAX, LOG_RESULTS_MAX
+from quarkparsec.jsonrpc.limits import LOG_RANGE_BLOCKS_MAX
+from quarkparsec.operator_limits import DEFAULT_LIMITS
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.cluster import TOKEN, TRANSFER, Did, Door, MemoryCluster, sign, transfer_log
 
@@ -85,8 +86,13 @@ def test_a_range_that_is_too_wide_is_refused(door: Door, cluster: MemoryCluster)
 
 
 def test_more_logs_than_one_answer_holds_are_refused(door: Door, cluster: MemoryCluster) -> None:
-    cluster.seal({1: [Did(sign(nonce=6), logs=(transfer_log(),) * (LOG_RESULTS_MAX + 1))]})
-    error = {"code": -32005, "message": "query returned more than 10000 results"}
+    cluster.seal(
+        {1: [Did(sign(nonce=6), logs=(transfer_log(),) * (DEFAULT_LIMITS.log_count + 1))]}
+    )
+    error = {
+        "code": -32005,
+        "message": "query returned more than 10000 results; the node's --rpc.logcap is 10000",
+    }
     assert door.refusal("eth_getLogs", {}) == error
 
 

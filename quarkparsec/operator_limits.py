@@ -1,0 +1,311 @@
+"""The limits that an operator sets. They have geth's names where geth has them.
+
+`Limits` is the one table of them. Each field gives a flag of the launcher (cluster/local/limit_options.py), a member
+of `limits` in cluster.json, and a row in docs/reference/limits.md. Every process reads them from cluster.json when it
+starts. They decide nothing about blocks, so clusters of one chain may have different ones.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from math import ceil
+from typing import Annotated, Any, Final, NamedTuple, get_type_hints
+
+import msgspec
+
+from quarkparsec.durations import duration_text, parse_duration_ms
+from quarkparsec.errors import InvalidInput
+
+Written = int | float | str
+"""A value as a flag or cluster.json has it."""
+
+GAS_UNLIMITED: Final = 10**12
+"""The gas of a call without a cap: many minutes of the fastest code, and less than a gigabyte of a frame's memory."""
+
+TIME_UNLIMITED_MS: Final = 24 * 3_600_000
+"""The time of a call or a trace without a timeout. The deadlines around it need a number."""
+
+RESULT_BYTES_MAX: Final = 30_000_000
+"""The logs or traces of one request. They fit in a frame between processes and, together with the answer that is made
+of them, in one client's half of a gateway's memory for large answers."""
+
+WAIT_MS_MIN: Final = 8_000
+"""How long a call or a trace may take in all, however little it may compute: the cores may be busy."""
+
+_COUNT_MAX: Final = 10**9
+_BYTES: Final = {
+    "": 1,
+    "KB": 10**3,
+    "MB": 10**6,
+    "GB": 10**9,
+    "KiB": 2**10,
+    "MiB": 2**20,
+    "GiB": 2**30,
+}
+
+
+def _read_count(text: str) -> int:
+    if not re.fullmatch(r"[0-9]{1,30}", text):
+        raise InvalidInput("expected a whole number")
+    return int(text)
+
+
+def _read_time_ms(text: str) -> int:
+    try:
+        return ceil(parse_duration_ms(text))
+    except InvalidInput as error:
+        raise InvalidInput("expected a time with its unit, such as 500ms, 5s or 1h30m") from error
+
+
+def _read_bytes(text: str) -> int:
+    found = re.fullmatch(r"([0-9]{1,30}) ?([A-Za-z]*)", text)
+    if found is None or found[2] not in _BYTES:
+        raise InvalidInput("expected a size, such as 5000000, 5MB or 64MiB")
+    return int(found[1]) * _BYTES[found[2]]
+
+
+def _bytes_text(size_bytes: float) -> str:
+    unit = max((each for each in _BYTES if not size_bytes % _BYTES[each]), key=_BYTES.__getitem__)
+    return f"{int(size_bytes // _BYTES[unit])}{unit}"
+
+
+def _read_ether(text: str) -> float:
+    if not re.fullmatch(r"([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})(e[-+]?[0-9]{1,2})?", text):
+        raise InvalidInput("expected an amount of ether, such as 0.5")
+    return float(text)
+
+
+class Unit(NamedTuple):
+    """How the values of a limit are written."""
+
+    name: str
+    read: Callable[[str], float]
+    """Raises InvalidInput."""
+    write: Callable[[float], Written]
+
+
+NUMBER: Final = Unit("NUMBER", _read_count, int)
+TIME: Final = Unit("TIME", _read_time_ms, duration_text)
+SIZE: Final = Unit("SIZE", _read_bytes, _bytes_text)
+ETHER: Final = Unit("ETHER", _read_ether, lambda ether: ether if ether % 1 else int(ether))
+
+
+class Limit(NamedTuple):
+    """What users see of a field of `Limits`."""
+
+    name: str
+    """The flag without its dashes, and the member in cluster.json."""
+    unit: Unit
+    meaning: str
+    most: float
+    """A higher value is refused, unless the limit `can_be_lifted`."""
+    can_be_lifted: bool = False
+    """Whether 0, and anything above `most`, stand for `most`. Otherwise 0 is the default, as in geth's pool."""
+    least: int = 0
+
+
+class Limits(msgspec.Struct, frozen=True):
+    """The limits in force."""
+
+    call_gas: Annotated[
+        int,
+        Limit(
+            "rpc.gascap",
+            NUMBER,
+            "Gas of an eth_call, an estimate, a traced call, or all calls of a simulation. 0: no cap.",
+            GAS_UNLIMITED,
+            can_be_lifted=True,
+            least=21_000,
+        ),
+    ] = 50_000_000
+    call_time_ms: Annotated[
+        int,
+        Limit(
+            "rpc.evmtimeout",
+            TIME,
+            "Computing time of an eth_call, an estimate or a simulation. 0: no timeout.",
+            TIME_UNLIMITED_MS,
+            can_be_lifted=True,
+        ),
+    ] = 2_000
+    fee_ether: Annotated[
+        float,
+        Limit(
+            "rpc.txfeecap",
+            ETHER,
+            "The highest fee that a transaction may offer: its gas limit times its fee cap. 0: no cap.",
+            float(2**256),
+        ),
+    ] = 0
+    log_count: Annotated[
+        int,
+        Limit(
+            "rpc.logcap",
+            NUMBER,
+            "Logs that one search returns. 0: as many as their size allows.",
+            _COUNT_MAX,
+            can_be_lifted=True,
+        ),
+    ] = 10_000
+    log_bytes: Annotated[
+        int,
+        Limit("rpc.logsizecap", SIZE, "The size of those logs in JSON.", RESULT_BYTES_MAX),
+    ] = 10_000_000
+    trace_time_ms: Annotated[
+        int,
+        Limit(
+            "rpc.tracetimeout",
+            TIME,
+            "Computing time of a trace, with the transactions before it in its block. 0: no timeout.",
+            TIME_UNLIMITED_MS,
+            can_be_lifted=True,
+        ),
+    ] = 5_000
+    trace_bytes: Annotated[
+        int,
+        Limit(
+            "rpc.tracesizecap",
+            SIZE,
+            "The size of one shard's traces in an answer. All shards together get a quarter more, up to 30MB.",
+            RESULT_BYTES_MAX,
+        ),
+    ] = 24_000_000
+    pool_transactions: Annotated[
+        int,
+        Limit(
+            "txpool.globalslots",
+            NUMBER,
+            "Transactions in the txpool of one shard, pending or queued.",
+            _COUNT_MAX,
+        ),
+    ] = 16_384
+    pool_queued: Annotated[
+        int,
+        Limit(
+            "txpool.globalqueue",
+            NUMBER,
+            "How many of them may wait for an earlier nonce.",
+            _COUNT_MAX,
+        ),
+    ] = 16_384
+    pool_bytes: Annotated[
+        int,
+        Limit(
+            "txpool.globalsize",
+            SIZE,
+            "The size of all transactions in the txpool of one shard.",
+            2**40,
+            least=2**17,
+        ),
+    ] = 64 * 2**20
+    account_guaranteed: Annotated[
+        int,
+        Limit(
+            "txpool.accountslots",
+            NUMBER,
+            "Pending transactions of one account that no account with fewer can push out of a full txpool. "
+            "While there is room, it may have any number.",
+            _COUNT_MAX,
+        ),
+    ] = 16
+    account_queued: Annotated[
+        int,
+        Limit(
+            "txpool.accountqueue",
+            NUMBER,
+            "Transactions of one account that wait for an earlier nonce. The default covers a batch that arrives "
+            "in any order.",
+            _COUNT_MAX,
+        ),
+    ] = 1_024
+    pool_lifetime_ms: Annotated[
+        int,
+        Limit(
+            "txpool.lifetime",
+            TIME,
+            "A transaction that gets into no block for this long is dropped, except on a development chain.",
+            3_650 * TIME_UNLIMITED_MS,
+        ),
+    ] = 3 * 3_600_000
+    price_bump_percent: Annotated[
+        int,
+        Limit(
+            "txpool.pricebump",
+            NUMBER,
+            "By how many percent a replacement must raise both fee cap and tip.",
+            _COUNT_MAX,
+        ),
+    ] = 10
+
+    @property
+    def call_wait_ms(self) -> int:
+        """How long a call may take in all, with waiting for a core and for the state of other shards.
+
+        A sandbox that shares a core with a busy process gets a quarter of it.
+        """
+        return max(WAIT_MS_MIN, 4 * self.call_time_ms)
+
+    @property
+    def trace_wait_ms(self) -> int:
+        """How long a trace may take in all."""
+        return max(WAIT_MS_MIN, self.trace_time_ms * 8 // 5)
+
+    @property
+    def extra_wait_ms(self) -> int:
+        """By how much the deadlines around calls and traces are longer than usual."""
+        return max(self.call_wait_ms, self.trace_wait_ms) - WAIT_MS_MIN
+
+    @property
+    def all_traces_bytes(self) -> int:
+        """The traces that one request gets from all shards and blocks."""
+        return min(self.trace_bytes * 5 // 4, RESULT_BYTES_MAX)
+
+    def written(self, name: str) -> Written:
+        """The value of a limit, as its flag takes it."""
+        field, limit = TABLE[name]
+        return limit.unit.write(getattr(self, field))
+
+    def cite(self, name: str) -> str:
+        """The end of a refusal, which tells the client what its node's operator can change."""
+        return f"the node's --{name} is {self.written(name)}"
+
+    def cite_if_set(self, refusal: str, name: str) -> str:
+        """A refusal that some programs compare as a whole. It names its limit only if that isn't the default."""
+        is_default = self.written(name) == DEFAULT_LIMITS.written(name)
+        return refusal if is_default else f"{refusal}; {self.cite(name)}"
+
+
+DEFAULT_LIMITS: Final = Limits()
+
+TABLE: Final[Mapping[str, tuple[str, Limit]]] = {
+    hint.__metadata__[0].name: (field, hint.__metadata__[0])
+    for field, hint in get_type_hints(Limits, include_extras=True).items()
+}
+"""Each limit by its name, with its field."""
+
+
+def read_limit(name: str, written: Written) -> float:
+    """The value in force for what an operator has written. Raises InvalidInput."""
+    field, limit = TABLE[name]
+    value = limit.unit.read(str(written))
+    if limit.can_be_lifted and not 0 < value <= limit.most:
+        return limit.most
+    if value > limit.most:
+        raise InvalidInput(f"it can be at most {limit.unit.write(limit.most)}")
+    if 0 < value < limit.least:
+        raise InvalidInput(f"it must be at least {limit.unit.write(limit.least)}")
+    return value or getattr(DEFAULT_LIMITS, field)
+
+
+def read_limits(written: Mapping[str, Written]) -> Limits:
+    """The limits in force, from those that an operator has set. Raises InvalidInput."""
+    values: dict[str, Any] = {}
+    for name, value in written.items():
+        if name not in TABLE:
+            raise InvalidInput(f"there is no limit {name!r}; there are {', '.join(TABLE)}")
+        try:
+            values[TABLE[name][0]] = read_limit(name, value)
+        except InvalidInput as error:
+            raise InvalidInput(f"the limit {name} is {value!r}, but {error}") from error
+    return Limits(**values)

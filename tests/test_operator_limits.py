@@ -1,0 +1,69 @@
+"""The values that an operator writes, and the limits that follow from them."""
+
+from __future__ import annotations
+
+import pytest
+
+from quarkparsec.errors import InvalidInput
+from quarkparsec.operator_limits import (
+    DEFAULT_LIMITS,
+    GAS_UNLIMITED,
+    TABLE,
+    TIME_UNLIMITED_MS,
+    Limits,
+    Written,
+    read_limits,
+)
+
+
+@pytest.mark.parametrize(
+    ("name", "written", "limits"),
+    [
+        ("rpc.gascap", 600_000_000, Limits(call_gas=600_000_000)),
+        ("rpc.gascap", "0", Limits(call_gas=GAS_UNLIMITED)),
+        ("rpc.gascap", 2**64 - 1, Limits(call_gas=GAS_UNLIMITED)),
+        ("rpc.evmtimeout", "1m30s", Limits(call_time_ms=90_000)),
+        ("rpc.evmtimeout", "10us", Limits(call_time_ms=1)),
+        ("rpc.evmtimeout", 0, Limits(call_time_ms=TIME_UNLIMITED_MS)),
+        ("rpc.tracetimeout", "0s", Limits(trace_time_ms=TIME_UNLIMITED_MS)),
+        ("rpc.txfeecap", 0.5, Limits(fee_ether=0.5)),
+        ("rpc.txfeecap", 1e-9, Limits(fee_ether=1e-9)),
+        ("rpc.txfeecap", "0", DEFAULT_LIMITS),
+        ("rpc.logsizecap", "20MB", Limits(log_bytes=20_000_000)),
+        ("txpool.globalsize", "1GiB", Limits(pool_bytes=2**30)),
+        ("txpool.globalslots", 0, DEFAULT_LIMITS),
+        ("txpool.lifetime", "3h0m0s", DEFAULT_LIMITS),
+    ],
+)
+def test_values_are_read_as_geth_reads_them(name: str, written: Written, limits: Limits) -> None:
+    assert read_limits({name: written}) == limits
+
+
+@pytest.mark.parametrize(
+    ("name", "written", "words"),
+    [
+        ("rpc.gas_cap", 1, "there is no limit 'rpc.gas_cap'; there are rpc.gascap, "),
+        ("rpc.gascap", -1, "rpc.gascap is -1, but expected a whole number"),
+        ("rpc.gascap", 20_999, "at least 21000"),
+        ("rpc.evmtimeout", 5, "a time with its unit"),
+        ("rpc.txfeecap", "nan", "an amount of ether"),
+        ("rpc.tracesizecap", "31MB", "at most 30MB"),
+        ("rpc.logsizecap", "5 apples", "expected a size"),
+    ],
+)
+def test_a_wrong_value_is_refused_with_its_reason(name: str, written: Written, words: str) -> None:
+    with pytest.raises(InvalidInput, match=words):
+        read_limits({name: written})
+
+
+def test_every_field_has_a_name_and_its_default_reads_back() -> None:
+    assert tuple(field for field, _ in TABLE.values()) == Limits.__struct_fields__
+    assert read_limits({name: DEFAULT_LIMITS.written(name) for name in TABLE}) == DEFAULT_LIMITS
+
+
+def test_the_waits_grow_with_the_timeouts_and_never_shrink() -> None:
+    assert (
+        DEFAULT_LIMITS.extra_wait_ms == Limits(call_time_ms=1, trace_time_ms=1).extra_wait_ms == 0
+    )
+    assert Limits(call_time_ms=30_000).extra_wait_ms == 112_000
+    assert Limits(trace_time_ms=60_000).extra_wait_ms == 88_000
