@@ -12,6 +12,7 @@ from cluster.command import Group
 
 COMMANDS: Final = {
     "against-anvil": "anvil.command:against_anvil",
+    "aged": "aged.command:aged",
     "cluster": "throughput:cluster",
     "cores": "cores.command:cores",
     "cross-shard": "cross_shard:cross_shard",

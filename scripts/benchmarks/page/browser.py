@@ -63,6 +63,11 @@ class Tab:
         await self.order("Page.navigate", url=url)
         await self.evaluate("probe.until('#supply .good')")
 
+    async def explore(self, path: str) -> None:
+        """Open a view of the explorer, and wait until all of it is loaded. Raises Rejected if a part has failed."""
+        if failure := await self.evaluate(f"probe.explore({path!r})"):
+            raise Rejected(failure)
+
 
 @asynccontextmanager
 async def open_tab() -> AsyncIterator[Tab]:

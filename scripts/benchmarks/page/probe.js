@@ -18,6 +18,15 @@ window.probe = {
     while (!document.querySelector(selector)) await nextFrame();
   },
 
+  /** Open a view, and wait for all its parts. Returns the words of one that has failed. */
+  async explore(path) {
+    const opened = new Promise((resume) => addEventListener("hashchange", resume, { once: true }));
+    location.hash = `#/${path}`;
+    await opened;
+    while (document.querySelector("#sheet article").textContent.includes("Loading…")) await nextFrame();
+    return document.querySelector("#sheet [role=alert]")?.textContent;
+  },
+
   /** For payments across shards: the time from their receipt to the end of the frame that shows them. */
   async delaysMs(count) {
     const [{ pay }, { chain }] = await Promise.all([import("/page/faucet.js"), import("/page/chain.js")]);

@@ -1,0 +1,120 @@
+"""Times the start, the read methods and the page on one aged chain."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Mapping, Sequence
+from statistics import median
+from typing import Final, NamedTuple
+
+from benchmarks.aged import accounts
+from benchmarks.aged.building import AgedChain
+from benchmarks.aged.requests import Sample, find_samples, method_of, requests, searches
+from benchmarks.cpu_time import cpu_meter, cpu_times_s
+from benchmarks.local_cluster import LocalCluster, running_cluster
+from benchmarks.page.browser import open_tab
+from benchmarks.results import console
+from cluster.rpc_client import RpcClient
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected, Unavailable
+
+START: Final = "the start"
+
+
+class Timing(NamedTuple):
+    """What something has cost. The CPU time is that of all the cluster's processes."""
+
+    wall_ms: float
+    cpu_ms: float
+    results: int | None = None
+    """The length of the answer, if that is a list."""
+    refusal: str | None = None
+
+
+class Measured(NamedTuple):
+    """The timings on one chain, by name."""
+
+    reads: dict[str, Timing]
+    searches: list[str]
+    """The names of the reads that search the whole chain."""
+    others: dict[str, Timing]
+    """The start, and the views of the page."""
+    disk_bytes: int
+
+
+def measure(chain: AgedChain, *, with_page: bool) -> Measured:
+    """Run the chain's cluster, and time everything. Raises Rejected, Unavailable."""
+    with running_cluster(None, data_dir=chain.data_dir):
+        pass  # the first start reads the logs that the builder has left
+    began = time.perf_counter()
+    with running_cluster(None, data_dir=chain.data_dir, at_rest=False) as local:
+        cpu_s = sum(cpu_times_s({"launcher": local.pid}).values())
+        others = {START: Timing(1_000 * (time.perf_counter() - began), 1_000 * cpu_s)}
+        local.wait_until_at_rest()
+        with console.status(f"reading {chain.blocks:,} blocks"):
+            samples = local.run(find_samples, chain.blocks)
+            reads = local.run(_time_reads, local.processes, samples)
+            others |= asyncio.run(_time_page(local, samples)) if with_page else {}
+    disk_bytes = sum(each.stat().st_size for each in chain.data_dir.rglob("*") if each.is_file())
+    return Measured(reads, list(searches(samples[0])), others, disk_bytes)
+
+
+async def _time_reads(
+    client: RpcClient, processes: Mapping[str, int], samples: Sequence[Sample]
+) -> dict[str, Timing]:
+    all_requests, timings = list(map(requests, samples)), {}
+    for name in all_requests[0]:
+        timings[name] = _median(
+            [
+                await _timed(processes, client.call(method_of(name), *each[name]))
+                for each in all_requests
+            ]
+        )
+    return timings
+
+
+async def _time_page(local: LocalCluster, samples: Sequence[Sample]) -> dict[str, Timing]:
+    paths = {
+        "a block": [f"block/{each.block_hash}" for each in samples],
+        "a transaction": [f"tx/{each.transaction}" for each in samples],
+        "a holder": [f"address/{data(accounts.holder(100 + each.turn))}" for each in samples],
+        "a busy sender": [
+            f"address/{data(accounts.SENDERS[-1 - each.turn].recipient)}" for each in samples
+        ],
+        "a token": [f"token/{data(accounts.TOKEN)}"],
+        "a rare contract": [f"address/{data(accounts.RARE_CONTRACT)}"],
+    }
+    processes = local.processes
+    async with open_tab() as tab:
+        timings = {
+            "the page, until the supply is counted": await _timed(processes, tab.visit(local.url))
+        }
+        for name, some in paths.items():
+            timings[f"the page of {name}"] = _median(
+                [await _timed(processes, tab.explore(each)) for each in some]
+            )
+    return timings
+
+
+async def _timed(processes: Mapping[str, int], work: Awaitable[object]) -> Timing:
+    answer, refusal = None, None
+    spent_s, began = cpu_meter(processes), time.perf_counter()
+    try:
+        answer = await work
+    except (Rejected, Unavailable) as error:
+        refusal = str(error)
+    wall_s, cpu_s = time.perf_counter() - began, sum(spent_s().values())
+    listed = answer.get("txs") if isinstance(answer, dict) else answer
+    results = len(listed) if isinstance(listed, list) else None
+    return Timing(1_000 * wall_s, 1_000 * cpu_s, results, refusal)
+
+
+def _median(timings: Sequence[Timing]) -> Timing:
+    """The median times, with the most results and the first refusal."""
+    return Timing(
+        median(each.wall_ms for each in timings),
+        median(each.cpu_ms for each in timings),
+        max((each.results for each in timings if each.results is not None), default=None),
+        next((each.refusal for each in timings if each.refusal), None),
+    )
