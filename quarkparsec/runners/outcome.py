@@ -39,6 +39,8 @@ class Done(Struct, frozen=True, gc=False):
     """Only in the replay of an old block: what its entry says (`trial`)."""
     row_credits: tuple[RowCredit, ...] = ()
     """What it adds to rows in other shards."""
+    callees: tuple[Recipient, ...] = ()
+    """The accounts that contracts have called, created or left their money to, in ascending order."""
 
 
 class NeedKeys(NamedTuple):

@@ -129,6 +129,7 @@ def _run_once(
         reason_for(fault) if fault else None,
         trial.abandoned_gas,
         journal.sent_row_credits(),
+        tuple(sorted(world.callees)) if world.callees else (),
     )
 
 

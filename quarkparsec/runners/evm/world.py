@@ -40,6 +40,7 @@ class World:
     __slots__ = (
         "block",
         "burned",
+        "callees",
         "destinations",
         "destroyed",
         "gas_price",
@@ -80,6 +81,8 @@ class World:
         self.translations: dict[bytes, Any] = {}
         """What other machines keep of their codes (`runners.host`)."""
         self.logs: list[Log] = []
+        self.callees: set[Recipient] = set()
+        """The accounts that contracts have called, created or left their money to, also in frames that failed."""
         self.destroyed: list[Recipient] = []
         """Contracts to delete when the transaction ends (EIP-6780)."""
         self.stubs: list[Recipient] = []

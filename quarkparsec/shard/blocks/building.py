@@ -6,7 +6,8 @@ same function and must get the same header.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from types import MappingProxyType
 from typing import NamedTuple
 
 from quarkparsec.broker.broker import TicketCounts
@@ -25,9 +26,12 @@ from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.state.journal import Fault
 from quarkparsec.state.shard_state import SealedState, ShardState
 from quarkparsec.trie.lists import ordered_root
-from quarkparsec.types import Epoch, Gas, Hash32, ShardId, Wei
+from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardId, Wei
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.epoch import Seal
+
+Callees = Mapping[int, Sequence[Recipient]]
+"""The targets of a block's internal calls, by the position of their transaction (`runners.outcome.Done`)."""
 
 
 class BuiltBlock(NamedTuple):
@@ -52,6 +56,8 @@ class BuiltBlock(NamedTuple):
 
     faults: tuple[Fault, ...] = ()
     """What has gone wrong in this node while it made the block."""
+
+    callees: Callees = MappingProxyType({})
 
     @property
     def hash(self) -> Hash32:
@@ -92,6 +98,7 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         draft.positions,
         draft.tickets,
         faults=tuple(draft.journal.faults),
+        callees=draft.callees,
     )
 
 

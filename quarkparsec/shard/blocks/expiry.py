@@ -11,14 +11,12 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Final
 
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.limits import PRUNED_ROWS_MAX
 from quarkparsec.shard.blocks.rows import (
     BLOOM,
     ENTRY,
     HEADER,
-    INDEX,
-    decode_entry_row,
+    deletion_batch,
     epoch_key,
     epoch_of,
 )
@@ -44,11 +42,9 @@ class ShardPruner:
         """The next rows to delete; empty if there are none at present. Raises Corrupt."""
         batch: WriteBatch = {}
         for key, row in self._expired(read_first_kept(self._reader)):
-            batch[key] = None
+            batch |= deletion_batch([(key, row)])
             self._next[key[:1]] = key + b"\0"
-            if key[:1] == ENTRY:
-                batch[INDEX + keccak(decode_entry_row(row).entry.raw)] = None
-            elif key[:1] == CHANGED:
+            if key[:1] == CHANGED:
                 batch |= dict.fromkeys(diff_keys(decode_flat_keys(row), epoch_of(key, CHANGED)))
             if len(batch) >= PRUNED_ROWS_MAX:
                 break

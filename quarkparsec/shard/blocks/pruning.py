@@ -16,8 +16,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
-from quarkparsec.crypto.keccak import keccak
-from quarkparsec.shard.blocks.rows import BLOOM, ENTRY, HEADER, INDEX, decode_entry_row, epoch_key
+from quarkparsec.shard.blocks.rows import BLOOM, ENTRY, HEADER, deletion_batch, epoch_key
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import read_place, read_sweep
 from quarkparsec.state.tables import (
@@ -52,12 +51,7 @@ def _collect_blocks(reader: Reader, most: int) -> WriteBatch:
     if position is None:
         return {}
     found = list(islice(_rows_up_to(reader, BlockStore(reader).born, position), most))
-    batch: WriteBatch = {key: None for key, _ in found}
-    batch |= {
-        INDEX + keccak(decode_entry_row(row).entry.raw): None
-        for key, row in found
-        if key.startswith(ENTRY)
-    }
+    batch = deletion_batch(found)
     batch[GARBAGE_BLOCKS_KEY] = found[-1][0] if found else None
     return batch
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from quarkparsec.chain.block import ShardSummary
-from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import StateHead
@@ -33,8 +32,6 @@ def _rewind_blocks(reader: Reader, number: Epoch) -> WriteBatch:
     """Delete the blocks after `number`, and the sealed one."""
     batch: WriteBatch = {rows.SEALED: None}
     for table in (rows.ENTRY, rows.BLOOM, rows.HEADER):
-        for key, row in reader.scan(rows.epoch_key(table, number + 1), prefix_stop(table)):
-            batch[key] = None
-            if table == rows.ENTRY:
-                batch[rows.INDEX + keccak(rows.decode_entry_row(row).entry.raw)] = None
+        later = reader.scan(rows.epoch_key(table, number + 1), prefix_stop(table))
+        batch |= rows.deletion_batch(later)
     return batch

@@ -4,6 +4,7 @@
     ENTRY   epoch, position → rlp([earlier logs in the block, entry, receipt])
     INDEX   transaction     → epoch, position
     BLOOM   epoch           → the header's bloom filter, for blocks that have logs
+    CALLEES epoch           → position ‖ recipient for each target of an internal call, for blocks with transactions
     ROOT    epoch           → hash of the root block, for the last ROOT_HASHES_KEPT of them
     RULES                   → those of the next block, for the pool until the master has named them
     LISTS   epoch           → rules with allow-lists that begin there; a HEADER row only has that epoch
@@ -13,7 +14,10 @@
     FOLLOWED                → in a backup replica: its place in the leader's stream (replication/backup_replica.py)
 
 Each transaction has its own row, so a receipt can be read without decoding the rest of its block. Epochs and
-positions are big-endian, so scans return them in order. A log search reads only BLOOM rows until one matches.
+positions are big-endian, so scans return them in order.
+
+No header commits to CALLEES. The row is missing if a release before 0.7.0 has executed the block, until
+`quarkparsec.index` has traced it.
 
 A shard that was split off starts with the rows of its sibling. Those up to BORN are garbage here (`pruning`), and the
 sibling serves them. The one exception is the header of the last block, because the shard's own first block follows
@@ -22,6 +26,7 @@ it.
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterable, Sequence
 from itertools import accumulate
 from typing import Final, NamedTuple
@@ -38,7 +43,7 @@ from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.limits import ROOT_HASHES_KEPT
-from quarkparsec.shard.blocks.building import BuiltBlock
+from quarkparsec.shard.blocks.building import BuiltBlock, Callees
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.stored import read_first_kept
 from quarkparsec.state.tables import KEPT_KEY
@@ -50,6 +55,7 @@ HEADER: Final = b"h"
 ENTRY: Final = b"b"
 INDEX: Final = b"x"
 BLOOM: Final = b"l"
+CALLEES: Final = b"k"
 ROOT: Final = b"r"
 RULES: Final = b"p:rules"
 LISTS: Final = b"p:lists"
@@ -61,6 +67,9 @@ FOLLOWED: Final = b"p:followed"
 EPOCH_BYTES: Final = 8
 POSITION_BYTES: Final = 4
 ROOT_KEY_BYTES: Final = len(ROOT) + EPOCH_BYTES
+
+CALLEE: Final = struct.Struct(">I20s")
+"""A member of a CALLEES row."""
 
 
 class TransactionPlace(NamedTuple):
@@ -225,6 +234,12 @@ def decode_entry_row(row: bytes) -> StoredTransaction:
         raise Corrupt(f"transaction row: {error}") from error
 
 
+def callees_row(callees: Callees) -> bytes:
+    return b"".join(
+        [CALLEE.pack(position, each) for position, some in callees.items() for each in some]
+    )
+
+
 def place_row(epoch: Epoch, position: int) -> bytes:
     return epoch.to_bytes(EPOCH_BYTES, "big") + position.to_bytes(POSITION_BYTES, "big")
 
@@ -243,11 +258,13 @@ def header_batch(header: Header) -> WriteBatch:
 
 def block_batch(built: BuiltBlock) -> WriteBatch:
     """The rows of a committed block, without its state."""
-    return body_batch(built.block, built.receipts)
+    return body_batch(built.block, built.receipts, built.callees)
 
 
-def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> WriteBatch:
-    """The rows of a block and its receipts."""
+def body_batch(
+    block: ShardBlock, receipts: Sequence[Receipt], callees: Callees | None = None
+) -> WriteBatch:
+    """The rows of a block and its receipts. `callees`: None if they aren't known."""
     header, entries = block.header, BlockEntries.of(block.entries)
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
@@ -264,6 +281,20 @@ def body_batch(block: ShardBlock, receipts: Sequence[Receipt]) -> WriteBatch:
         batch[ENTRY + place], batch[INDEX + keccak(raw)] = row, place
     if logs:
         batch[epoch_key(BLOOM, epoch)] = header.logs_bloom
+    if callees is not None:
+        batch[CALLEES + prefix] = callees_row(callees)
+    return batch
+
+
+def deletion_batch(found: Iterable[tuple[bytes, bytes]]) -> WriteBatch:
+    """Delete some rows of blocks, and the rows that belong to them: an entry's index, and a header's callees."""
+    batch: WriteBatch = {}
+    for key, row in found:
+        batch[key] = None
+        if key.startswith(ENTRY):
+            batch[INDEX + keccak(decode_entry_row(row).entry.raw)] = None
+        elif key.startswith(HEADER):
+            batch[CALLEES + key[len(HEADER) :]] = None
     return batch
 
 

@@ -57,6 +57,8 @@ class BlockDraft:
         self.entries: list[BodyEntry] = []
         self.positions = Positions(self.entries)
         self.receipts: list[Receipt] = []
+        self.callees: Final[dict[int, tuple[Recipient, ...]]] = {}
+        """By position, for the transactions that have internal calls."""
         self.gas_used = 0
         self.tips = 0
         self.minted = 0
@@ -133,6 +135,8 @@ class BlockDraft:
         """Add an executed transaction to the block."""
         self.gas_used += done.gas_used
         self.tips += done.tip
+        if done.callees:
+            self.callees[len(self.entries)] = done.callees
         self.entries.append(
             BodyEntry(transaction.raw, transaction.sender, frame_key, done.abandoned_gas)
         )

@@ -147,3 +147,25 @@ def test_a_watched_execution_ends_when_its_time_is_up() -> None:
     trial = Trial(Gas(0), lambda: next(answers, True))
     with pytest.raises(OutOfTime):
         watch(scene_with("JUMPDEST 0 JUMP"), Notes(), trial, gas_limit=10_000_000)
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_a_run_knows_the_same_callees_as_a_watcher_sees(seed: int) -> None:
+    contracts = [recipient(number) for number in range(1, 5)]
+    generator, watched, plain = Generator(seed, contracts, "prague"), Scene(), Scene()
+    for each in contracts:
+        code = generator.program()
+        for scene in (watched, plain):
+            scene.contract(each, code, balance=40)
+    for _ in range(3):  # later transactions find the codes in the machine's cache
+        notes, data = Notes(sees_steps=False), generator.data()
+        watch(watched, notes, data=data)
+        seen = {call.to for call in notes.begun[1:]} - {bytes(20)}
+        assert set(plain.execute(ONE, data=data).callees) - {bytes(20)} == seen
+
+
+def test_an_account_whose_code_size_is_only_read_is_no_callee() -> None:
+    scene = scene_with(f"0 0 0 0 0 {THERE} GAS CALL")
+    looking = scene.contract(recipient(3), assemble(f"{THERE} EXTCODESIZE"))
+    callees = [scene.execute(to).callees for to in (ONE, looking, ONE, ONE, looking)]
+    assert callees == [(TWO,), (), (TWO,), (TWO,), ()]

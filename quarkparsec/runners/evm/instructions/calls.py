@@ -62,7 +62,7 @@ def call(frame: Frame) -> None:
     data = _open_window(frame, window)
     code, precompile = load_code(frame, recipient)
     extra = value_gas(frame, recipient, may_create=True) if value else 0
-    gas = gas_for_callee(frame, gas, extra)
+    gas = pay_for_call(frame, recipient, gas, extra)
     own, depth = message.storage_address, message.depth + 1
     called = Message(own, recipient, value, data, depth, message.is_static)
     _call(frame, called, code, precompile, gas, window, spent=value)
@@ -72,9 +72,10 @@ def callcode(frame: Frame) -> None:
     """CALLCODE: the callee's code on the caller's storage, with the caller as sender."""
     gas, to, value, *window = frame.stack_pop_ints(7)
     message = frame.msg
+    recipient = recipient_of(to)
     data = _open_window(frame, window)
-    code, precompile = load_code(frame, recipient_of(to))
-    gas = gas_for_callee(frame, gas, CALL_VALUE_GAS if value else 0)
+    code, precompile = load_code(frame, recipient)
+    gas = pay_for_call(frame, recipient, gas, CALL_VALUE_GAS if value else 0)
     own, depth = message.storage_address, message.depth + 1
     called = Message(own, own, value, data, depth, message.is_static)
     _call(frame, called, code, precompile, gas, window, spent=value, pays=False)
@@ -83,9 +84,10 @@ def callcode(frame: Frame) -> None:
 def delegatecall(frame: Frame) -> None:
     """DELEGATECALL: the callee's code on the caller's storage, with the caller's own sender and value (EIP-7)."""
     gas, to, *window = frame.stack_pop_ints(6)
+    recipient = recipient_of(to)
     data = _open_window(frame, window)
-    code, precompile = load_code(frame, recipient_of(to))
-    gas = gas_for_callee(frame, gas, 0)
+    code, precompile = load_code(frame, recipient)
+    gas = pay_for_call(frame, recipient, gas, 0)
     called = replace(frame.msg, data=data, depth=frame.msg.depth + 1)
     _call(frame, called, code, precompile, gas, window, pays=False)
 
@@ -96,7 +98,7 @@ def staticcall(frame: Frame) -> None:
     recipient = recipient_of(to)
     data = _open_window(frame, window)
     code, precompile = load_code(frame, recipient)
-    gas = gas_for_callee(frame, gas, 0)
+    gas = pay_for_call(frame, recipient, gas, 0)
     called = Message(frame.msg.storage_address, recipient, 0, data, frame.msg.depth + 1, True)
     _call(frame, called, code, precompile, gas, window)
 
@@ -155,11 +157,15 @@ def value_gas(frame: Frame, recipient: Recipient, *, may_create: bool) -> int:
     return CALL_VALUE_GAS + (NEW_ACCOUNT_GAS if creates else 0)
 
 
-def gas_for_callee(frame: Frame, wanted: int, extra: int) -> int:
-    """Pay `extra`, then take the callee's gas from the frame: at most all but one 64th (EIP-150)."""
+def pay_for_call(frame: Frame, callee: Recipient, wanted: int, extra: int) -> int:
+    """Pay `extra`, and take the callee's gas from the frame: at most all but one 64th (EIP-150). Returns that gas.
+
+    From here on, the call counts as made, even if it fails.
+    """
     available = frame.gas - extra
     if available < 0:
         raise OutOfGas
+    frame.state.callees.add(callee)
     most = available - available // 64
     gas = wanted if wanted < most else most
     frame.gas = available - gas

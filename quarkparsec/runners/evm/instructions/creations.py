@@ -110,6 +110,7 @@ def _create(frame: Frame, recipient: Recipient, value: int, initcode: bytes) -> 
     gas = frame.gas - frame.gas // 64
     frame.gas -= gas
     journal.make_warm(recipient)
+    world.callees.add(recipient)
     journal.set_nonce(creator, nonce + 1)
     created = Message(message.storage_address, recipient, value, b"", message.depth + 1, False)
     child = Frame(world, created, initcode, gas)
@@ -148,6 +149,7 @@ def selfdestruct(frame: Frame) -> None:
     own = frame.msg.storage_address
     beneficiary = recipient_of(frame.stack.pop())
     _charge_selfdestruct(frame, beneficiary)
+    world.callees.add(beneficiary)
     entry = journal.entry(own)
     balance = entry.balance
     journal.set_balance(own, 0)

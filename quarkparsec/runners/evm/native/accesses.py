@@ -139,10 +139,16 @@ class CachingMachine(Machine):
         )
         with self.when(self._holds(row, to) & value.equals(0) & is_shallow):
             self._pay_for_access(row, to)
+            self._note_callee(row)
             self._enter(self._arena + callee, row, wanted.at_most(self.gas() - (self.gas() >> 6)))
         (self._arena + at.CALLEE).store(callee)
         (self._arena + at.WANTED_GAS).store(wanted)
         self._ask_to_fill(row, opcode, to, value)
+
+    def _note_callee(self, row: Value) -> None:
+        with self.when((row + at.ROW_CALLED_IN).load().differs(self._shared(at.TRANSACTION))):
+            (row + at.ROW_CALLED_IN).store(self._shared(at.TRANSACTION))
+            self._append(at.CALLED_END, REGISTER).store(row - self._arena)
 
     def _write_message(self, opcode: int, to: Value, value: Value, *ranges: Value) -> Value:
         """Write the callee's message. Returns where its frame is in the arena."""

@@ -414,7 +414,9 @@ class _Host:
             self._cache.drop()  # a delegate becomes warm
             code = calls.follow_delegation(frame, code)
         extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
-        gas = calls.gas_for_callee(frame, wanted, extra) + (calls.CALL_STIPEND_GAS if value else 0)
+        gas = calls.pay_for_call(frame, to, wanted, extra) + (
+            calls.CALL_STIPEND_GAS if value else 0
+        )
         depth, pays = registers[base // REGISTER + _DEPTH], opcode in (_CALL, _STATICCALL)
         if depth > CALL_DEPTH_MAX or (value and world.journal.entry(own).balance < value):
             self._end_call(frame, gas, b"", has_failed=True)
@@ -453,7 +455,9 @@ class _Host:
         world, value = frame.state, _number(value_word)
         code, precompile = calls.load_code(frame, to)
         extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
-        gas = calls.gas_for_callee(frame, wanted, extra) + (calls.CALL_STIPEND_GAS if value else 0)
+        gas = calls.pay_for_call(frame, to, wanted, extra) + (
+            calls.CALL_STIPEND_GAS if value else 0
+        )
         callee, run = Frame(world, self._message(base), code, gas), world.rules.run_watched_call
         fault = run and run(opcode, own, to, callee, precompile)
         self._cache.drop()

@@ -57,7 +57,7 @@ GENERATION, TRANSACTION = _registers(TARGET + WORD, 2)
 """Counters. Rows of another generation are empty."""
 
 ENDS: Final = TRANSACTION + REGISTER
-WARMED_END, STORED_END, LOGGED_END, REFUND, LOG_DATA_END = _registers(ENDS, 5)
+WARMED_END, STORED_END, LOGGED_END, REFUND, LOG_DATA_END, CALLED_END = _registers(ENDS, 6)
 """How far the write buffer is filled, and by how much the refund has changed since it was flushed."""
 
 HAS_HASH: Final = ENDS + 6 * REGISTER
@@ -71,6 +71,9 @@ ROW_ADDRESS, ROW_SLOT, ROW_WORD, ROW_ORIGINAL = _words(0, 4)
 
 ROW_CODE, ROW_MARKS, ROW_CODE_BYTES = _registers(ROW_WORD, 3)
 """What an account has in place of a word: the values for the registers of a frame."""
+
+ROW_CALLED_IN: Final = ROW_SLOT
+"""What an account has in place of a slot: the last transaction in which the machine has called it by itself."""
 
 ROW_GENERATION, ROW_WARM_IN, ROW_LASTS = _registers(ROW_ORIGINAL + WORD, 3)
 """The last transaction that has accessed it, and whether later ones may use it, too."""
@@ -88,10 +91,13 @@ ACCOUNT_ROWS: Final = SLOT_ROWS + (ROW_BYTES << SLOT_ROW_BITS)
 WARMED: Final = ACCOUNT_ROWS + (ROW_BYTES << ACCOUNT_ROW_BITS)
 """A register for each row that has become warm. All rows fit, because the host flushes before it fills one."""
 
+CALLED: Final = WARMED + REGISTER * (2**SLOT_ROW_BITS + 2**ACCOUNT_ROW_BITS)
+"""A register for each row whose account the machine has called for the first time in the transaction."""
+
 RECORDS_MAX: Final = 256
 """The machine pauses when it has buffered this many stores or logs."""
 
-STORED: Final = WARMED + REGISTER * (2**SLOT_ROW_BITS + 2**ACCOUNT_ROW_BITS)
+STORED: Final = CALLED + (REGISTER << ACCOUNT_ROW_BITS)
 STORE_BYTES: Final = REGISTER + WORD
 """The row, and its new word."""
 

@@ -34,11 +34,13 @@ _PARENT, _DEPTH, _LACKS_CHECKPOINT = (
     each // REGISTER for each in (at.PARENT, at.DEPTH, at.LACKS_CHECKPOINT)
 )
 
+_CALLED, _CALLED_END = at.CALLED // REGISTER, at.CALLED_END // REGISTER
+
 _Ends = tuple[int, ...]
 """Where the warmed rows, the stores and the logs end in the write buffer, and the refund up to there."""
 
 _START: Final = at.WARMED, at.STORED, at.LOGGED, 0
-_EMPTY: Final = Struct("<5q").pack(*_START, at.LOG_DATA)
+_EMPTY: Final = Struct("<6q").pack(*_START, at.LOG_DATA, at.CALLED)
 _ALL_ENDS: Final = slice(at.ENDS, at.ENDS + len(_EMPTY))
 _read_ends: Final = Struct("<4q").unpack_from
 _read_stores: Final = Struct("<q32s").iter_unpack
@@ -132,6 +134,9 @@ class StateCache:
             self.checkpoints[registers[index + _DEPTH]], done = world.checkpoint(), ends
         if (ends := _read_ends(memory, at.ENDS)) != done:
             self._apply(world, done, ends)
+        if (called_end := registers[_CALLED_END]) != at.CALLED:
+            rows = registers[_CALLED : called_end // REGISTER]
+            world.callees.update(map(self._keys.__getitem__, rows))
         registers[_IS_BUFFERING], memory[_ALL_ENDS] = 0, _EMPTY
 
     def _apply(self, world: World, starts: _Ends, ends: _Ends) -> None:
