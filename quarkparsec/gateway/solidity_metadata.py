@@ -44,10 +44,11 @@ class _Metadata(msgspec.Struct):
 
 
 class NamedSources(msgspec.Struct, frozen=True):
-    """The compiler's version, and the text of each file by its path."""
+    """The compiler's version, the text of each file by its path, and the text of the metadata, which has the ABI."""
 
     compiler: str
     files: dict[str, str]
+    metadata: str
 
 
 def metadata_hash(code: bytes) -> bytes | None:
@@ -58,9 +59,9 @@ def metadata_hash(code: bytes) -> bytes | None:
 
 def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
     """Pick the metadata with this hash from some texts, and all its sources. Raises Rejected."""
-    metadata = _find_metadata(wanted, texts)
+    text, metadata = _find_metadata(wanted, texts)
     offered = [*texts, *(entry.content for entry in metadata.sources.values())]
-    by_hash = {data(keccak(text.encode())): text for text in offered}
+    by_hash = {data(keccak(each.encode())): each for each in offered}
     files, size_bytes = {}, 0
     for path, entry in metadata.sources.items():
         if entry.keccak256 not in by_hash:
@@ -69,7 +70,7 @@ def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
         size_bytes += len(msgspec.json.encode(files[path]))
         if size_bytes > SOURCE_BYTES_MAX:
             raise Rejected(f"the sources are larger than {SOURCE_BYTES_MAX} bytes")
-    return NamedSources(metadata.compiler.version, files)
+    return NamedSources(metadata.compiler.version, files, text)
 
 
 def ipfs_hash(file: bytes) -> bytes:
@@ -79,12 +80,12 @@ def ipfs_hash(file: bytes) -> bytes:
     return sha256(b"\x0a" + _varint(len(record)) + record).digest()
 
 
-def _find_metadata(wanted: bytes, texts: Sequence[str]) -> _Metadata:
+def _find_metadata(wanted: bytes, texts: Sequence[str]) -> tuple[str, _Metadata]:
     for text in texts:
         file = text.strip().encode()
         if len(file) <= _CHUNK_BYTES and ipfs_hash(file) == wanted:
             try:
-                return read_typed_json(file, _Metadata)
+                return text.strip(), read_typed_json(file, _Metadata)
             except MALFORMED as error:
                 raise Rejected("the code names a file that isn't solc's metadata") from error
     raise Rejected(

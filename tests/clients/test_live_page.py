@@ -11,7 +11,10 @@ from pathlib import Path
 
 import orjson
 import pytest
+from click.testing import CliRunner
 
+from cluster import ROOT
+from cluster.commands import compile_lua
 from cluster.following.evidence_files import EVIDENCE_FOLDER
 from tests.clients import test_browser
 from tests.clients.test_browser import CHROMIUM
@@ -112,6 +115,23 @@ def test_the_page_follows_a_development_chain_back(tmp_path: Path, toolbox: Tool
         settings = ask(cluster.port, "/page/settings.json", Origin="https://evil.example")
         assert "Access-Control" not in settings
         toolbox.run(cluster, "live_page_development", KEYS[0], CHROMIUM=str(CHROMIUM))
+
+
+def test_a_developer_debugs_with_the_page(tmp_path: Path, toolbox: Toolbox) -> None:
+    tutorial = (ROOT / "docs" / "getting-started" / "tutorial.md").read_text()
+    (token,) = re.findall(r"(?s)cat > Token.sol <<'END'\n(.*?)\nEND", tutorial)
+    (toolbox.folder / "explored" / "src" / "Token.sol").write_text(token)
+    build = ("build", "--root", "explored", "--use", str(toolbox.folder / "solc.cjs"))
+    toolbox.command(toolbox.foundry_program("forge"), *build)
+    with RunningCluster(tmp_path / "data", "--dev") as cluster:
+        toolbox.run(
+            cluster,
+            "live_page_explorer",
+            KEYS[0],
+            CHROMIUM=str(CHROMIUM),
+            KEY_IN_SHARD_0="0x" + KEYS[1].hex(),
+            LUA_TOKEN=CliRunner().invoke(compile_lua.main, "--example token").output,
+        )
 
 
 def test_the_page_says_what_is_pruned(tmp_path: Path, toolbox: Toolbox) -> None:

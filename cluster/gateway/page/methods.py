@@ -60,7 +60,7 @@ class SourceShelf:
         encoded = msgspec.json.encode(find_sources(named, texts))
         try:
             with self._turn:
-                if self.read(named) is None:
+                if "metadata" not in (self.read(named) or {}):  # releases before 0.7.0 left it out
                     self._write(self._path(named), encoded)
         except OSError as error:
             raise Unavailable(f"the sources can't be stored: {error.strerror}") from error

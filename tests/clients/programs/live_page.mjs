@@ -112,12 +112,12 @@ test("only the sources that the code names are published", async () => {
     [build.replace("+= 1234", "+= 1"), "Trap.sol is missing, or has changed"],
     [build, "match the metadata hash"],
   ]) {
-    await page.setInputFiles("[type=file]", { name: "build.json", mimeType: "application/json", buffer: Buffer.from(text) });
+    await page.setInputFiles("[type=file][multiple]", { name: "build.json", mimeType: "application/json", buffer: Buffer.from(text) });
     await page.click("text=Check and publish");
     await sees("#sheet", outcome);
   }
   await page.reload();
-  assert.equal(await page.textContent("details pre"), SOLIDITY);
+  assert.equal(await page.textContent("details:has(> summary > bdi) pre"), SOLIDITY);
 });
 
 test("a contract in Lua shows its source, and on a phone nothing is wider than the screen", async () => {

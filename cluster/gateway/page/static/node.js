@@ -16,7 +16,7 @@ const subscriptions = new Map();
 let socket = null;
 let lastId = 0;
 
-/** The result of a request. Without a connection, it waits for the next one. Throws the node's error. */
+/** The result of a request. Without a connection, it waits for the next one. Throws the node's error, with its code and data. */
 export function call(method, ...params) {
   const id = ++lastId;
   const text = JSON.stringify({ jsonrpc: "2.0", id, method, params });
@@ -86,7 +86,7 @@ function hangUp() {
 
 function take({ id, params, result, error }) {
   if (params) subscriptions.get(params.subscription)?.(params.result);
-  else if (error) requests.get(id)?.reject(new Error(wordsOf(error)));
+  else if (error) requests.get(id)?.reject(Object.assign(new Error(wordsOf(error)), { code: error.code, data: error.data }));
   else requests.get(id)?.resolve(result);
 }
 

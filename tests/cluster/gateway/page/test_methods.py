@@ -31,7 +31,22 @@ def test_only_what_the_hash_names_is_kept(tmp_path: Path) -> None:
         shelf.add(ipfs_hash(b"[]"), ["[]"])
     assert shelf.read(named) is None
     shelf.add(named, texts)
-    assert shelf.read(named) == {"compiler": "0.8", "files": {"../0.sol": "honest"}}
+    assert shelf.read(named) == {
+        "compiler": "0.8",
+        "files": {"../0.sol": "honest"},
+        "metadata": texts[0],
+    }
+
+
+def test_sources_of_an_older_release_get_their_metadata_when_they_are_added_again(
+    tmp_path: Path,
+) -> None:
+    shelf, (named, texts) = SourceShelf(tmp_path), build("honest")
+    old = {"compiler": "0.8", "files": {"../0.sol": "honest"}}
+    (tmp_path / f"{named.hex()}.json").write_bytes(orjson.dumps(old))
+    assert shelf.read(named) == old
+    shelf.add(named, texts)
+    assert shelf.read(named) == old | {"metadata": texts[0]}
 
 
 def test_the_shelf_and_each_contract_have_a_limit(

@@ -3,7 +3,7 @@
 import { element } from "../dom.js";
 import { call } from "../node.js";
 import { counted, gwei, hex, number } from "../words.js";
-import { PAGE_SIZE, blockLink, code, facts, fullLink, moment, section, shardName, table, transactionCells, unknownHash } from "./parts.js";
+import { PAGE_SIZE, blockLink, code, facts, fullLink, inPages, moment, section, shardName, table, transactionCells, unknownHash } from "./parts.js";
 
 export async function blockView(name) {
   const method = name.startsWith("0x") ? "eth_getBlockByHash" : "eth_getBlockByNumber";
@@ -43,16 +43,11 @@ export async function blocksView(first, last) {
 }
 
 function transactions(hashes) {
-  let shown = 0;
   async function cells(hash) {
     const methods = ["eth_getTransactionByHash", "eth_getTransactionReceipt", "qp_getTransactionStatus"];
     const [transaction, receipt, status] = await Promise.all(methods.map((method) => call(method, hash)));
     if (!receipt) throw new Error("this block is no longer on the chain");
     return [shardName(status.shardId), ...transactionCells(transaction, receipt)];
   }
-  return table(["Shard", "Hash", "From", "To", "Value"], async () => {
-    const rows = await Promise.all(hashes.slice(shown, shown + PAGE_SIZE).map(cells));
-    shown += rows.length;
-    return { rows, hasMore: shown < hashes.length };
-  });
+  return table(["Shard", "Hash", "From", "To", "Value"], inPages(hashes, cells));
 }

@@ -17,6 +17,8 @@ export const bytes = (text) => element("pre.bytes", { tabindex: 0 }, text);
 /** Text that a stranger chose. It can't turn its neighbours around, or paint over them. */
 export const foreign = (text) => element("bdi", {}, text);
 
+export const visible = (text) => text.replace(/\p{C}/gu, "\ufffd");
+
 export const link = (kind, id, text = shortened(id)) => element("a", { href: `#/${kind}/${id}` }, code(text));
 
 export const fullLink = (kind, id) => link(kind, id, id);
@@ -54,19 +56,39 @@ export function later(content) {
 export const section = (title, content) => element("section", {}, element("h3", {}, title), later(content));
 
 /** A table that grows by pages. `next` returns the cells of further rows, and whether there are more. */
-export async function table(headings, next) {
+export function table(headings, next, empty) {
   const row = (tag, cells) => element("tr", {}, cells.map((cell) => element(tag, {}, cell)));
   const body = element("tbody", {});
+  const whole = element("div.table", {}, element("table", {}, element("thead", {}, row("th", headings)), body));
+  return growing(whole, body, (cells) => row("td", cells), next, empty);
+}
+
+/** A list such as "ol.logs" that grows by pages. `next` returns further items as `rows`, and whether there are more. */
+export function list(name, next) {
+  const whole = element(name, {});
+  return growing(whole, whole, (item) => item, next);
+}
+
+async function growing(whole, body, make, next, empty = "None.") {
   const more = form(null, "Show more", grow);
   async function grow() {
     const { rows, hasMore } = await next();
-    body.append(...rows.map((cells) => row("td", cells)));
+    body.append(...rows.map(make));
     if (!hasMore) more.remove();
     return hasMore && [];
   }
   const hasMore = await grow();
-  if (!hasMore && !body.hasChildNodes()) return paragraph("None.");
-  return [element("div.table", {}, element("table", {}, element("thead", {}, row("th", headings)), body)), hasMore && more];
+  return hasMore || body.hasChildNodes() ? [whole, hasMore && more] : paragraph(empty);
+}
+
+/** Pages of some items, for `table` or `list`. `show` makes a row. */
+export function inPages(items, show) {
+  let shown = 0;
+  return async () => {
+    const rows = await Promise.all(items.slice(shown, shown + PAGE_SIZE).map((item) => show(item)));
+    shown += rows.length;
+    return { rows, hasMore: shown < items.length };
+  };
 }
 
 /** The hash, sender, target and value of a transaction. */
@@ -80,7 +102,7 @@ export function addressField() {
   return element("input", { ...form, placeholder: "0x…", "aria-label": "Address", spellcheck: false });
 }
 
-/** A button, perhaps after a field. Below them is what `act` returns or throws. */
+/** A button, perhaps after fields. Below them is what `act` returns or throws. */
 export function form(field, label, act) {
   const [button, output] = [element("button.primary", {}, label), element("output", {})];
   async function submit(event) {

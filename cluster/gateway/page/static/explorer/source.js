@@ -1,13 +1,12 @@
 // A contract's source. In Lua, that is its code. For Solidity, anybody can give the node the files that the code names.
 
-import { element, fill } from "../dom.js";
+import { element } from "../dom.js";
 import { call } from "../node.js";
 import { sentence } from "../words.js";
+import { readText } from "./abi.js";
+import { textsFor } from "./build.js";
+import { LUA } from "./interfaces.js";
 import { code, foreign, form, paragraph } from "./parts.js";
-import { readText } from "./token.js";
-
-const LUA = "0xef4c7561";
-const TEXT_MEMBERS = new Set(["metadata", "rawMetadata", "content"]); // of solc's, forge's and hardhat's files
 
 export async function source(address, bytecode) {
   if (bytecode.startsWith(LUA)) {
@@ -15,7 +14,9 @@ export async function source(address, bytecode) {
   }
   try {
     const sources = await call("page_getSources", address);
-    return sources ? solidity(sources) : upload(address);
+    if (!sources) return upload(address, bytecode, "Nobody has added it yet.");
+    const stale = "These were stored without their metadata. Add them again, to have inputs and events decoded.";
+    return [solidity(sources), !sources.metadata && upload(address, bytecode, stale)];
   } catch (error) {
     return paragraph(sentence(error.message));
   }
@@ -38,29 +39,20 @@ function solidity({ compiler, files }) {
   ];
 }
 
-function upload(address) {
-  const field = element("input", { type: "file", multiple: "", required: "", "aria-label": "Metadata and sources" });
-  const texts = new Set(); // of all attempts, because the files may be in several folders
+function upload(address, bytecode, why) {
+  const chosen = []; // of all attempts, because the files may be in several folders
+  function picker(label, attributes) {
+    const field = element("input", { type: "file", ...attributes, change: () => chosen.push(...field.files) });
+    return element("label", {}, element("small", {}, label), field);
+  }
   async function add() {
-    for (const file of field.files) for (const text of textsIn(await file.text())) texts.add(text);
-    await call("page_addSources", address, [...texts]);
-    fill(adding.parentElement, solidity(await call("page_getSources", address)));
+    if (chosen.length === 0) throw new Error("choose a folder or files first");
+    await call("page_addSources", address, await textsFor(bytecode, chosen));
+    dispatchEvent(new HashChangeEvent("hashchange")); // the whole view can now be decoded
+    return [];
   }
-  const adding = form(field, "Check and publish", add);
-  const advice = ["Nobody has added it yet. Choose the compiler's ", code("build-info"), " files, or its metadata and the "];
-  return [paragraph(advice, code(".sol"), " files. If they match the hash in the code, every visitor will see them."), adding];
-}
-
-/** The metadata and sources within a build's JSON file. Any other file is such a text itself. */
-function textsIn(file) {
-  const found = [];
-  try {
-    const { compiler } = JSON.parse(file, (name, value) => {
-      if (TEXT_MEMBERS.has(name) && typeof value === "string") found.push(value);
-      return value;
-    });
-    return compiler ? [file, ...found] : found;
-  } catch {
-    return [file];
-  }
+  const fields = [picker("A project's folder", { webkitdirectory: "" }), picker("Or single files", { multiple: "" })];
+  const files = ["Or choose files: a full ", code("build-info"), ", or an artifact or the metadata with the ", code(".sol"), " files. "];
+  const advice = [`${why} Choose the folder of a forge or hardhat project that has been built. `, files];
+  return [paragraph(advice, "If they match the hash in the code, every visitor will see them."), form(fields, "Check and publish", add)];
 }

@@ -1,16 +1,20 @@
 // Tokens (ERC-20 and ERC-721). A contract may answer anything, so every answer is checked and cut to size.
 
+import { element } from "../dom.js";
 import { call } from "../node.js";
-import { decimal, hex, number } from "../words.js";
-import { PAGE_SIZE, addressField, blockLink, foreign, form, link, oldestBlock, paragraph, section, table } from "./parts.js";
+import { decimal, hex, shortened } from "../words.js";
+import { readText } from "./abi.js";
+import { newestLogs } from "./logs.js";
+import { addressField, blockLink, code, foreign, form, link, section, table, visible } from "./parts.js";
 
-const TRANSFER = "0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef";
+export const TRANSFER = "0xddf252ad1be2c89b69c2b068fc378daa952ba7f163c4a11628f55a4df523b3ef";
+export const TRANSFER_CALL = "0xa9059cbb";
+export const CALL_GAS = hex(1_000_000); // a name takes far less, and a hostile one should end soon
+
 const [NAME, SYMBOL, DECIMALS, TOTAL_SUPPLY, BALANCE_OF] = ["0x06fdde03", "0x95d89b41", "0x313ce567", "0x18160ddd", "0x70a08231"];
 const WORD_DIGITS = 64;
 const DECIMALS_MAX = 77n; // a word has no more digits
-const CALL_GAS = hex(1_000_000); // a name takes far less, and a hostile one should end soon
-const SEARCHED_BLOCKS = [10, 100, 1_000, 10_000];
-const PRUNING_MARGIN = 8; // blocks that may be pruned during the search
+const PUSH4 = "63";
 
 /** What a contract says about itself as a token; null if it isn't one. */
 export async function readToken(address) {
@@ -18,35 +22,56 @@ export async function readToken(address) {
   const answers = await Promise.all(selectors.map((data) => ask(address, data).catch(() => "0x")));
   const [name, symbol] = [readString(answers[0], 80), readString(answers[1], 16)];
   const [decimals, supply, balance] = answers.slice(2).map((data) => readWord(data));
-  if (balance === null || !(name || symbol || supply)) return null;
+  if (balance === null || !(name || symbol || supply || (await canTransfer(address)))) return null;
   return { address, name, symbol, supply, decimals: decimals <= DECIMALS_MAX ? Number(decimals) : 0 };
 }
 
+/** `readToken` that remembers its answers. Each view has its own. */
+export function tokenReader() {
+  const known = new Map();
+  return (address) => known.get(address) ?? known.set(address, readToken(address)).get(address);
+}
+
+export const balanceOf = async (token, holder) => readWord(await ask(token.address, balanceCall(holder))) ?? 0n;
+
 export const units = (amount, token) => [decimal(amount, token?.decimals ?? 0), " ", foreign(token?.symbol)];
+
+export const topicOf = (address) => `0x${address.slice(2).padStart(WORD_DIGITS, "0")}`;
 
 export const isTransfer = ({ topics, data }) =>
   topics[0] === TRANSFER && (topics.length === 4 || (topics.length === 3 && readWord(data) !== null));
 
-export const parties = ({ topics }) => topics.slice(1, 3).map((topic) => link("address", `0x${topic.slice(-40)}`));
+/** The sender, the receiver and the amount of a transfer. Anybody can choose any symbol, so it links to its token. */
+export function transferCells({ address, topics, data }, token) {
+  const amount = topics[3] ? `no. ${BigInt(topics[3])}` : decimal(readWord(data), token?.decimals ?? 0);
+  const unit = element("a", { href: `#/token/${address}`, title: address }, token?.symbol?.trim() ? foreign(token.symbol) : code(shortened(address)));
+  return [...topics.slice(1, 3).map((topic) => link("address", `0x${topic.slice(-40)}`)), [amount, " ", unit]];
+}
 
-export const amountOf = ({ topics, data }, token) => (topics[3] ? `no. ${BigInt(topics[3])}` : units(readWord(data), token));
+/** A table of the transfers that match any of some filters, the newest first. */
+export function transferTable(filters, tokenAt, empty) {
+  const cells = async (log) => [blockLink(log.blockNumber), link("tx", log.transactionHash), ...transferCells(log, await tokenAt(log.address))];
+  return table(["Block", "Hash", "From", "To", "Amount"], newestLogs(filters, cells, isTransfer), empty);
+}
 
 export function tokenSections(token) {
   const field = addressField();
-  const look = async () => units(readWord(await ask(token.address, balanceCall(field.value.trim()))) ?? 0, token);
-  return [section("Balance of a holder", form(field, "Look up", look)), section("Latest transfers", latestTransfers(token))];
+  const look = async () => units(await balanceOf(token, field.value.trim()), token);
+  const transfers = transferTable([{ address: token.address, topics: [TRANSFER] }], () => token, "It has emitted no Transfer event.");
+  return [section("Balance of a holder", form(field, "Look up", look)), section("Transfers", transfers)];
 }
 
-/** Bytes in hex as UTF-8. */
-export function readText(digits) {
-  return new TextDecoder().decode(Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16)));
+/** A token needs no name and no supply. But a contract that answers every call with a word is none. */
+async function canTransfer(address) {
+  const bytecode = await call("eth_getCode", address);
+  return [BALANCE_OF, TRANSFER_CALL].every((selector) => bytecode.includes(PUSH4 + selector.slice(2)));
 }
 
 /** The start of an ABI-encoded string, without invisible characters; null if it is none. */
-export function readString(data, bytesMax) {
+function readString(data, bytesMax) {
   if (readWord(data) !== 32n) return null;
   const size = Math.min(Number(readWord(data, 1)), bytesMax);
-  return readText(data.slice(2 + 2 * WORD_DIGITS).slice(0, 2 * size)).replace(/\p{C}/gu, "\ufffd");
+  return visible(readText(data.slice(2 + 2 * WORD_DIGITS).slice(0, 2 * size)));
 }
 
 function readWord(data, index = 0) {
@@ -59,22 +84,5 @@ function ask(to, data) {
 }
 
 function balanceCall(holder) {
-  return BALANCE_OF + holder.slice(2).padStart(WORD_DIGITS, "0");
-}
-
-/** Looks further back until there are enough, because a busy token has too many for one wide search. */
-async function latestTransfers(token) {
-  const head = Number(await call("eth_blockNumber"));
-  const oldest = await oldestBlock();
-  const floor = oldest && Math.min(head, oldest + PRUNING_MARGIN);
-  let [found, first] = [[], head];
-  for (const count of SEARCHED_BLOCKS) {
-    first = Math.max(floor, head - count + 1);
-    found = await call("eth_getLogs", { address: token.address, topics: [TRANSFER], fromBlock: hex(first), toBlock: hex(head) });
-    if (found.length >= PAGE_SIZE || first === floor) break;
-  }
-  const cells = (log) => [blockLink(log.blockNumber), link("tx", log.transactionHash), ...parties(log), amountOf(log, token)];
-  const rows = found.filter(isTransfer).slice(-PAGE_SIZE).reverse().map(cells);
-  if (rows.length === 0) return paragraph(`None since block ${number(first)}.`);
-  return table(["Block", "Hash", "From", "To", "Amount"], () => ({ rows, hasMore: false }));
+  return BALANCE_OF + topicOf(holder).slice(2);
 }

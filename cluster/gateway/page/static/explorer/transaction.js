@@ -1,13 +1,18 @@
 // A transaction: what it did, why it failed, and its legs in each shard.
 
+import { chain } from "../chain.js";
 import { element } from "../dom.js";
 import { call } from "../node.js";
-import { counted, ether, gwei, number } from "../words.js";
-import { PAGE_SIZE, blockLink, bytes, code, facts, foreign, fullLink, later, link, moment, paragraph, section, table, unknownHash } from "./parts.js";
-import { amountOf, isTransfer, parties, readString, readToken } from "./token.js";
+import { counted, ether, gwei, hex, number } from "../words.js";
+import { callTree, failureOf, flattened, traceOf } from "./calls.js";
+import { decodedCall } from "./decoded.js";
+import { signatureFinder } from "./interfaces.js";
+import { logItem } from "./logs.js";
+import { blockLink, bytes, code, facts, fullLink, inPages, later, link, list, moment, paragraph, section, table, unknownHash } from "./parts.js";
+import { isTransfer, tokenReader, transferCells } from "./token.js";
 
-const ERROR = "0x08c379a0"; // Error(string)
-const PANIC = "0x4e487b71"; // Panic(uint256)
+const PAYMENT_GAS = 21_000;
+const INVALID_PARAMS = -32602;
 const TRANSFER_LANE = 3;
 
 export async function transactionView(hash) {
@@ -16,11 +21,14 @@ export async function transactionView(hash) {
   if (status?.reason) throw new Error(`this transaction was refused: ${status.reason}`);
   if (!transaction) throw await unknownHash();
   const transfers = receipt?.logs.filter(isTransfer) ?? [];
+  const [signaturesOf, tokenAt] = [signatureFinder(), tokenReader()];
+  const trace = receipt && (Number(receipt.gasUsed) > PAYMENT_GAS || receipt.status === "0x0") && traceOf(hash);
+  const transferRows = inPages(transfers, async (log) => transferCells(log, await tokenAt(log.address)));
   return [
     facts({
       Hash: code(hash),
       Status: outcome(receipt, status),
-      Reason: receipt?.status === "0x0" && later(reason(transaction, receipt)),
+      Reason: receipt?.status === "0x0" && later(reason(transaction, receipt, trace, signaturesOf)),
       Block: receipt && blockLink(receipt.blockNumber),
       Time: transaction.blockTimestamp && moment(transaction.blockTimestamp),
       From: fullLink("address", transaction.from),
@@ -32,9 +40,10 @@ export async function transactionView(hash) {
       Nonce: number(transaction.nonce),
     }),
     receipt && section("Through the shards", course(transaction, receipt)),
-    transfers.length > 0 && section("Token transfers", tokenTransfers(transfers)),
-    transaction.input !== "0x" && section("Input", bytes(transaction.input)),
-    receipt?.logs.length > 0 && section(counted(receipt.logs.length, "log"), logs(receipt.logs)),
+    transfers.length > 0 && section("Token transfers", table(["From", "To", "Amount"], transferRows)),
+    transaction.input !== "0x" && section("Input", input(transaction, signaturesOf)),
+    trace && section("Calls", calls(trace, receipt, status, signaturesOf)),
+    receipt?.logs.length > 0 && section(counted(receipt.logs.length, "log"), list("ol.logs", inPages(receipt.logs, (log) => logItem(log, signaturesOf)))),
   ];
 }
 
@@ -43,12 +52,22 @@ function outcome(receipt, status) {
   return element("span.warn", {}, `Waiting for ${status?.pool === "queued" ? "an earlier nonce, or for money" : "a block"}`);
 }
 
-async function reason({ hash, gas }, { gasUsed }) {
+async function reason({ hash, gas }, { gasUsed }, trace, signaturesOf) {
   const data = await call("ots_getTransactionError", hash);
   if (data === "0x") return gas === gasUsed ? "It used up all its gas." : "The contract gave none.";
-  if (data.startsWith(PANIC) && data.length === 74) return `Panic 0x${data.slice(-2)}`;
-  const words = data.startsWith(ERROR) && readString(`0x${data.slice(ERROR.length)}`, 1_000);
-  return words ? foreign(words) : bytes(data);
+  return (await failureOf(await trace.then(flattened, () => []), data, signaturesOf)) ?? bytes(data);
+}
+
+async function input({ to, input: data }, signaturesOf) {
+  const decoded = to && decodedCall(await signaturesOf(to), data);
+  if (!decoded) return bytes(data);
+  return [element("p", {}, decoded.shown), element("details", {}, element("summary.quiet", {}, "Bytes"), bytes(data))];
+}
+
+async function calls(trace, { blockNumber }, { shardId }, signaturesOf) {
+  const [tree, shardCount] = await Promise.all([trace, shardCountAt(blockNumber)]);
+  const shardOf = async (address) => (await call("qp_getAddress", address)).shardKey % shardCount;
+  return callTree(tree, shardId, shardOf, signaturesOf);
 }
 
 async function course({ hash, from, to, toKey, value }, { blockNumber }) {
@@ -59,17 +78,19 @@ async function course({ hash, from, to, toKey, value }, { blockNumber }) {
     return steps(`under ticket ${number(ticket)}. All legs are in the same block.`, inOrder.map(ticketLeg));
   }
   if (Number(fingerprint.lane) !== TRANSFER_LANE) return steps("it needed no ticket.", leg(shardId, "Executed it"));
-  const [{ shardKey }, shardCount] = await Promise.all([call("qp_getAddress", to), shardCountAt(blockNumber, shardId)]);
+  const [{ shardKey }, shardCount] = await Promise.all([call("qp_getAddress", to), shardCountAt(blockNumber)]);
   return steps("a payment between shards. It needs no ticket, and both legs are in the same block.", [
     leg(shardId, `Debited ${ether(value)} from `, link("address", from)),
     leg((toKey ?? shardKey) % shardCount, `Credited ${ether(value)} to `, link("address", to)),
   ]);
 }
 
-/** How many shards there were then. A block's gas limit is the sum of theirs. */
-async function shardCountAt(height, shardId) {
-  const [all, one] = await Promise.all([call("eth_getBlockByNumber", height, false), call("qp_getShardBlock", shardId, height)]);
-  return 2 ** Math.round(Math.log2(all.gasLimit / one.gasLimit));
+/** How many shards ran a block: those that its parent knows. */
+async function shardCountAt(height) {
+  const isUnknown = (shardId) => call("qp_getShardBlock", shardId, hex(height - 1)).then(() => false, ({ code }) => code === INVALID_PARAMS);
+  let count = chain.shardCount;
+  while (count > 1 && (await isUnknown(count - 1))) count /= 2;
+  return count;
 }
 
 function ticketLeg({ shardId, kind, borrowed, changed }) {
@@ -80,24 +101,4 @@ function ticketLeg({ shardId, kind, borrowed, changed }) {
 
 function leg(shardId, ...words) {
   return element("li.hued", { "--shard": Number(shardId) }, element("b", {}, `Shard ${Number(shardId)}`), words);
-}
-
-function tokenTransfers(transfers) {
-  const tokens = new Map();
-  async function cells(log) {
-    if (!tokens.has(log.address)) tokens.set(log.address, readToken(log.address));
-    return [link("token", log.address), ...parties(log), amountOf(log, await tokens.get(log.address))];
-  }
-  return table(["Token", "From", "To", "Amount"], async () => {
-    const rows = await Promise.all(transfers.splice(0, PAGE_SIZE).map(cells));
-    return { rows, hasMore: transfers.length > 0 };
-  });
-}
-
-function logs(all) {
-  const one = ({ address, topics, data }) => [
-    fullLink("address", address),
-    bytes([...topics.map((topic, index) => `topic ${index}  ${topic}`), `data     ${data}`].join("\n")),
-  ];
-  return [all.slice(0, PAGE_SIZE).map(one), all.length > PAGE_SIZE && paragraph(`These are the first ${PAGE_SIZE}.`)];
 }

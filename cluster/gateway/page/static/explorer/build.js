@@ -1,0 +1,51 @@
+// Picks what the node needs from the files of a project: a contract's metadata, and the sources that this names.
+//
+// forge's default build-info has neither. Its artifacts have the metadata, and the sources are only in the project's
+// folders. With --build-info, and in hardhat, the build-info has both.
+
+const METADATA_HASH = /a[1-3]646970667358221220([\da-f]{64})/g; // solc's CBOR, up to the hash
+const SKIPPED = /(^|\/)(node_modules|lib|cache|broadcast|\.[^/]+)\//; // folders whose JSON is no build of this project
+
+const baseName = (path) => path.split("/").at(-1);
+
+/** The texts for page_addSources. Nothing else of a folder leaves the browser. Throws if the metadata is missing. */
+export async function textsFor(bytecode, files) {
+  const [, hash] = [...bytecode.matchAll(METADATA_HASH)].at(-1);
+  const build = { hash, metadata: new Set(), contents: [], hasStub: false };
+  const others = files.filter(({ name }) => !name.endsWith(".json"));
+  for (const file of files) {
+    const inProject = file.webkitRelativePath.replace(/^[^/]*\//, "");
+    if (file.name.endsWith(".json") && !SKIPPED.test(inProject)) readBuild(await file.text(), build);
+  }
+  const named = new Set([...build.metadata].flatMap((text) => Object.keys(parsed(text)?.sources ?? {})).map(baseName));
+  // A file that was chosen by itself may have been renamed.
+  const chosen = await Promise.all(others.filter((each) => !each.webkitRelativePath || named.has(each.name)).map((each) => each.text()));
+  if (build.metadata.size === 0 && !chosen.some((text) => parsed(text)?.compiler)) throw new Error(lack(build));
+  const contents = build.contents.filter(([path]) => named.has(baseName(path))).map(([, text]) => text);
+  return [...new Set([...build.metadata, ...contents, ...chosen])];
+}
+
+function lack({ hasStub }) {
+  if (!hasStub) return "none of these files is a build of this contract";
+  return "none of these files is a build of this contract. forge's default build-info only lists paths, so choose the project's folder";
+}
+
+function readBuild(text, build) {
+  const whole = parsed(text, (name, value) => {
+    const metadata = [value?.rawMetadata, value?.metadata].find((each) => typeof each === "string");
+    const code = (value?.evm?.deployedBytecode ?? value?.evm?.bytecode ?? value?.deployedBytecode)?.object;
+    if (metadata && (typeof code !== "string" || code.includes(build.hash))) build.metadata.add(metadata);
+    if (typeof value?.content === "string") build.contents.push([name, value.content]);
+    return value;
+  });
+  if (whole?.compiler && whole.sources) build.metadata.add(text);
+  build.hasStub ||= Boolean(whole?.source_id_to_path && !whole.output);
+}
+
+function parsed(text, reviver) {
+  try {
+    return JSON.parse(text, reviver);
+  } catch {
+    return null;
+  }
+}
