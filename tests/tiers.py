@@ -18,7 +18,7 @@ SLOW = (
     "tests/cluster/disk/test_checkpoint.py",
     "tests/cluster/disk/test_cursor.py",
     "tests/cluster/gateway/test_remote_calls.py",
-    "tests/cluster/gateway/test_remote_traces.py",
+    "tests/cluster/gateway/tracing/test_remote_traces.py",
     "tests/cluster/local/test_lost_member.py",
     "tests/cluster/master/test_etcd.py",
     "tests/cluster/master/test_etcd_log.py",

@@ -43,8 +43,11 @@ from quarkparsec.wire.member_status import ReadMeasurements
 from quarkparsec.wire.network import NetworkOrder, NetworkQuery, ShowSuccession
 from quarkparsec.wire.operations import (
     ChangeRules,
+    Cleared,
+    ClearPools,
     ClockOrder,
     Operation,
+    PoolsCleared,
     Reshard,
     Resharded,
     RulesChanged,
@@ -231,6 +234,11 @@ class ChainService:
                 return queries.Written(self._filters.write(now_ms(), message))
             case ReadMeasurements():
                 return self._status.measure(name)
+            case ClearPools():
+                count = self._chain.clear_pools(message.sender)
+                self._forget_dropped()
+                self._tell(PoolsCleared(message.sender))
+                return Cleared(count)
         if isinstance(message, ClockOrder):
             raise Rejected(
                 "a development chain doubts no clock; evm_setNextBlockTimestamp sets its time"

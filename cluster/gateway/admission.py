@@ -161,6 +161,7 @@ class Admission:
         self.forwarder: Final = Forwarder(router.root, router.genesis.chain_id)
         router.on_new_pools = self._resubmit
         router.root.on_new_role = self._take_new_role
+        router.root.on_cleared = lambda cleared: self._local.forget_cleared(now_ms(), cleared)
         router.on_way_back = self._local.clear
 
     async def submit(self, raws: Sequence[bytes]) -> list[Verdict]:

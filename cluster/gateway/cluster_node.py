@@ -22,10 +22,11 @@ from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.range_server import RangeServer
 from cluster.gateway.read_cache import AccountCache, CallCache
 from cluster.gateway.remote_calls import RemoteCalls, error_of
-from cluster.gateway.remote_storage import RemoteStorage
-from cluster.gateway.remote_traces import RemoteTraces
 from cluster.gateway.router import Router
 from cluster.gateway.shared_filters import SharedFilters
+from cluster.gateway.tracing.remote_storage import RemoteStorage
+from cluster.gateway.tracing.remote_traces import RemoteTraces
+from cluster.gateway.tracing.revert_data import RevertData
 from cluster.gateway.transaction_search import TransactionSearch
 from cluster.gateway.workbench import Workbench
 from cluster.identity import Identity
@@ -84,6 +85,8 @@ from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.network import NetworkOrder
 from quarkparsec.wire.operations import (
     ChangeRules,
+    Cleared,
+    ClearPools,
     ClockOrder,
     ClockStatus,
     Moves,
@@ -115,7 +118,7 @@ class ClusterNode:
         self._version: Final = version
         self.turn_to_sign: Final = asyncio.Lock()
         calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
-        traces = RemoteTraces(router, calls)
+        traces = RemoteTraces(router, calls, self.request_all)
         self.submit, self.submissions = admission.submit, admission.submissions
         self.read_filter, self.write_filter = filters.read, filters.write
         accounts, outputs = AccountCache(router, self.request), CallCache(router, calls)
@@ -124,10 +127,13 @@ class ClusterNode:
         self.estimate_gas = calls.estimate_gas
         self.list_accesses, self.simulate = calls.list_accesses, calls.simulate
         self.traces, self.trace_call = traces.of_block, traces.of_call
+        self._reverts: Final = RevertData(traces)
+        self.revert_data = self._reverts.find
         self.storage_words = RemoteStorage(router).words
 
     def close(self) -> None:
-        """Stop the thread for large answers."""
+        """Stop the thread for large answers, and the search for revert data."""
+        self._reverts.close()
         self._workbench.close()
 
     @property
@@ -325,6 +331,20 @@ class ClusterNode:
 
     async def operate(self, operation: Operation) -> Moves:
         return await self._order(operation, Moves)
+
+    async def clear_pools(self, sender: Recipient | None) -> int:
+        slaves, order = self._router.slaves, ClearPools(sender)
+        if self.upstream is not None:
+            raise Rejected("this cluster follows another one; clear the producer's txpool")
+        if away := [name for name in slaves.names if not slaves.is_connected(name)]:
+            raise Rejected(
+                f"{away[0]} can't be reached, and would bring its transactions back; start it or remove it"
+            )
+        count = (await self._order(order, Cleared)).count
+        for name in slaves.names:
+            count += (await slaves.request(name, order, Cleared)).count
+        # Gateways still remember what they have admitted in between.
+        return count + (await self._order(order, Cleared)).count
 
     async def loads(self) -> Sequence[ShardLoad]:
         head = self.head()

@@ -19,9 +19,17 @@ async def next_plan(router: Router, parent: RootBlock) -> EpochPlan:
         await router.root.request(ReadSettings()) if router.genesis.development else Settings()
     )
     settings = answer_of("the master", settings, Settings)
-    # The chain doesn't follow a clock that is in doubt, so the parent's time is the better guess.
-    clock_ms = 0 if router.root.trouble.clock else int(1_000 * time.time())
-    return plan_after(parent, router.genesis.rules, clock_ms, settings)
+    return plan_after(parent, router.genesis.rules, _clock_ms(router), settings)
+
+
+def earliest_timestamp(router: Router, parent: RootBlock) -> int:
+    """The time of a block that was made now, unless it is a development chain's. It may be that of its parent."""
+    return max(parent.header.timestamp, _clock_ms(router) // 1_000)
+
+
+def _clock_ms(router: Router) -> int:
+    """The chain doesn't follow a clock that is in doubt, so then the parent's time is the better guess."""
+    return 0 if router.root.trouble.clock else int(1_000 * time.time())
 
 
 async def pending_block(router: Router) -> RootBlock | None:

@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
-from cluster.gateway.pending import next_plan, pending_block
+from cluster.gateway.pending import earliest_timestamp, next_plan, pending_block
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
@@ -198,9 +198,14 @@ class RemoteCalls:
             child = await self._root_block(Epoch(block.number + 1))
             header = child.header
             timestamp = max(header.timestamp, block.header.timestamp + 1)  # as `plan_after`
-            return _after(block, timestamp, header.base_fee, header.prevrandao, child.rules)
-        plan = await next_plan(self._router, block)
-        return _after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)
+            after = _after(block, timestamp, header.base_fee, header.prevrandao, child.rules)
+            earliest = header.timestamp
+        else:
+            earliest = earliest_timestamp(self._router, block)
+            plan = await next_plan(self._router, block)
+            after = _after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)
+        is_sure = self._router.genesis.development or earliest >= after.timestamp
+        return after if is_sure else replace(after, earlier_timestamp=earliest)
 
     async def _root_block(self, epoch: Epoch) -> RootBlock:
         block = await self._router.root.by_number(epoch) or await pending_block(self._router)

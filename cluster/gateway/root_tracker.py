@@ -42,6 +42,7 @@ from quarkparsec.wire.member_status import (
     ReadMeasurements,
 )
 from quarkparsec.wire.network import NetworkStatus
+from quarkparsec.wire.operations import PoolsCleared
 from quarkparsec.wire.queries import Encoded, Nothing
 from quarkparsec.wire.root_queries import (
     Follow,
@@ -93,6 +94,7 @@ class RootTracker:
         self.network = NetworkStatus()
         """The cluster's role and sources, according to the master's last report."""
         self.on_new_role: Callable[[], None] = lambda: None
+        self.on_cleared: Callable[[PoolsCleared], None] = lambda _: None
         self.member_status = NOBODY
         """Who is there, according to the master's last report."""
         self.measure: Callable[[], Iterable[Measurement]] = tuple
@@ -261,6 +263,8 @@ class RootTracker:
             self.upheaval.set()
         elif isinstance(message, MemberStatus):
             self.member_status = message
+        elif isinstance(message, PoolsCleared):
+            self.on_cleared(message)
         elif isinstance(message, NetworkStatus):
             before, self.network = self.network, message
             if before.follows != message.follows:

@@ -40,6 +40,7 @@ from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
 from quarkparsec.following.urls import may_have_secret
+from quarkparsec.gateway.resubmission import Clearings
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
@@ -74,6 +75,8 @@ from quarkparsec.wire.moves import MoveReport
 from quarkparsec.wire.network import HandOverTo, NetworkOrder, NetworkQuery, ShowSuccession
 from quarkparsec.wire.operations import (
     ChangeRules,
+    Cleared,
+    ClearPools,
     ClockOrder,
     MakeReady,
     Operation,
@@ -106,7 +109,7 @@ MAKE_READY_MS: Final = 2_000
 
 log = logging.getLogger("master")
 
-_Order = Operation | Reshard | ChangeRules | NetworkOrder | ClockOrder
+_Order = Operation | Reshard | ChangeRules | NetworkOrder | ClockOrder | ClearPools
 
 _FOREVER_MS: Final = 2**31
 """For how long a single master leads: until it ends, and then it can't say so."""
@@ -124,17 +127,16 @@ class Master:
         left_ms: Callable[[], int] = lambda: _FOREVER_MS,
         health: HealthMonitor | None = None,
     ) -> None:
-        """`credentials` are those of its port. `store` has a root chain.
-
-        `left_ms` says for how long this master surely leads. `health`: who is there, unless it is the only master.
+        """`credentials` are those of its port. `store` has a root chain. `left_ms` says for how long this master
+        surely leads. `health`: who is there, unless it is the only master.
         """
         name, config = credentials.me.name, identity.config
         self._folder: Final = identity.folder / name
         self._store: Final = store
         self._meter: Final = meter
         self._left_ms: Final = left_ms
-        self._has_standbys: Final = len(identity.config.masters) > 1
-        self._health: Final = health or HealthMonitor(identity.config, name)
+        self._has_standbys: Final = len(config.masters) > 1
+        self._health: Final = health or HealthMonitor(config, name)
         self._has_term: Final = asyncio.Event()
         """Set once the term is durable, so that no other master can have the same one."""
         self._chain: Final = RootStore(store)
@@ -142,6 +144,7 @@ class Master:
         self._slaves: Final[dict[str, Connection]] = {}
         self._waiting_slaves: Final[dict[str, Connection]] = {}
         """Slaves that are connected but not members, at most STRANGE_SLAVES_MAX."""
+        self._clearings: Final = Clearings()
         self._gateways: Final[set[Connection]] = set()
         self._splits: Final[dict[int, asyncio.Future[Epoch]]] = {}
         """Requests that wait for a split, by the new number of shards."""
@@ -279,6 +282,9 @@ class Master:
             return await self._reshard(message.shard_count)
         if isinstance(message, ClockOrder):
             return self._time.obey(message)
+        if isinstance(message, ClearPools):
+            self._tell_gateways(self._clearings.note(now_ms(), message.sender))
+            return Cleared()
         if isinstance(message, HandOverTo):
             self._hide_secrets([message.url])
         if isinstance(message, NetworkOrder):
@@ -493,6 +499,8 @@ class Master:
             split.set_result(block.number)
 
     def _follow(self, connection: Connection) -> None:
+        for cleared in self._clearings.missed(now_ms()):  # before anything that makes it resubmit
+            connection.notify(cleared)
         connection.notify(_topology_message(self._topology))
         connection.notify(self._poller.status)
         connection.notify(RootCommitted(self.machine.head.encode(), self._chain.first_kept()))

@@ -31,6 +31,7 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.shard.txpool.journal import Waiting
 from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, stranded_of
 from quarkparsec.types import ShardId, shard_of
+from quarkparsec.wire.operations import Cleared, ClearPools
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.replication import PoolPassedOn
 
@@ -117,6 +118,28 @@ class PoolKeeper:
         if not await self._journal.save():
             raise Unavailable(f"{self._name} can't save waiting transactions")
         return Nothing()
+
+    async def clear(self, order: ClearPools) -> Cleared:
+        """Drop transactions from the pools, from what is stranded, and from the journal. Raises Unavailable."""
+        if self._passing or any(shard.is_shut for shard in self._led.values()):
+            raise Unavailable(
+                f"{self._name} is passing transactions on to another slave, try again in a moment"
+            )
+        stranded = [
+            each
+            for each in self._stranded.values()
+            if order.sender in (None, each.candidate.transaction.sender)
+        ]
+        pools = [shard.machine.pool for shard in self._led.values()]
+        # Until its shard has joined, a transaction can be both stranded and in the pool.
+        count = sum(not any(pool.find(each.hash) for pool in pools) for each in stranded)
+        self._forget(stranded)
+        count += sum(pool.clear(order.sender) for pool in pools)
+        if not await self._journal.save():
+            raise Unavailable(
+                f"{self._name} can't write its journal, so a restart may bring the transactions back"
+            )
+        return Cleared(count)
 
     def deliver_soon(self) -> None:
         """Offer what is stranded, before any request that begins or is woken after this call."""

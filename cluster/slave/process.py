@@ -57,7 +57,7 @@ from quarkparsec.wire.member_status import (
     SlaveReport,
 )
 from quarkparsec.wire.moves import MoveOrder
-from quarkparsec.wire.operations import MakeReady
+from quarkparsec.wire.operations import ClearPools, MakeReady
 from quarkparsec.wire.replication import FromLeader, PoolPassedOn, ReadReplica, StreamReport
 from quarkparsec.wire.root_queries import TopologyChanged
 from quarkparsec.wire.session import Peer, Role
@@ -253,6 +253,7 @@ class Slave:
             queries.BatchCalls: lambda it: queries.Outputs([None] * len(it.calls)),
             ReadMeasurements: lambda _: self.registry.measure(),
             MakeReady: self._make_ready,
+            ClearPools: self.registry.pools.clear,
             PoolPassedOn: self.registry.pools.answer,
         }
 

@@ -76,11 +76,15 @@ class ReferredAccounts:
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
         """An account before the transaction that runs next in the draft; None if that would have borrowed it."""
         address = self._address(recipient)
-        if address is None:
-            return None
-        first, last, may_pay = self._at_both_ends(address)
+        return None if address is None else self.at(address)
+
+    def at(self, address: Address) -> BalanceAndNonce:
+        """An account of another shard before the transaction that runs next, without what transfers do to it."""
+        recipient, (first, last, may_pay) = address.recipient, self._at_both_ends(address)
         shard_id = self._past.before.shard(address.shard_key).place.shard_id
         has_block = shard_id in self._participants if self._participants else first != last
+        if has_block and recipient == self._draft.context.coinbase:
+            last = last._replace(balance=last.balance - self._past.block(shard_id).fees)
         if not has_block or (first == last and not may_pay):
             return first
         now = _order(self._past.own_block, self._past.own_id, len(self._draft.entries))
@@ -99,7 +103,11 @@ class ReferredAccounts:
             epoch = self._past.number
             first = self._past.before.lend(Lend(*address, Epoch(epoch - 1)))
             last = self._past.after.lend(Lend(*address, epoch, with_code=True))
-            self._ends[address] = _lent(first), _lent(last), can_pay(last.code)
+            self._ends[address] = (
+                balance_and_nonce_of(first),
+                balance_and_nonce_of(last),
+                can_pay(last.code),
+            )
         return self._ends[address]
 
     def _changes_by(self, shard_id: ShardId, recipient: Recipient, now: _Order) -> list[_Change]:
@@ -171,11 +179,14 @@ def _returned(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[
         since = _Order(Lane.TICKETS, leg.position, leg.ticket)
         if not isinstance(leg, Call) and since < now:
             yield from (
-                (since, _lent(copy)) for copy in leg.returned if copy.recipient == recipient
+                (since, balance_and_nonce_of(copy))
+                for copy in leg.returned
+                if copy.recipient == recipient
             )
 
 
-def _lent(copy: EntryCopy) -> BalanceAndNonce:
+def balance_and_nonce_of(copy: EntryCopy) -> BalanceAndNonce:
+    """What a shard has lent of an account; zeros if it doesn't live there."""
     account = None if copy.is_reference else account_of(copy)
     return (
         BalanceAndNonce() if account is None else BalanceAndNonce(account.balance, account.nonce)

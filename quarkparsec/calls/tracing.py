@@ -16,17 +16,19 @@ A call is traced as if it were a transaction with the next nonce.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 from itertools import accumulate
 from typing import Final
 
 from msgspec.structs import replace
 
+from quarkparsec.calls.coinbase import PastCoinbase
 from quarkparsec.calls.execution import Scene
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.past_epoch import PastEpoch
 from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.referred_accounts import ReferredAccounts
-from quarkparsec.calls.tracers.state import TracedState
+from quarkparsec.calls.tracers.state import Coinbase, TracedState
 from quarkparsec.calls.tracers.table import tracer_for
 from quarkparsec.calls.tracers.tracer import Traced, Tracer, too_large
 from quarkparsec.calls.transfer_parties import TransferParties
@@ -50,6 +52,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient
+from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.traces import Trace, TraceCall, TraceOptions, Traces, TraceTransactions
 
@@ -102,7 +105,8 @@ def trace_call(
     journal.begin_transaction(wanted.frame_key)
     tracer, trial = tracer_for(_limited(query.options, chain)), Trial(Gas(0), out_of_time)
     try:
-        done = run_traced(TracedState(journal), transaction, block, terms, trial, tracer)
+        state = TracedState(journal, coinbase=Coinbase(block.coinbase))
+        done = run_traced(state, transaction, block, terms, trial, tracer)
     except OutOfTime as error:
         raise trace_timed_out(chain.limits, query.options) from error
     if not isinstance(done, Done):
@@ -136,7 +140,7 @@ def _traces(replay: _Replay, query: TraceTransactions) -> Traces:
     wanted, bytes_max = query.position, query.options.bytes_max
     traces, size_bytes = [], 0
     for position, due in enumerate(replay.run()):
-        if wanted in (position, None):
+        if replay.is_wanted(position):
             traces.append(replay.trace(position, due))
             size_bytes += len(traces[-1].json)
         if size_bytes > bytes_max:
@@ -165,8 +169,9 @@ class _Replay:
         self._logs_before: Final = [0, *accumulate(len(each.logs) for each in self._receipts)]
         past.before.own.expect(_parties(block, query.position))
         self._draft: Final = BlockDraft(*past.start_of(past.own_id))
-        others = ReferredAccounts(past, self._draft, query.environment.participants, out_of_time)
-        self._state: Final = TracedState(self._draft.journal, others)
+        participants = query.environment.participants
+        self._others: Final = ReferredAccounts(past, self._draft, participants, out_of_time)
+        self._coinbase: Final = PastCoinbase(past, self._draft, self._others, participants)
         self._parties: TransferParties | None = None
         if tracer_for(query.options).shows_accounts and block.is_true and block.transfers:
             self._parties = TransferParties(block, self._draft.context.fork, past.after, ask)
@@ -190,7 +195,8 @@ class _Replay:
         terms = check(journal, transaction, context, self._draft.gas_left)
         tracer = tracer_for(self._query.options)
         trial = trial._replace(out_of_time=self._out_of_time)
-        outcome = run_traced(self._state, transaction, context, terms, trial, tracer)
+        state = TracedState(journal, self._others, self._coinbase_at(position, due))
+        outcome = run_traced(state, transaction, context, terms, trial, tracer)
         if not (isinstance(outcome, Done) and _agree(outcome, self._receipts[position])):
             raise Corrupt(f"the transaction has another result than in its receipt: {outcome}")
         environment = self._query.environment
@@ -205,6 +211,21 @@ class _Replay:
             self._first_log_index(position),
         )
         return Trace(transaction.hash, tracer.json(traced))
+
+    def is_wanted(self, position: int) -> bool:
+        """Whether the query asks for the transaction at a position."""
+        is_left_out = self._query.options.only_failed and self._receipts[position].status
+        return self._query.position in (position, None) and not is_left_out
+
+    def _coinbase_at(self, position: int, due: Due) -> Coinbase | None:
+        tips = self._query.environment.unpaid_tips
+        if not tips:
+            return None
+        parties = self._parties if due.lane is Lane.TRANSFERS else None
+        unpaid = from_amount(tips[position - (self._query.position or 0)])
+        return Coinbase(
+            self._draft.context.coinbase, unpaid, partial(self._coinbase.account, parties)
+        )
 
     def _first_log_index(self, position: int) -> int:
         """How many logs the cluster's block has before a transaction."""

@@ -67,6 +67,10 @@ class TransferParties:
                 address = Address(party, self._keys.pop(party))
                 journal.credit(address, self._owed.pop(address))
 
+    def owed(self, address: Address) -> int:
+        """What earlier transfers have sent to an account of this shard, and the journal doesn't have yet."""
+        return self._owed[address]
+
     def recipient(self, address: Address) -> EntryCopy:
         """The account in another shard to which the next transfer goes."""
         recipient, shard_key = address

@@ -145,6 +145,10 @@ class DevChain:
         self._pending = None
         self.pools.drop(transaction_hash, "dropped by the chain's owner")
 
+    def clear_pools(self, sender: Recipient | None) -> int:
+        self._pending = None
+        return sum(pool.clear(sender) for pool in self.pools.of_shard)
+
     def pending(self, clock_ms: int, *, is_fresh: bool = True) -> Sealed:
         """The block that would be mined now. Unless it must be fresh, it may have the time of the last one."""
         plan = self._plan(clock_ms)

@@ -1,12 +1,12 @@
 """Resubmission of local transactions: a gateway keeps them, because a slave saves its pools only after a moment.
 
 When a shard takes part in the epochs again, or has a new leader, the gateway offers it the latest transactions again.
-Those that are in a block by then are refused, which does no harm.
+Those that are in a block by then are refused, which does no harm. What an operator has cleared isn't offered.
 """
 
 from __future__ import annotations
 
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from collections.abc import Collection, Mapping
 from typing import Final
 
@@ -14,12 +14,17 @@ from msgspec import Struct
 
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
 from quarkparsec.root.topology import Topology
-from quarkparsec.types import Hash32, ShardId
+from quarkparsec.types import Hash32, Recipient, ShardId
+from quarkparsec.wire.operations import PoolsCleared
 from quarkparsec.wire.queries import Submission
+
+CLEARINGS_MAX: Final = 1_024
+"""Clearings of the pools that a master remembers for gateways that were away."""
 
 
 class _Local(Struct, frozen=True, gc=False):
     raw: bytes
+    sender: Recipient
     shard_id: ShardId
     shard_count: int
     """The number of shards at that time."""
@@ -41,7 +46,7 @@ class LocalTransactions:
             earlier = local.pop(transaction_hash, None)
             first_ms = now_ms if earlier is None else earlier.first_ms
             local[transaction_hash] = _Local(
-                each.raw, each.shard_id, shard_count, now_ms, first_ms
+                each.raw, each.sender, each.shard_id, shard_count, now_ms, first_ms
             )
         for _ in range(len(local) - RESUBMISSIONS_MAX):
             local.popitem(last=False)
@@ -61,6 +66,15 @@ class LocalTransactions:
         """Forget them all."""
         self._local.clear()
 
+    def forget_cleared(self, now_ms: int, cleared: PoolsCleared) -> None:
+        """Forget what was accepted before an operator cleared it."""
+        for transaction_hash, local in list(self._local.items()):
+            if (
+                cleared.sender in (None, local.sender)
+                and local.since_ms <= now_ms - cleared.age_ms
+            ):
+                del self._local[transaction_hash]
+
     def of(self, shards: Collection[ShardId]) -> list[bytes]:
         """The transactions to offer to these shards again. A split may have moved some of them to a new half."""
         counts = {local.shard_count for local in self._local.values()}
@@ -70,6 +84,23 @@ class LocalTransactions:
             for local in self._local.values()
             if local.shard_id in wanted[local.shard_count]
         ]
+
+
+class Clearings:
+    """When an operator has lately cleared the pools."""
+
+    def __init__(self) -> None:
+        self._done: Final = deque[tuple[Recipient | None, int]](maxlen=CLEARINGS_MAX)
+
+    def note(self, now_ms: int, sender: Recipient | None) -> PoolsCleared:
+        """Remember one. Returns the notice for the gateways that are connected."""
+        self._done.append((sender, now_ms))
+        return PoolsCleared(sender)
+
+    def missed(self, now_ms: int) -> list[PoolsCleared]:
+        """The notices for a gateway that connects."""
+        notices = (PoolsCleared(sender, now_ms - then_ms) for sender, then_ms in self._done)
+        return [each for each in notices if each.age_ms <= RESUBMISSION_MS]
 
 
 def with_new_leaders(before: Topology | None, now: Topology) -> list[ShardId]:

@@ -478,6 +478,18 @@ class Node(Protocol):
         Each shard's part is reported to `results` as it arrives. If that raises an error, the other shards stop.
         """
 
+    async def revert_data(
+        self,
+        block: RootBlock,
+        wanted: Mapping[Hash32, ShardId],
+        client: str,
+        pay: Callable[[], bool],
+    ) -> Mapping[Hash32, bytes]:
+        """What transactions of a block, each in its shard, have reverted with, as far as that can be found soon.
+
+        `client` is the IP address that asks. It has to `pay` for each shard's block that must run again.
+        """
+
     async def trace_call(
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False
     ) -> Trace:
@@ -506,6 +518,9 @@ class Operator(Node, Protocol):
 
     async def operate(self, operation: Operation) -> Moves:
         """Begin an operation on slaves or their shards, and return the current moves. Raises Rejected."""
+
+    async def clear_pools(self, sender: Recipient | None) -> int:
+        """Drop the waiting transactions of one sender, or of all, for good. Returns how many. Raises Rejected."""
 
     async def loads(self) -> Sequence[ShardLoad]:
         """The recent load of each shard, in shard order."""

@@ -1,5 +1,5 @@
 """What operators ask the master through the admin port: to change the rules, the number of shards, or which slave
-has which shard, and to believe its clock.
+has which shard, to believe its clock, and to clear the pools.
 
 A split and a change of rules are answered once a root block has them. The other operations are answered at once, with
 the moves that they begin; ReadMoves reports their progress. An operation that is answered with Rejected has changed
@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import msgspec
 
-from quarkparsec.types import ShardId
+from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.queries import BusMessage
 
@@ -129,6 +129,29 @@ class Moves(BusMessage, frozen=True):
     drain: DrainView | None
 
 
+class ClearPools(BusMessage, frozen=True):
+    """Drop the waiting transactions of one sender, or of all: Cleared.
+
+    A slave drops them. The master tells all gateways not to offer them again.
+    """
+
+    sender: Recipient | None
+
+
+class Cleared(BusMessage, frozen=True):
+    """How many transactions a process has dropped."""
+
+    count: int = 0
+
+
+class PoolsCleared(BusMessage, frozen=True):
+    """The master's notice to gateways that the pools were cleared, of one sender or of all."""
+
+    sender: Recipient | None
+    age_ms: int = 0
+    """How long ago that was. A gateway that connects may have missed it."""
+
+
 Operation = MoveShard | AddSlave | RemoveSlave | ReadMoves
 ClockOrder = ReadClock | ConfirmClock
 OperationMessage = (
@@ -141,4 +164,7 @@ OperationMessage = (
     | RulesChanged
     | ClockOrder
     | ClockStatus
+    | ClearPools
+    | Cleared
+    | PoolsCleared
 )

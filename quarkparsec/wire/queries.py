@@ -318,6 +318,9 @@ class BlockEnvironment(msgspec.Struct, frozen=True, array_like=True):
     """Whether the call runs in the block after `epoch`. Then the values above are those of that block, except the
     hash and the number of shards."""
 
+    earlier_timestamp: int = 0
+    """The time that the next block may have instead, as blocks of a busy chain share a second; 0 if it has none."""
+
 
 class SimpleCall(msgspec.Struct, frozen=True, array_like=True, cache_hash=True, gc=False):
     """A call of a contract without value, fees or assumptions."""

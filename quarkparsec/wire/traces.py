@@ -61,6 +61,13 @@ class TraceOptions(msgspec.Struct, frozen=True):
     """The instructions that erc7562Tracer doesn't count; None for its usual ones."""
     bytes_max: int = DEFAULT_LIMITS.trace_bytes
     """How large a trace may be. The slave sets it."""
+    only_failed: bool = False
+    """Whether the successful transactions of a block are left out. A slave of release 0.6.0 traces them, too."""
+
+    @property
+    def shows_changes(self) -> bool:
+        """Whether the trace has accounts as they were before and after the transaction."""
+        return (self.diff_mode and self.tracer == "prestateTracer") or "stateDiff" in self.parts
 
 
 class PastBlock(msgspec.Struct, frozen=True, array_like=True):
@@ -79,6 +86,9 @@ class PastBlock(msgspec.Struct, frozen=True, array_like=True):
     """The shards that have a block in its epoch. A gateway of release 0.3.0 doesn't say."""
     other_logs: tuple[int, ...] = ()
     """For each transaction that is traced, how many logs other shards have before it in the block."""
+    unpaid_tips: tuple[bytes, ...] = ()
+    """For each transaction that is traced, the tips that the coinbase has earned before it and not got yet, if the
+    tracer `shows_changes`. A gateway of release 0.6.0 doesn't say."""
 
 
 class TraceTransactions(AtKey, frozen=True, rename={"environment": "upon"}):

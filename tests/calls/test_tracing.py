@@ -17,6 +17,7 @@ from tests.calls.traced_chain import DIFFERENCE, PRESTATE, TracedChain
 from tests.plants import Symptom, expect
 from tests.reshard import programs
 from tests.reshard.scenery import AUTHORITIES, CONTRACTS, DELEGATED, KEYS, RICH, VAULT, entries
+from tests.reshard.shards import COINBASE
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
 from tests.settings import amount
@@ -32,17 +33,17 @@ PURSE = labelled("0 SLOAD POP 1 CALLDATASIZE GT @back JUMPI STOP :back 0 0 0 0 5
 """Pays 5 wei to a caller with two bytes of data."""
 
 
-def chain_with(codes, vault=STOP, spread=(), count=4, shift=0):
+def chain_with(codes, vault=STOP, spread=(), count=4, shift=0, coinbase=COINBASE):
     genesis = entries(dict.fromkeys(CONTRACTS, STOP) | codes, vault, has_abroad=False, shift=shift)
     genesis |= {
         address: entry._replace(spread=Spread.STORAGE if entry.code else Spread.CREATIONS)
         for address, entry in genesis.items()
         if address.recipient in spread
     }
-    return TracedChain(count, genesis)
+    return TracedChain(count, genesis, coinbase)
 
 
-def chains(codes):
+def chains(codes, coinbases=(COINBASE,)):
     """A chain of a few random blocks. A split may follow each."""
 
     def build(case):
@@ -62,6 +63,7 @@ def chains(codes):
         st.sets(st.sampled_from(SPREADABLE)) | st.just(set(SPREADABLE)),
         st.sampled_from([4, 2, 1]),
         st.integers(0, len(KEYS) - 1),
+        st.sampled_from(coinbases),
     ).map(lambda case: lambda: build(case))
 
 
@@ -90,6 +92,25 @@ def test_every_tracer_answers_for_random_programs_and_alike_in_both_interpreters
 @given(chains(st.fixed_dictionaries({each: programs.programs(each) for each in CONTRACTS})))
 def test_the_prestate_of_random_programs_gives_their_receipt_and_the_state_of_diff_mode(build):
     build().check_prestates()
+
+
+@settings(random_chains, max_examples=ROUNDS // 2)
+@given(
+    chains(
+        st.fixed_dictionaries({each: programs.programs(each) for each in CONTRACTS}),
+        (*RICH, COINBASE),
+    )
+)
+def test_the_differences_of_random_blocks_add_up_to_the_balance_of_the_coinbase(build):
+    build().check_coinbase()
+
+
+@pytest.mark.parametrize("coinbase", RICH, ids=bytes.hex)
+def test_a_coinbase_that_pays_and_is_paid_in_a_block_is_shown_in_order(coinbase):
+    chain = chain_with({CONTRACTS[0]: calling(CONTRACTS[2])}, coinbase=coinbase)
+    payments = [Wish(payer, payee, 1_000) for payer in RICH for payee in RICH]
+    chain.send([*(Wish(each, CONTRACTS[0]) for each in RICH), *payments])
+    chain.check_coinbase()
 
 
 def only_trace(chain, options):

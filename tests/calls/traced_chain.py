@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 import orjson
 
+from quarkparsec.calls.coinbase import unpaid_tips
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.tracing import trace_again
 from quarkparsec.chain.block_order import BlockOrder, outline_of
@@ -17,6 +18,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.types import home_key, shard_of
+from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
 from tests.conformance.block_case import Holding, holding_of
 from tests.reshard.shards import CHAIN, COINBASE, Shards
@@ -44,8 +46,9 @@ class Listed(NamedTuple):
 class TracedChain:
     """Makes blocks, and traces them later."""
 
-    def __init__(self, shard_count, entries):
-        self.shards = Shards(shard_count, entries, CONTEXT, RULES)
+    def __init__(self, shard_count, entries, coinbase=COINBASE):
+        self.context = CONTEXT._replace(coinbase=coinbase)
+        self.shards = Shards(shard_count, entries, self.context, RULES._replace(coinbase=coinbase))
         self.genesis = {
             address.recipient: Holding(entry.nonce, entry.balance, entry.code)
             for address, entry in entries.items()
@@ -70,6 +73,10 @@ class TracedChain:
 
     def listed(self, number):
         """The transactions of all shards, in the order of the cluster's block."""
+        order, by_shard = self._by_shard(number)
+        return order.merge(by_shard)
+
+    def _by_shard(self, number):
         outlines, by_shard = {}, {}
         for shard_id in range(self.shard_counts[number]):
             blocks = BlockStore(self.shards.stores[shard_id])
@@ -84,7 +91,7 @@ class TracedChain:
                 )
                 for position, entry in enumerate(block.entries)
             ]
-        return BlockOrder(outlines).merge(by_shard)
+        return BlockOrder(outlines), by_shard
 
     def traces(self, number, options):
         """The traces of a whole block, by the hashes of the transactions."""
@@ -93,10 +100,17 @@ class TracedChain:
             found |= self.traces_of(number, shard_id, None, options)
         return found
 
-    def traces_of(self, number, shard_id, position, options):
+    def traces_of(self, number, shard_id, position, options, tips=()):
         """The traces of one shard's block: all of them, or the one at a position."""
         count = self.shard_counts[number]
-        block = PastBlock(number, bytes(32), count, 0, participants=tuple(range(count)))
+        block = PastBlock(
+            number,
+            bytes(32),
+            count,
+            0,
+            participants=tuple(range(count)),
+            unpaid_tips=tuple(map(to_amount, tips)),
+        )
         query = TraceTransactions(shard_id, self.shards.count, block, position, options, "")
         reader = self.shards.stores[shard_id].snapshot()
         answer = trace_again(PARAMETERS, reader, self._ask, query, lambda: False)
@@ -144,6 +158,35 @@ class TracedChain:
                 tips += done.tip
             coinbase = state[COINBASE]
             state = state | {COINBASE: coinbase._replace(balance=coinbase.balance + tips)}
+
+    def check_coinbase(self):
+        """Raises Violation unless the differences show the coinbase as one plain EVM leaves it, with all tips."""
+        state, coinbase = self.genesis, self.context.coinbase
+        for number in self.shard_counts:
+            order, by_shard = self._by_shard(number)
+            receipts = {at: [each.receipt for each in some] for at, some in by_shard.items()}
+            unpaid, tips = unpaid_tips(order, receipts, self.context.base_fee, 0), 0
+            context = self.context._replace(number=number, timestamp=CONTEXT.timestamp + number)
+            whole = {}
+            for shard_id in order.shards:
+                whole |= self.traces_of(number, shard_id, None, DIFFERENCE, unpaid[shard_id])
+            for one in order.merge(by_shard):
+                before = state.get(coinbase, Holding()).balance + tips
+                done, state = _run(state, one.transaction, context)
+                tips += done.tip
+                after = state.get(coinbase, Holding()).balance + tips
+                trace, name = whole[one.transaction.hash], f"0x{coinbase.hex()}"
+                old = trace["pre"].get(
+                    name, {"balance": hex(before) if before == after else "0x0"}
+                )
+                new = old | trace["post"].get(name, {})
+                shown = int(old["balance"], 16), int(new["balance"], 16)
+                require(shown == (before, after), f"the coinbase has {shown}, not {before, after}")
+                own = unpaid[one.shard_id][one.position : one.position + 1]
+                alone = self.traces_of(number, one.shard_id, one.position, DIFFERENCE, own)
+                require(alone == {one.transaction.hash: trace}, "alone, it has another difference")
+            paid = state.get(coinbase, Holding())
+            state = state | {coinbase: paid._replace(balance=paid.balance + tips)}
 
 
 def _run(holdings, transaction, context):

@@ -213,6 +213,7 @@ def _explorers(scene: Scene) -> list[Example]:
         *_all("trace_block", (number,)),
         *_all("trace_filter", ({"fromBlock": number, "toAddress": [scene.token]},)),
         *_all("trace_replayTransaction", (sent, []), (sent, ["trace", "stateDiff", "vmTrace"])),
+        *_all("trace_call", (call, ["trace"]), (call, ["stateDiff", "vmTrace"], "latest")),
         *_all("trace_replayBlockTransactions", (number, ["trace"])),
         *_all("ots_getApiLevel", ()),
         *_all("ots_hasCode", (scene.token, "latest"), (scene.token, height)),

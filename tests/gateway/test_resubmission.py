@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
-from quarkparsec.gateway.resubmission import LocalTransactions, that_returned, with_new_leaders
+from quarkparsec.gateway.resubmission import (
+    Clearings,
+    LocalTransactions,
+    that_returned,
+    with_new_leaders,
+)
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
@@ -52,3 +57,15 @@ def test_any_shard_may_have_been_away_while_the_gateway_heard_nothing() -> None:
     one, two, three = map(ShardId, (1, 2, 3))
     assert that_returned({one, two}, {two, three}, 4) == [1]
     assert that_returned(None, {two}, 4) == [0, 1, 3]
+
+
+def test_a_gateway_that_was_away_forgets_only_what_was_cleared() -> None:
+    local, clearings, sender = LocalTransactions(), Clearings(), Recipient(bytes(20))
+    local.note(1_000, accepted(1, b"before", 0), 1)
+    local.note(3_000, accepted(2, b"after", 0), 1)
+    clearings.note(52_000, sender)  # the master has another clock
+    clearings.note(54_000, Recipient(b"\x01" * 20))
+    for missed in clearings.missed(55_000):
+        local.forget_cleared(5_000, missed)
+    assert local.of([ShardId(0)]) == [b"after"]
+    assert clearings.missed(54_001 + RESUBMISSION_MS) == []

@@ -462,6 +462,10 @@ class MemoryCluster:
         results.add(len(mined) * len(shown), self.limits)
         return [Trace(transaction_hash, shown) for transaction_hash, _ in mined]
 
+    async def revert_data(self, block, wanted, client, pay):
+        """No transaction has reverted with anything."""
+        return {}
+
     async def storage_words(self, parent: RootBlock, block: RootBlock, page: Any) -> list[Any]:
         """No account has storage in a page."""
         return []

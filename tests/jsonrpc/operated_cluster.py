@@ -88,5 +88,9 @@ class OperatedCluster(MemoryCluster):
         self.asked.append(operation)
         return self.told or self.mover.view()
 
+    async def clear_pools(self, sender: bytes | None) -> int:
+        self.cleared = sender
+        return 17
+
     async def loads(self) -> Sequence[ShardLoad]:
         return [ShardLoad(10 * shard_id, 1_000 * shard_id) for shard_id in range(SHARD_COUNT)]

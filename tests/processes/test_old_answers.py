@@ -101,6 +101,7 @@ def about_account(address: str, number: str, sender: str) -> Iterator[Query]:
     call = {"from": sender, "to": address}
     for method in ("eth_call", "eth_estimateGas", "eth_createAccessList"):
         yield method, [call, number]
+    yield "trace_call", [call, ["trace", "stateDiff"], number]
     yield "debug_traceCall", [call, number, {"tracer": "prestateTracer"}]
     yield "eth_simulateV1", [{"blockStateCalls": [{"calls": [call]}]}, number]
     yield "ots_searchTransactionsBefore", [address, int(number, 16), 2]

@@ -3,8 +3,8 @@
 An access to an account or a slot costs more if it is the first one. So the EVM asks each time whether there was one
 before, and `SeenKeys` remembers these queries.
 
-What a transaction doesn't do itself isn't shown, unlike in geth: the block pays the coinbase, and adds to rows of
-other shards (`chain.rows`).
+A difference shows the coinbase as if each transaction paid it at once (`calls.coinbase`). What the block adds to rows
+of other shards isn't shown (`chain.rows`).
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.calls.tracers.state import TracedState
+from quarkparsec.calls.tracers.state import Coinbase, TracedState
 from quarkparsec.calls.tracers.tracer import Traced, Tracer
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.runners.evm.watched import CallBegun
@@ -50,6 +50,10 @@ class Seen(NamedTuple):
     def is_empty(self) -> bool:
         return not (self.balance or self.nonce or self.code or any(self.storage.values()))
 
+    def richer(self, amount: int) -> Seen:
+        """The account with a higher balance."""
+        return self._replace(balance=self.balance + amount)
+
 
 class Prestate(Tracer):
     """Shows accounts before and after the transaction."""
@@ -81,10 +85,30 @@ class Prestate(Tracer):
         self._after = self._seen()
 
     def result(self, traced: Traced) -> Any:
-        pre = self._seen()
         if self.options.diff_mode:
-            return self._difference(pre)
+            return self._difference(self._changes(traced))
+        pre = self._seen()
         return {data(who): self._view(seen) for who, seen in pre.items() if self._is_shown(seen)}
+
+    def _changes(self, traced: Traced) -> dict[Recipient, tuple[Seen, Seen]]:
+        """The accounts that have changed, each before and after."""
+        pairs = {who: (old, self._after.get(who, old)) for who, old in self._seen().items()}
+        coinbase, tip = self._state.coinbase, traced.done.tip
+        if coinbase is not None:
+            who, unpaid = coinbase.recipient, coinbase.unpaid_tips
+            if who not in pairs and tip and (unused := self._unused(coinbase)) is not None:
+                pairs[who] = unused, unused
+            if who in pairs:
+                old, new = pairs[who]
+                pairs[who] = old.richer(unpaid), new.richer(unpaid + tip)
+        return {who: (old, new) for who, (old, new) in pairs.items() if old != new}
+
+    def _unused(self, coinbase: Coinbase) -> Seen | None:
+        """The coinbase, if the transaction hasn't used it."""
+        if coinbase.read is None:
+            return self._account(coinbase.recipient, {})
+        account, code = coinbase.read()
+        return Seen(*account, b"" if self.options.disable_code else code, {})
 
     def _is_shown(self, seen: Seen) -> bool:
         return self.options.include_empty or not seen.is_empty
@@ -124,13 +148,10 @@ class Prestate(Tracer):
             view["storage"] = _words_view(seen.storage)
         return view
 
-    def _difference(self, pre: Mapping[Recipient, Seen]) -> dict[str, Any]:
+    def _difference(self, changes: Mapping[Recipient, tuple[Seen, Seen]]) -> dict[str, Any]:
         """Only what has changed. A slot that is zero isn't shown on that side."""
         before, after = {}, {}
-        for who, old in pre.items():
-            new = self._after.get(who, old)
-            if old == new:
-                continue
+        for who, (old, new) in changes.items():
             changed = [
                 slot for slot, word in old.storage.items() if word != new.storage.get(slot, word)
             ]
@@ -152,8 +173,7 @@ class StateDiff(Prestate):
     """Shows what the transaction has changed, as Parity does: "+" is new, "-" gone, "*" changed and "=" the same."""
 
     def result(self, traced: Traced) -> Any:
-        pairs = ((who, old, self._after.get(who, old)) for who, old in self._seen().items())
-        return {data(who): _account_diff(old, new) for who, old, new in pairs if old != new}
+        return {data(who): _account_diff(*pair) for who, pair in self._changes(traced).items()}
 
 
 def _account_diff(old: Seen, new: Seen) -> dict[str, Any]:

@@ -35,13 +35,26 @@ class OtherShards(Protocol):
         """The code of a contract that the transaction has borrowed without it."""
 
 
+class Coinbase(NamedTuple):
+    """The account that gets the tip of the traced transaction (`calls.coinbase`)."""
+
+    recipient: Recipient
+    unpaid_tips: int = 0
+    """What earlier transactions have earned it, and its balance doesn't have yet."""
+    read: Callable[[], tuple[BalanceAndNonce, bytes]] | None = None
+    """Gives its account and its code, if the journal may lack them."""
+
+
 class TracedState:
     """Reads a journal. An answer is None if it is about something that the transaction ran out of gas for."""
 
-    def __init__(self, journal: Journal, others: OtherShards | None = None) -> None:
+    def __init__(
+        self, journal: Journal, others: OtherShards | None = None, coinbase: Coinbase | None = None
+    ) -> None:
         """`others`: None if the journal has the accounts of all shards."""
         self.journal: Final = journal
         self._others: Final = others
+        self.coinbase: Final = coinbase
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
         entry = self._if_present(lambda: self.journal.entry(recipient))

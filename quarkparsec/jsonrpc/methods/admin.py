@@ -122,6 +122,11 @@ async def remove_slave(operator: Operator, name: str) -> dict[str, Any]:
     return moves_view(await operator.operate(RemoveSlave(name)))
 
 
+async def clear_txpool(operator: Operator, sender: Recipient | None) -> str:
+    """Drop all waiting transactions, or those of one sender. Returns their number."""
+    return quantity(await operator.clear_pools(sender))
+
+
 async def get_blocks(operator: Operator, after: int) -> list[dict[str, str | bool]]:
     """The sizes of the blocks after a block number, at most the last 256."""
     head = operator.last_seen_head().number
@@ -191,6 +196,12 @@ _METHODS: Final = (
     ),
     Method("admin_getClock", get_clock, (), Cost.MEMORY),
     Method("admin_confirmClock", confirm_clock, (Argument("time", parse_number, 0),), Cost.MEMORY),
+    Method(
+        "admin_clearTxpool",
+        clear_txpool,
+        (Argument("sender", parse_recipient, None),),
+        Cost.MEMORY,
+    ),
     Method("admin_getLoad", get_load, (), Cost.MEMORY),
     Method("admin_removeSlave", remove_slave, (_SLAVE,), Cost.MEMORY),
 )

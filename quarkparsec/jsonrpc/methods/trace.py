@@ -9,12 +9,14 @@ from msgspec.structs import replace
 
 from quarkparsec.errors import TooManyResults
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import BlockReference, find_block, parse_block
+from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, find_block, parse_block
+from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash
 from quarkparsec.jsonrpc.arguments.trace_filter import TraceFilter, parse_trace_filter
-from quarkparsec.jsonrpc.arguments.trace_options import parse_replay_parts
+from quarkparsec.jsonrpc.arguments.trace_options import CallTraceOptions, parse_replay_parts
 from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
+from quarkparsec.jsonrpc.methods import debug
 from quarkparsec.jsonrpc.methods.debug import find_trace, traces_of_block
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.quotas import TraceResults
@@ -87,6 +89,13 @@ async def replay_block(
     return _listed(list(map(_with_hash, traces)))
 
 
+async def trace_call(
+    node: Node, client: Client, wanted: CallObject, options: TraceOptions, block: BlockReference
+) -> orjson.Fragment:
+    """The output of a call in the state after a block, and its calls, changes or steps."""
+    return await debug.trace_call(node, client, wanted, block, CallTraceOptions(options))
+
+
 def _with_hash(trace: Trace) -> bytes:
     """A trace that is an object, with one more member."""
     return b'{"transactionHash":"0x%b",%b' % (
@@ -123,6 +132,13 @@ METHODS: Final = (
         "trace_filter",
         trace_filter,
         (Argument("filter", parse_trace_filter),),
+        Cost.TRACE,
+        sees_client=True,
+    ),
+    Method(
+        "trace_call",
+        trace_call,
+        (Argument("transaction", parse_call), _PARTS, BLOCK),
         Cost.TRACE,
         sees_client=True,
     ),

@@ -110,7 +110,7 @@ _TRANSACTION: Final = record(
     },
 )
 
-_RECEIPT: Final = record(
+RECEIPT_MEMBERS: Final[Mapping[str, Schema]] = MappingProxyType(
     {
         "type": QUANTITY,
         "status": QUANTITY,
@@ -192,7 +192,7 @@ CHAIN: Final[Mapping[str, Schema]] = MappingProxyType(
     {
         "Block": record(BLOCK_MEMBERS),
         "Transaction": _TRANSACTION,
-        "Receipt": _RECEIPT,
+        "Receipt": record(RECEIPT_MEMBERS, {"revertReason": DATA}),
         "Log": _LOG,
         "Proof": _PROOF,
         "FeeHistory": _FEE_HISTORY,

@@ -9,12 +9,12 @@ from typing import Final
 from quarkparsec.jsonrpc.schemas.chain import (
     BLOCK,
     BLOCK_MEMBERS,
-    CHAIN,
     FEE_HISTORY,
     HEADER,
     LOG,
     PROOF,
     RECEIPT,
+    RECEIPT_MEMBERS,
     TRANSACTION,
 )
 from quarkparsec.jsonrpc.schemas.cluster import (
@@ -101,7 +101,7 @@ OPERATIONS: Final = list_of(record({"type": INTEGER, **_PARTIES, "value": QUANTI
 
 _BLOCK: Final = {**BLOCK_MEMBERS, "transactionCount": INTEGER}
 _BARE_BLOCK: Final = {name: each for name, each in _BLOCK.items() if name != "transactions"}
-_RECEIPT: Final = {**CHAIN["Receipt"]["properties"], "logsBloom": NULL, "timestamp": QUANTITY}
+_RECEIPT: Final = {**RECEIPT_MEMBERS, "logsBloom": NULL, "timestamp": QUANTITY}
 
 BLOCK_DETAILS: Final = record(
     {
@@ -204,6 +204,7 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "trace_transaction": or_null(FLAT_CALLS),
         "trace_block": or_null(FLAT_CALLS),
         "trace_filter": FLAT_CALLS,
+        "trace_call": REPLAY,
         "trace_replayTransaction": or_null(REPLAY),
         "trace_replayBlockTransactions": or_null(BLOCK_REPLAYS),
         "ots_getApiLevel": INTEGER,

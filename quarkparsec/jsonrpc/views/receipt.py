@@ -1,8 +1,8 @@
-"""Receipts and logs in JSON: ReceiptInfo and Log of execution-apis, without additional members."""
+"""Receipts and logs in JSON: ReceiptInfo and Log of execution-apis, and Besu's `revertReason`."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
@@ -14,6 +14,7 @@ from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.views.marks import BlockMark, mark
 from quarkparsec.jsonrpc.views.transaction import optional_recipient
 from quarkparsec.queries.blocks import MinedTransaction
+from quarkparsec.types import Hash32
 
 
 def receipt_view(
@@ -55,16 +56,25 @@ def mined_receipt_view(mined: MinedTransaction, block: RootBlock) -> dict[str, A
 
 
 def block_receipts_view(
-    block: RootBlock, entries: Sequence[BodyEntry], receipts: Sequence[Receipt]
+    block: RootBlock,
+    entries: Sequence[BodyEntry],
+    receipts: Sequence[Receipt],
+    reasons: Mapping[Hash32, bytes],
 ) -> list[dict[str, Any]]:
     """All receipts of a block, in the order of its transactions."""
     block_mark, start = mark(block), Offsets()
     views: list[dict[str, Any]] = []
     for entry, receipt in zip(entries, receipts, strict=True):
         transaction = decode_transaction(entry.raw, entry.sender)
-        views.append(receipt_view(transaction, receipt, block_mark, start))
+        view = receipt_view(transaction, receipt, block_mark, start)
+        views.append(with_reason(view, reasons.get(transaction.hash, b"")))
         start = Offsets(len(views), start.logs + len(receipt.logs), start.gas + receipt.gas_used)
     return views
+
+
+def with_reason(view: dict[str, Any], revert_data: bytes) -> dict[str, Any]:
+    """A receipt with what its transaction has reverted with, if anything."""
+    return view | {"revertReason": data(revert_data)} if revert_data else view
 
 
 def log_view(

@@ -7,7 +7,7 @@ bound at once. Then bisection narrows the bounds to within 1.5 %.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from quarkparsec.errors import Rejected
@@ -74,6 +74,24 @@ def estimate_gas(
         raise AlwaysFails(result)
     guess = (result.gas_used + result.refund + CALL_STIPEND_GAS) * 64 // 63
     return _bisect(suffices, result.gas_used - 1, highest, guess)
+
+
+def estimate_in_all(
+    journal: Journal,
+    wanted: CallMessage,
+    blocks: Sequence[BlockContext],
+    gas_cap: Gas,
+    out_of_time: Callable[[], bool],
+) -> Gas:
+    """A gas limit that suffices in whichever of these blocks comes next. Raises the errors of `estimate_gas`.
+
+    Mostly the first block's estimate holds in the others, which takes one run to see.
+    """
+    gas = estimate_gas(journal, wanted, blocks[0], gas_cap, out_of_time)
+    for block in blocks[1:]:
+        if call(journal, wanted._replace(gas_limit=gas), block, out_of_time).error is not None:
+            gas = max(gas, estimate_gas(journal, wanted, block, gas_cap, out_of_time))
+    return gas
 
 
 def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: int) -> Gas:

@@ -316,6 +316,16 @@ class Pool:
         if item is not None:
             self._remove(item)
 
+    def clear(self, sender: Recipient | None) -> int:
+        """Drop the transactions of one sender, or of all, as an operator wants it. Returns their number."""
+        senders = [each for each in self._accounts if sender in (None, each)]
+        queues = map(self._accounts.pop, senders)
+        dropped = [item for queue in queues for item in (*queue.pending, *queue.queued)]
+        for item in dropped:
+            self.refusals.note(item, "the operator has cleared the txpool")
+        self._forget(dropped)
+        return len(dropped)
+
     def expire(self, now_ms: int) -> None:
         """Drop transactions that have waited too long."""
         deadline_ms = now_ms - self.limits.pool_lifetime_ms

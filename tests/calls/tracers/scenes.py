@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import orjson
 
-from quarkparsec.calls.tracers.state import TracedState
+from quarkparsec.calls.tracers.state import Coinbase, TracedState
 from quarkparsec.calls.tracers.table import tracer_for
 from quarkparsec.calls.tracers.tracer import Traced
 from quarkparsec.calls.tracing import run_traced
@@ -88,7 +88,8 @@ class Stage:
         journal.begin_transaction(KEY, (), ())
         terms = check(journal, self.transaction, self.block, self.block.gas_limit)
         tracer = tracer_for(options)
-        done = run_traced(TracedState(journal), self.transaction, self.block, terms, trial, tracer)
+        state = TracedState(journal, coinbase=Coinbase(self.block.coinbase))
+        done = run_traced(state, self.transaction, self.block, terms, trial, tracer)
         assert isinstance(done, Done)
         traced = Traced(self.transaction, done, Epoch(self.block.number), None, 0)
         return orjson.loads(tracer.json(traced))

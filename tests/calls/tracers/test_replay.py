@@ -9,7 +9,6 @@ from tests.calls.tracers.scenes import Stage, recorded
 from tests.runners.assembler import assemble
 
 SCENES = recorded()
-COINBASE = "0x" + "00" * 20
 
 
 def replay(scene, *parts):
@@ -88,7 +87,7 @@ def test_changes_are_the_recorded_ones(name) -> None:
 
     ours = replay(SCENES[name], "stateDiff")["stateDiff"]
     theirs = SCENES[name]["traces"]["changes"]
-    assert ours.keys() == theirs["post"].keys() - {COINBASE}
+    assert ours.keys() == theirs["post"].keys()
     for who, diff in ours.items():
         post = dict(theirs["post"][who])
         expected = post.pop("storage", {}) | post | {"nonce": hex(post.get("nonce", 0))}
@@ -106,7 +105,7 @@ def test_a_new_account_is_added_and_an_old_one_changed() -> None:
         "code": "=",
         "storage": {zero: {"*": {"from": seven, "to": zero}}},
     }
-    assert list(changes.values())[1:] == [creator, new]
+    assert list(changes.values())[1:-1] == [creator, new]  # between the sender and the coinbase
 
 
 def test_the_parts_are_the_same_alone_and_together() -> None:

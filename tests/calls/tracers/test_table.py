@@ -57,9 +57,8 @@ def _is_empty(account: dict[str, Any]) -> bool:
 
 
 def changes(theirs: Any, _: Any) -> None:
-    """Differences show neither accounts that didn't exist before, nor the coinbase."""
-    accounts(theirs["pre"], {})
-    theirs["post"].pop(COINBASE, None)
+    """Differences show no accounts that didn't exist before."""
+    theirs["pre"] = {who: each for who, each in theirs["pre"].items() if not _is_empty(each)}
 
 
 def steps(theirs: Any, ours: Any) -> None:

@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
+from cluster.gateway.router import Router
 from quarkparsec.chain.transaction import Authorization
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -20,11 +22,25 @@ from quarkparsec.queries.accounts import (
     ReadPendingNonce,
     ReadStorage,
 )
+from quarkparsec.queries.pool import ReadWaiting
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import Account
-from quarkparsec.types import Address, Epoch, Gas, Recipient, ShardKey, Slot, Stage, Wei, home_key
+from quarkparsec.types import (
+    Address,
+    Epoch,
+    Gas,
+    Recipient,
+    ShardId,
+    ShardKey,
+    Slot,
+    Stage,
+    Wei,
+    home_key,
+)
+from quarkparsec.wire.root_queries import ReadRootBlock
+from quarkparsec.wire.session import Role
 from tests.attacks.forging import typed
-from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, running
+from tests.cluster.one_loop import ALICE, BOB, CAROL, admit, make_identity, running, until_started
 
 WHO = recipient_of(ALICE)
 HOME = home_key(WHO)
@@ -135,5 +151,41 @@ def test_a_transaction_that_was_reported_as_refused_is_not_kept_for_resubmission
             assert stages == [Stage.REFUSED, Stage.ADMITTED]
             assert admission.admitted_ms(keccak(first)) is None
             assert admission.admitted_ms(keccak(second)) is not None
+
+    asyncio.run(scene())
+
+
+def test_no_gateway_offers_cleared_transactions_again(tmp_path: Path) -> None:
+    shards = list(map(ShardId, range(4)))
+    gapped = {key: [typed(key=key, nonce=each) for each in (5, 6)] for key in (ALICE, CAROL)}
+
+    async def waiting(node: ClusterNode) -> list[bytes]:
+        pools = await node.request_all([ReadWaiting(each, None, 2**20) for each in shards])
+        return [each.transaction.raw for pool in pools for each in pool]
+
+    async def scene() -> None:
+        identity = make_identity(tmp_path)
+        async with running(identity) as (router, admission):
+            node = ClusterNode(identity, router, admission, "test")
+            other = Router(identity, identity.credentials(Role.GATEWAY, "other"))
+            entrance, links = Admission(other), asyncio.create_task(other.run())
+            try:
+                await until_started(other, router.slaves.names)
+                await entrance.submit([*gapped[ALICE], *gapped[CAROL]])
+                assert await node.clear_pools(WHO) == 2
+                await other.root.request(ReadRootBlock(0, b""))  # answered after the notice
+                other.on_new_pools(shards)
+                await asyncio.gather(*entrance._repeated)
+                assert await waiting(node) == gapped[CAROL]
+                status = await node.transaction_status(keccak(gapped[ALICE][0]))
+                assert (status.stage, status.reason) == (
+                    Stage.REFUSED,
+                    "the operator has cleared the txpool",
+                )
+                await admit(entrance, gapped[ALICE][0])
+                assert (await node.clear_pools(None), await waiting(node)) == (3, [])
+            finally:
+                links.cancel()
+                entrance.close()
 
     asyncio.run(scene())

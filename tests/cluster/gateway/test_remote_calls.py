@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 import pytest
 
+from cluster.gateway import pending
 from cluster.gateway.remote_calls import RemoteCalls
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -25,18 +26,22 @@ from quarkparsec.jsonrpc.node import (
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import Epoch, Gas, Recipient, ShardKey, Wei, home_key
 from quarkparsec.wire.amounts import to_amount
-from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride, Overrides
+from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride, BlockOverrides, Overrides
 from tests.attacks.forging import GWEI
+from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import (
     ALICE,
     CAROL,
     PLACED,
     PLACED_KEY,
+    admit,
     contract,
     make_identity,
     running,
+    transfer,
 )
 from tests.runners.assembler import assemble, returning
+from tests.simulation.contracts import labelled
 
 Response = TypeVar("Response")
 
@@ -236,3 +241,29 @@ def test_a_revert_names_the_contract_that_the_contract_rule_has_hidden(
     hidden = ContractElsewhere(PLACED, PLACED_KEY, key)
     assert play(tmp_path / "same", alloc, scene, contract_calls="same_key") == hidden
     assert play(tmp_path / "any", alloc, scene) is None
+
+
+@pytest.mark.parametrize("test", ["LT", "LT ISZERO"], ids=["timelock", "deadline"])
+def test_an_estimate_holds_in_this_second_and_the_next(tmp_path: Path, monkeypatch, test) -> None:
+    """The contract reverts before the time in its argument, or from then on."""
+    code = labelled(f"0 CALLDATALOAD TIMESTAMP {test} @no JUMPI STOP :no 0 0 REVERT")
+    monkeypatch.setattr(pending, "_clock_ms", lambda _: 0)  # the latest block is of this second
+
+    async def scene() -> None:
+        identity = make_identity(tmp_path, {PLACED: contract(code)}, heartbeat_ms=0)
+        async with running(identity) as (router, admission):
+            await admit(admission, transfer(ALICE, CAROL))
+            await until(lambda: router.root.head().number > 0)
+            calls, head = RemoteCalls(router), router.root.head()
+
+            def estimate(after_s: int, **fields: Any) -> Awaitable[Gas]:
+                data = (head.header.timestamp + after_s).to_bytes(32, "big")
+                return calls.estimate_gas(request(ALICE_AT, data=data, **fields), head.number)
+
+            with pytest.raises(ExecutionReverted):
+                await estimate(1)
+            assert await estimate(0 if test == "LT" else 2)
+            chosen = BlockOverrides(timestamp=head.header.timestamp + (test == "LT"))
+            assert await estimate(1, overrides=Overrides(block=chosen))
+
+    asyncio.run(scene())

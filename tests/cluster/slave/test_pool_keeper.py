@@ -20,6 +20,7 @@ from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.shard import failure
 from quarkparsec.shard.states import Idle
 from quarkparsec.types import ShardId
+from quarkparsec.wire.operations import Cleared, ClearPools
 from quarkparsec.wire.queries import Admit, Submission
 from quarkparsec.wire.replication import PoolPassedOn
 from quarkparsec.wire.session import Peer, Role
@@ -315,3 +316,17 @@ async def test_a_slave_that_stops_leaves_a_copy_with_another_replica(scene):
         await stopping.registry.pools.hand_on()
     scene.follow(scene.topology.led(SHARD, "slave-1"))
     await until(lambda: scene.pool("slave-1") == {LATER})
+
+
+@played()
+async def test_what_an_operator_has_cleared_does_not_come_back_after_a_crash(scene):
+    await scene.send(FIRST, LATER)
+    await scene.saved(LATER)
+    slave = scene.slaves["slave-0"]
+    assert await slave.handle(GATEWAY, ClearPools(bytes(20))) == Cleared(0)
+    assert await slave.handle(GATEWAY, ClearPools(recipient_of(ALICE))) == Cleared(2)
+    await scene.send(CALL)
+    await scene.saved(CALL)
+    scene.crash()
+    await scene.start()
+    assert scene.pool() == {CALL}

@@ -102,6 +102,12 @@ class PlainEvm:
                     shown.expect(f"{at} before {index}", seen, right)
             for at, difference in replay["stateDiff"].items():
                 state[octets(at)] = _changed(state.get(octets(at), Holding()), difference)
+        miner = shown.block["miner"]
+        if any(miner in each["stateDiff"] for each in replays) and not self._tips_wait(step):
+            balance = int(ask(self._rpc, "eth_getBalance", miner, number), 16)
+            shown.expect(
+                "the coinbase after all differences", state[octets(miner)].balance, balance
+            )
 
     def _tips_wait(self, step):
         """A known difference: the coinbase is paid later if its shard has no part in a block, as after a split."""

@@ -151,6 +151,15 @@ def test_a_slave_is_removed_by_moving_its_first_shard(
     assert cluster.asked == [RemoveSlave("slave-1")]
 
 
+def test_the_pools_are_cleared_of_one_sender_or_of_all(
+    door: Door, cluster: OperatedCluster
+) -> None:
+    assert door.request("admin_clearTxpool", "0x" + "ab" * 20) == "0x11"
+    assert cluster.cleared == b"\xab" * 20
+    assert door.request("admin_clearTxpool") == "0x11"
+    assert cluster.cleared is None
+
+
 def test_the_load_is_told_shard_by_shard(door: Door) -> None:
     loads = door.request("admin_getLoad")
     assert [load["shardId"] for load in loads] == ["0x0", "0x1", "0x2", "0x3"]

@@ -92,3 +92,12 @@ def test_a_replay_refuses_other_parts(door, parts) -> None:
     refusal = door.refusal("trace_replayBlockTransactions", "0x1", parts)
     assert refusal["code"] == -32602
     assert "some of trace, stateDiff, vmTrace" in refusal["message"]
+
+
+def test_a_call_is_replayed_with_the_parts_that_are_asked_for(
+    door: Door, cluster: MemoryCluster
+) -> None:
+    assert (
+        door.request("trace_call", {"to": "0x" + "11" * 20}, ["vmTrace"], "0x1") == cluster.trace
+    )
+    assert (cluster.traced[-1].tracer, cluster.traced[-1].parts) == ("parityReplay", {"vmTrace"})

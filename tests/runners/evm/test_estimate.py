@@ -8,7 +8,7 @@ import pytest
 
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.estimate import TOLERANCE, AlwaysFails, estimate_gas
+from quarkparsec.runners.evm.estimate import TOLERANCE, AlwaysFails, estimate_gas, estimate_in_all
 from quarkparsec.types import Gas, Recipient, Wei
 from tests.runners.assembler import assemble, deploying
 from tests.runners.scene import KEY, SENDER, Scene, recipient
@@ -82,3 +82,12 @@ def test_an_estimate_changes_nothing() -> None:
     stage = scene("7 0 SSTORE STOP")
     estimate(stage)
     assert stage.journal.changes() == {}
+
+
+@pytest.mark.parametrize("times", [(1, 2), (2, 1)])
+def test_an_estimate_for_several_blocks_is_that_of_the_dearest(times) -> None:
+    stage = scene("1 TIMESTAMP SUB 0 SSTORE STOP")  # only the later time fills a new slot
+    wanted = CallMessage(SENDER, CONTRACT, Gas(0), frame_key=KEY)
+    blocks = [stage.block._replace(timestamp=each) for each in times]
+    cheap, dear = sorted(estimate_gas(stage.journal, wanted, each, CAP, never) for each in blocks)
+    assert estimate_in_all(stage.journal, wanted, blocks, CAP, never) == dear > cheap + 15_000

@@ -14,8 +14,9 @@ from quarkparsec.jsonrpc.arguments.block import (
 )
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_hash, parse_uint64
 from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
-from quarkparsec.jsonrpc.method import Cost, Method
+from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.revert_reasons import block_revert_reasons
 from quarkparsec.jsonrpc.views.block import block_view
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
 from quarkparsec.jsonrpc.views.receipt import block_receipts_view
@@ -37,15 +38,25 @@ async def get_block(node: Node, which: BlockReference, full: bool) -> dict[str, 
     )
 
 
-async def get_block_receipts(node: Node, which: BlockReference) -> list[dict[str, Any]] | None:
+async def get_receipts_with_reasons(
+    node: Node, client: Client, which: BlockReference
+) -> list[dict[str, Any]] | None:
     """All receipts of a block."""
+    return await get_block_receipts(node, which, client)
+
+
+async def get_block_receipts(
+    node: Node, which: BlockReference, client: Client | None = None
+) -> list[dict[str, Any]] | None:
+    """All receipts of a block. They have their `revertReason` if there is a client who pays for finding it."""
     block = await find_block(node, which)
     if block is None:
         return None
     entries, receipts = await read_entries(node, block), await read_receipts(node, block)
+    reasons = await block_revert_reasons(node, client, block, entries, receipts) if client else {}
     return await node.render_view(
         transaction_count(block) + log_count(block),
-        lambda: block_receipts_view(block, entries, receipts),
+        lambda: block_receipts_view(block, entries, receipts, reasons),
     )
 
 
@@ -68,7 +79,11 @@ METHODS: Final = (
     Method("eth_getBlockByHash", get_block, (_HASH, _FULL), Cost.BLOCK),
     Method("eth_getBlockByNumber", get_block, (_HEIGHT, _FULL), Cost.BLOCK),
     Method(
-        "eth_getBlockReceipts", get_block_receipts, (Argument("block", parse_block),), Cost.BLOCK
+        "eth_getBlockReceipts",
+        get_receipts_with_reasons,
+        (Argument("block", parse_block),),
+        Cost.BLOCK,
+        sees_client=True,
     ),
     Method("eth_getBlockTransactionCountByHash", get_transaction_count, (_HASH,), Cost.LOOKUP),
     Method("eth_getBlockTransactionCountByNumber", get_transaction_count, (_HEIGHT,), Cost.LOOKUP),

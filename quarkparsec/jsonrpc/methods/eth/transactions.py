@@ -20,9 +20,10 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS, SYNC_WAIT_MS, SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node, TransactionStatus
+from quarkparsec.jsonrpc.revert_reasons import revert_reasons
 from quarkparsec.jsonrpc.rpc_error import NOT_READY, TIMED_OUT, RpcError
 from quarkparsec.jsonrpc.views.marks import index_of, mark
-from quarkparsec.jsonrpc.views.receipt import mined_receipt_view
+from quarkparsec.jsonrpc.views.receipt import mined_receipt_view, with_reason
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
 from quarkparsec.queries.blocks import MinedTransaction, ReadEntries
 from quarkparsec.types import Hash32, Stage
@@ -72,7 +73,7 @@ async def get_transaction_receipt(
         if not client.may_wait:
             return None
         found = await node.committed(wanted, client.network_address, RECEIPT_WAIT_MS)
-    return await _receipt(node, found)
+    return await _receipt(node, client, found)
 
 
 async def send_raw_transaction_sync(
@@ -87,7 +88,7 @@ async def send_raw_transaction_sync(
     found = await node.committed(wanted, client.network_address, limit_ms)
     if found is None:
         raise _not_committed(wanted, await node.transaction_status(wanted), limit_ms)
-    return await _receipt(node, found)
+    return await _receipt(node, client, found)
 
 
 async def get_transaction_by_index(
@@ -125,13 +126,20 @@ async def _entry_at(node: Node, block: RootBlock | None, index: int) -> BodyEntr
     return (await node.request(ReadEntries(shard_id, block.number)))[position]
 
 
-async def _receipt(node: Node, found: MinedTransaction | None) -> dict[str, Any] | None:
+async def _receipt(
+    node: Node, client: Client, found: MinedTransaction | None
+) -> dict[str, Any] | None:
     block = await _block_of(node, found)
     if found is None or block is None:
         return None
-    return await node.render_view(
+    view = await node.render_view(
         len(found.receipt.logs), lambda: mined_receipt_view(found, block)
     )
+    if found.receipt.status:
+        return view
+    mined = [(found.block.shard_id, found.entry, found.receipt)]
+    reasons = await revert_reasons(node, client, block, mined)
+    return with_reason(view, next(iter(reasons.values()), b""))
 
 
 def _not_committed(

@@ -7,25 +7,37 @@ a block at the same time.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
+
+from msgspec.structs import replace
 
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.router import Router
+from quarkparsec.calls.coinbase import unpaid_tips
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.codec.quantities import parse_data
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.marks import transaction_count
-from quarkparsec.queries.blocks import MinedTransaction
+from quarkparsec.queries.blocks import MinedTransaction, ReadReceipts
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.traces import PastBlock, Trace, TraceOptions, Traces, TraceTransactions
 
 
 class RemoteTraces:
     """Traces for one gateway."""
 
-    def __init__(self, router: Router, calls: RemoteCalls) -> None:
+    def __init__(
+        self,
+        router: Router,
+        calls: RemoteCalls,
+        read_receipts: Callable[[Sequence[ReadReceipts]], Awaitable[Sequence[Sequence[Receipt]]]],
+    ) -> None:
+        self._read_receipts: Final = read_receipts
         self._router: Final = router
         self._calls: Final = calls
 
@@ -39,14 +51,16 @@ class RemoteTraces:
         """The trace of a transaction in a block, or of all. Raises Rejected, Unavailable."""
         if not transaction_count(block):
             return []
-        parent = await self._router.root.by_number(Epoch(block.number - 1))
-        if parent is None:
-            raise Unavailable(f"root block {block.number - 1} isn't available")
+        parent = await self._parent(block)
+        tips = await self._unpaid_tips(parent, block) if options.shows_changes else {}
         position = None if wanted is None else wanted.transaction_index
         shards = block.order.shards if wanted is None else [wanted.block.shard_id]
         parts = []
         for shard_id in shards:
             environment = _past_block(block, parent.shard_count, shard_id, position)
+            if own := tips.get(shard_id):
+                own = own if position is None else own[position : position + 1]
+                environment = replace(environment, unpaid_tips=tuple(map(to_amount, own)))
             asking = self._ask(shard_id, environment, position, options, results)
             parts.append(asyncio.create_task(asking))
         try:
@@ -64,6 +78,35 @@ class RemoteTraces:
     ) -> Trace:
         """The trace of a call. Raises Rejected, Unavailable."""
         return await self._calls.trace(request, epoch, options, is_next=is_next)
+
+    async def revert_data(
+        self, block: RootBlock, shard_id: ShardId, client: str
+    ) -> dict[Hash32, bytes]:
+        """What the failed transactions of a shard's block have reverted with. Raises Rejected, Unavailable."""
+        environment = _past_block(block, (await self._parent(block)).shard_count, shard_id, None)
+        options = TraceOptions("otsRevertData", only_failed=True)
+        traces = await self._ask(
+            shard_id, environment, None, options, TraceResults(client, lambda _: True)
+        )
+        return {
+            Hash32(each.transaction_hash): parse_data(each.json.strip(b'"').decode())
+            for each in traces
+        }
+
+    async def _parent(self, block: RootBlock) -> RootBlock:
+        parent = await self._router.root.by_number(Epoch(block.number - 1))
+        if parent is None:
+            raise Unavailable(f"root block {block.number - 1} isn't available")
+        return parent
+
+    async def _unpaid_tips(self, parent: RootBlock, block: RootBlock) -> dict[ShardId, list[int]]:
+        """For each transaction of each shard, the tips before it that the coinbase hasn't got yet."""
+        shards = block.order.shards
+        answers = await self._read_receipts([ReadReceipts(each, block.number) for each in shards])
+        receipts = dict(zip(shards, answers, strict=True))
+        if any(len(receipts[each]) != block.summaries[each].transaction_count for each in shards):
+            raise Unavailable(f"block {block.number} was replaced meanwhile")
+        return unpaid_tips(block.order, receipts, block.header.base_fee, parent.fees_pending)
 
     async def _ask(
         self,

@@ -1,0 +1,47 @@
+"""What failed transactions have reverted with, for the `revertReason` of their receipts."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
+
+from quarkparsec.chain.block import BodyEntry, RootBlock
+from quarkparsec.chain.fees import floor_gas
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.chain.rules import rules_in_force
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.jsonrpc.method import Client, Cost
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.types import Hash32, ShardId
+
+
+async def revert_reasons(
+    node: Node,
+    client: Client,
+    block: RootBlock,
+    mined: Iterable[tuple[ShardId, BodyEntry, Receipt]],
+) -> Mapping[Hash32, bytes]:
+    """The revert data of those transactions of a block that have any. Successful ones cost nothing."""
+    fork, wanted = rules_in_force(block.rules, node.first_rules).fork, {}
+    for shard_id, entry, receipt in mined:
+        if not receipt.status:
+            transaction = decode_transaction(entry.raw, entry.sender)
+            # Any other failure takes all gas. A revert leaves some, unless EIP-7623 charges that.
+            if not receipt.gas_used == transaction.gas_limit > floor_gas(transaction, fork):
+                wanted[transaction.hash] = shard_id
+    if not wanted:
+        return {}
+    pay = partial(client.spend, Cost.TRACE)
+    return await node.revert_data(block, wanted, client.network_address, pay)
+
+
+async def block_revert_reasons(
+    node: Node,
+    client: Client,
+    block: RootBlock,
+    entries: Sequence[BodyEntry],
+    receipts: Sequence[Receipt],
+) -> Mapping[Hash32, bytes]:
+    """The revert data of all transactions of a block that have any."""
+    shards = (run.shard_id for run in block.order.runs for _ in run.positions)
+    return await revert_reasons(node, client, block, zip(shards, entries, receipts, strict=True))
