@@ -104,11 +104,12 @@ def import_file(
     *,
     dev: bool = False,
     as_before_0_4: bool = False,
+    as_before_0_7: bool = False,
 ) -> Imported:
     """Read a file of any format for a new chain. By default, the devnet has what it doesn't say.
 
-    With `dev`, the devnet's accounts stay beside a state dump. `as_before_0_4` reads the file as older releases did.
-    Raises InvalidInput.
+    With `dev`, the devnet's accounts stay beside a state dump. `as_before_0_4` and `as_before_0_7` read the file as
+    older releases did. Raises InvalidInput.
     """
 
     def read_named(name: str) -> bytes | None:
@@ -124,6 +125,7 @@ def import_file(
         read_named,
         funded=funded,
         as_before_0_4=as_before_0_4,
+        as_before_0_7=as_before_0_7,
     )
 
 

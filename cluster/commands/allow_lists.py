@@ -17,6 +17,7 @@ from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import InvalidInput
 
 EVERYBODY: Final = "everybody"
+NOBODY: Final = "nobody"
 
 
 class Accounts(ValueType[list[str]]):
@@ -50,6 +51,30 @@ def allow_option(role: str, verb: str) -> Callable[[Callable[..., None]], Callab
     )
 
 
+deny_option: Final = click.option(
+    "--deny-sender",
+    type=Accounts(),
+    multiple=True,
+    help="Accounts that may send no transactions, or @FILE with one in each line. Can be repeated.",
+)
+
+
+def edited_denials(
+    listed: Iterable[str], denied: Sequence[list[str]], lifted: Sequence[list[str]] = ()
+) -> list[str]:
+    """The deny-list after these options. Raises InvalidInput."""
+    added, removed = set[str]().union(*denied), set[str]().union(*lifted)
+    if [] in denied:
+        raise InvalidInput(
+            f"`{EVERYBODY}` can't be denied; --allow-sender lists who still may send"
+        )
+    if both := added & removed:
+        raise InvalidInput(f"{min(both)} can't be both denied and undenied")
+    if unknown := removed - set(listed):
+        raise InvalidInput(f"{min(unknown)} can't be undenied, because it isn't in the deny-list")
+    return sorted(added if [] in lifted else {*listed, *added} - removed)
+
+
 def edited(
     listed: Iterable[str], allowed: Sequence[list[str]], revoked: Sequence[list[str]] = ()
 ) -> list[str]:
@@ -69,9 +94,9 @@ def edited(
     return sorted(after)
 
 
-def how_many(listed: Collection[object]) -> str:
-    """Whom an allow-list allows."""
-    return {0: EVERYBODY, 1: "1 account"}.get(len(listed), f"{len(listed):,} accounts")
+def how_many(listed: Collection[object], if_empty: str = EVERYBODY) -> str:
+    """Whom a list allows or denies."""
+    return {0: if_empty, 1: "1 account"}.get(len(listed), f"{len(listed):,} accounts")
 
 
 def deployer_notes(senders: Collection[str], deployers: Collection[str]) -> list[str]:

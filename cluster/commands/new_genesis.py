@@ -11,22 +11,33 @@ from typing import Any, Final
 import click
 
 from cluster.command import Command
-from cluster.commands.allow_lists import allow_option, deployer_notes, edited, how_many
+from cluster.commands.allow_lists import (
+    allow_option,
+    deny_option,
+    deployer_notes,
+    edited,
+    edited_denials,
+    how_many,
+)
+from cluster.commands.operating.fee_options import fee_options, shown_fee_rule
 from cluster.disk.durable import write_file
 from cluster.following.keys import add_key, key_beside
 from cluster.gateway.page.faucet import faucet_key_beside
 from cluster.genesis_file import check_timestamp, import_file, is_included, start_warnings
 from cluster.local.rollback import Rollback
 from cluster.options import Account, GenesisPath, UserPath, ValueType, check_shards_max
+from quarkparsec.chain.fees import BASE_FEE_MIN
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
 from quarkparsec.chain.genesis.values import (
     COMMENT,
     load_object,
+    read_address,
     read_checked_address,
     read_number,
 )
+from quarkparsec.chain.rules import USUAL_DOUBLING_S
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -88,12 +99,14 @@ class _Gift(ValueType[Gift]):
 @click.option(
     "--free-gas", is_flag=True, help="No base fee, so that accounts without ether can send."
 )
+@fee_options
 @click.option(
     "--coinbase",
     help="Account that receives the priority fees.",
     show_default="the base file's if it is a real one, else the faucet or the first funded account",
 )
 @allow_option("sender", "send transactions")
+@deny_option
 @allow_option("deployer", "create contracts")
 @click.option(
     "--producer",
@@ -118,7 +131,7 @@ class _Gift(ValueType[Gift]):
     type=GenesisPath(),
     default="testnet",
     help="Genesis file to copy all other fields from, or the name devnet or testnet. "
-    "It may be of geth, Besu, GoQuorum, anvil, forge or pyquarkchain.",
+    "It may be of geth, Besu, GoQuorum, subnet-evm, anvil, forge or pyquarkchain.",
 )
 @click.option(
     "--keep-accounts/--no-keep-accounts",
@@ -225,11 +238,31 @@ def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
     for name in ("chain_id", "code_size_limit", "timestamp"):
         if options[name] is not None:
             fields[name] = options[name]
-    if options["free_gas"]:
-        fields["base_fee"] = "0x0"
+    _set_fees(fields, options)
+    if denied := options["deny_sender"]:
+        listed = [data(read_address(each)) for each in fields.get("denied_senders") or ()]
+        fields["denied_senders"] = edited_denials(listed, denied)
     for role in ("sender", "deployer"):
         if allowed := options[f"allow_{role}"]:
             fields[f"{role}s"] = edited(fields.get(f"{role}s") or (), allowed)
+
+
+def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:
+    fields.setdefault("base_fee_doubling_s", USUAL_DOUBLING_S)
+    if options["base_fee_doubling"] is not None:
+        fields["base_fee_doubling_s"] = options["base_fee_doubling"]
+    for name in ("min_base_fee", "fixed_base_fee"):
+        if options[name] and options["free_gas"]:
+            raise click.UsageError(f"--free-gas leaves no room for --{name.replace('_', '-')}")
+        if options[name]:
+            fields[name] = hex(options[name])
+        elif options[name] == 0 or options["free_gas"]:
+            fields.pop(name, None)
+    first = max(read_number(fields["base_fee"]), options["min_base_fee"] or 0)
+    if options["min_base_fee"] or options["fixed_base_fee"]:
+        fields["base_fee"] = hex(options["fixed_base_fee"] or first)
+    if options["free_gas"]:
+        fields["base_fee"] = "0x0"
 
 
 def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gift]) -> str:
@@ -264,7 +297,8 @@ def _check_senders_have_ether(genesis: Genesis) -> None:
     """Raise InvalidInput if no account of the allow-list could ever send a transaction."""
     if not genesis.base_fee:
         return
-    entries, senders = genesis.alloc.entries, genesis.permissions.senders
+    entries, permissions = genesis.alloc.entries, genesis.permissions
+    senders = permissions.senders - permissions.denied_senders
     if senders and not any(each in entries and entries[each].balance for each in senders):
         raise InvalidInput(
             "no allowed sender would have ether for gas; --fund one of them, or add --free-gas"
@@ -283,12 +317,47 @@ def _describe(output: Path, genesis: Genesis, of_coinbase: str, key_file: Path |
     )
     if senders or deployers:
         click.echo(f"Who may send: {how_many(senders)}. Who may deploy: {how_many(deployers)}")
+    if denied := genesis.permissions.denied_senders:
+        click.echo(f"Who is denied: {how_many(denied)}")
+    for line in _choices(genesis):
+        click.echo(line)
     for note in deployer_notes([*map(data, senders)], [*map(data, deployers)]):
         click.echo(note)
     if key_file is not None:
         click.echo(
             f"{key_file} is the faucet's key. Keep it secret, and beside the file until the chain has begun"
         )
+
+
+def _choices(genesis: Genesis) -> list[str]:
+    """What the base file has chosen that users of the chain will notice, with the fields that say it."""
+    idle = f"every {_duration(genesis.heartbeat_ms)}" if genesis.heartbeat_ms else "none"
+    order = "random" if genesis.shuffle == "seeded" else "by tip, then by arrival"
+    kept = "every block" if genesis.archive else f"the last {_duration(genesis.history_ms)}"
+    return [
+        f"Base fee: {_base_fee(genesis)}",
+        f"Pace: a block at most every {_duration(genesis.min_epoch_ms)} (min_epoch_ms), "
+        f"{genesis.confirmations} quick ones after a transaction (confirmations), and then {idle} (heartbeat_ms)",
+        f"Order within a block: {order} (shuffle)",
+        f"History: all blocks, and the state of {kept} (archive, history_ms)",
+    ]
+
+
+def _base_fee(genesis: Genesis) -> str:
+    if not genesis.base_fee:
+        return "none, gas is free"
+    if genesis.fixed_base_fee:
+        return f"fixed at {shown_fee_rule('fixedBaseFee', genesis.fixed_base_fee)}"
+    least = genesis.min_base_fee or min(genesis.base_fee, BASE_FEE_MIN)
+    pace = shown_fee_rule("baseFeeDoublingSeconds", genesis.rules.base_fee_doubling_s)
+    return f"at least {shown_fee_rule('minBaseFee', least)}; it {pace}"
+
+
+def _duration(ms: int) -> str:
+    for unit, length in (("h", 3_600_000), ("s", 1_000)):
+        if ms and not ms % length:
+            return f"{ms // length:,} {unit}"
+    return f"{ms:,} ms"
 
 
 def _shown(recipient: Recipient) -> str:

@@ -29,6 +29,8 @@ from quarkparsec.limits import CHOSEN_TIME_S_MAX
 from quarkparsec.migration.files import ADDED_CONTRACTS, EARLIER_RULES, current_genesis
 from quarkparsec.progress import Track
 
+_SETTINGS: Final = (*SETTINGS, "confirmations")
+
 _UNUSABLE: Final = (
     "Warning: all ether of the included testnet belongs to an account whose key nobody has, so nobody can pay for "
     "gas. Make a chain of your own instead:\n"
@@ -69,31 +71,32 @@ def continue_chain(
     """
     held_text = read_genesis(stored)
 
-    def read(*, as_before_0_4: bool) -> bytes:
+    def read(**as_before: bool) -> bytes:
         text, _, is_foreign = import_file(
             path,
             shards,
             plain_fields(held_text),
             dev=held.development,
-            as_before_0_4=as_before_0_4,
+            **as_before,
         )
         text = with_fields(text, {"shard_count": held.shard_count}) if is_foreign else text
         return for_development(text, held.timestamp) if held.development else text
 
-    text = read(as_before_0_4=False)
+    text = read()
     if text == held_text:
         return None, []
     wanted = parse_genesis(text, track=track)
     earlier = _earlier_versions(wanted) if is_included(path) else []
-    if wanted.digest != held.digest and (older := read(as_before_0_4=True)) != text:
-        earlier.append(parse_genesis(older, track=track))
+    if wanted.digest != held.digest:
+        older = dict.fromkeys((read(as_before_0_7=True), read(as_before_0_4=True)))
+        earlier += [parse_genesis(each, track=track) for each in older if each != text]
     if all(each.digest != held.digest for each in (wanted, *earlier)):
         nearest = min((_differences(held, each) for each in (wanted, *earlier[:1])), key=len)
         raise InvalidInput(
             f"{stored.parent} holds another chain than {path}: {nearest}. "
             "Start it without --genesis to keep that chain, or choose another --data-dir"
         )
-    settings = {name: getattr(wanted, name) for name in SETTINGS}
+    settings = {name: getattr(wanted, name) for name in _SETTINGS}
     changes = {name: value for name, value in settings.items() if value != getattr(held, name)}
     # An update of the node must not undo the operator's settings.
     if not changes or is_included(path):
@@ -154,7 +157,7 @@ def _differences(held: Genesis, wanted: Genesis) -> str:
 def _rules(genesis: Genesis) -> dict[str, object]:
     """What a chain's hash covers, by the fields of the file."""
     rules = msgspec.structs.asdict(genesis)
-    for name in (*SETTINGS, "migration", "start_block"):
+    for name in (*_SETTINGS, "migration", "start_block", "base_fee_doubling_s"):
         del rules[name]
     well_known = genesis.well_known, rules.pop("everywhere")
     del rules["permissions"]

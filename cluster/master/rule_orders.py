@@ -135,7 +135,7 @@ class RuleOrders:
 
 def _values(rules: ChainRules | RuleChange) -> dict[str, Any]:
     """The rules that an operator can change, by name."""
-    return {name: getattr(rules, name) for name in RuleChange._fields[1:]}
+    return {name: getattr(rules, name) for name in (*RuleChange._fields[1:], *rules.named_only)}
 
 
 def _describe(rules: ChainRules | RuleChange) -> str:
@@ -143,4 +143,7 @@ def _describe(rules: ChainRules | RuleChange) -> str:
     shown = {name: data(one) if isinstance(one, bytes) else one for name, one in values.items()}
     for name in ("senders", "deployers"):
         shown[name] = None if values[name] is None else len(values[name]) or "everybody"
+    shown["denied_senders"] = rules.denied_senders and len(rules.denied_senders)
+    if isinstance(rules, RuleChange):  # it can switch these off
+        shown |= {name: "none" for name in rules.named_only if values[name] in (0, frozenset())}
     return ", ".join(f"{name} {value}" for name, value in shown.items() if value)

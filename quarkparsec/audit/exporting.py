@@ -163,8 +163,17 @@ class Export:
             yield f"{self._joined:,} accounts under other shard keys were added to those at home"
         if self._in_lua:
             yield f"{self._in_lua:,} contracts are in Lua, which no other node runs"
+        yield from self._lost_rules()
+
+    def _lost_rules(self) -> Iterator[str]:
         if self._rules.senders or self._rules.deployers:
             yield "the format has no allow-lists, so everybody may send and deploy"
+        if self._rules.denied_senders:
+            yield "the format has no deny-list, so the denied senders may send"
+        if self._rules.fixed_base_fee:
+            yield "only Besu keeps a base fee fixed, at its --min-gas-price: geth ignores fixedBaseFee"
+        elif self._rules.min_base_fee:
+            yield "the format has no lowest base fee"
 
     # --- the fields
 
@@ -173,8 +182,8 @@ class Export:
         fields = {
             name: value
             for name, value in template.items()
-            if name
-            not in ("alloc", "development", "producer", "owner", *USUAL_PERMISSIONS._fields)
+            if name not in ("alloc", "development", "producer", "owner", *rules.named_only)
+            and name not in USUAL_PERMISSIONS._fields
         }
         fields |= {
             "fork": rules.fork,
@@ -183,7 +192,7 @@ class Export:
             "start_block": self.block.number,
             "gas_limit": hex(rules.gas_limit),
             "transaction_gas_limit": hex(rules.transaction_gas_limit),
-            "base_fee": hex(base_fee_after(self.block)),
+            "base_fee": hex(base_fee_after(self.block, rules)),
             "coinbase": data(rules.coinbase),
             "well_known": dict(self._well_known(template["well_known"])),
         }
@@ -193,6 +202,13 @@ class Export:
             fields["code_size_limit"] = rules.code_size_limit
             fields["senders"] = list(map(data, sorted(rules.senders)))
             fields["deployers"] = list(map(data, sorted(rules.deployers)))
+        if rules.denied_senders:
+            fields["denied_senders"] = list(map(data, sorted(rules.denied_senders)))
+        if rules.base_fee_doubling_s:
+            fields["base_fee_doubling_s"] = rules.base_fee_doubling_s
+        for name in ("min_base_fee", "fixed_base_fee"):
+            if wei := getattr(rules, name):
+                fields[name] = hex(wei)
         return fields
 
     def _well_known(self, section: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
@@ -216,7 +232,8 @@ class Export:
                 )
 
     def _fields_of_geth(self) -> dict[str, Any]:
-        rules, forks, base_fee = self._rules, self._forks, base_fee_after(self.block)
+        rules, forks = self._rules, self._forks
+        base_fee = base_fee_after(self.block, rules)
         config: dict[str, Any] = {
             "chainId": self._genesis.chain_id,
             **{f"{fork}Block": 0 for fork in _OLD_FORKS},
@@ -240,6 +257,8 @@ class Export:
             config["consolidationRequestContractAddress"] = data(CONSOLIDATION_REQUESTS.address)
         if not base_fee:
             config["zeroBaseFee"] = True
+        if rules.fixed_base_fee:
+            config["fixedBaseFee"] = True
         if rules.code_size_limit != USUAL_PERMISSIONS.code_size_limit:
             config["contractSizeLimit"] = rules.code_size_limit
         return {

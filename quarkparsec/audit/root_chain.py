@@ -14,8 +14,9 @@ from typing import Final
 from quarkparsec.audit.findings import Findings
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.commitments import root_state_root
-from quarkparsec.chain.fees import base_fee_after_empty
+from quarkparsec.chain.fees import base_fee_after_empty, base_fee_after_time
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.load import LoadRecord, record_of
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, ReportFinding
@@ -25,9 +26,9 @@ from quarkparsec.root.epoch_plan import seed_after
 from quarkparsec.root.following.successor import check_successor, fees_credited
 from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.root.store import RootStore
-from quarkparsec.types import Epoch, Gas, Hash32, ShardId, Wei
+from quarkparsec.types import Demand, Epoch, Hash32, ShardId, Wei
 
-_PARENT, _NUMBER, _TIMESTAMP, _SEED, _BASE_FEE = 0, 8, 11, 13, 15
+_PARENT, _NUMBER, _TIMESTAMP, _EXTRA, _SEED, _BASE_FEE = 0, 8, 11, 12, 13, 15
 """Positions in a header."""
 
 
@@ -112,7 +113,7 @@ def fees_allowed(block: RootBlock, parent: RootBlock, shard_id: ShardId) -> set[
 
 
 class EmptyBlocks:
-    """Checks a run of empty blocks without decoding them: each is its parent, but for five fields of the header."""
+    """Checks a run of empty blocks without decoding them: each is its parent, but for six fields of the header."""
 
     def __init__(self, chain: RootStore) -> None:
         self._chain: Final = chain
@@ -122,6 +123,7 @@ class EmptyBlocks:
         self._fields: list[bytes] = []
         self._rest = self._hash = b""
         self._timestamp, self._base_fee = 0, Wei(0)
+        self._record = LoadRecord()
 
     def begin(self, block: RootBlock | None) -> None:
         """A block has been checked in the usual way."""
@@ -135,6 +137,7 @@ class EmptyBlocks:
             header = block.header.encode()
             self._fields, self._rest = rlp.split_list(header), unpack(row).partition(header)[2]
             self._timestamp, self._base_fee = block.header.timestamp, block.header.base_fee
+            self._record = record_of(block.header) or LoadRecord()
 
     def follows(self, number: int) -> bool:
         """Whether the next block is right. If not, the usual check must say why."""
@@ -144,22 +147,25 @@ class EmptyBlocks:
         stored, row = next(self._rows, (0, b""))
         try:
             is_right = (
-                stored == number
-                and row[:1] == EMPTY
-                and self._advance(number, unpack(row), first.header.gas_limit)
+                stored == number and row[:1] == EMPTY and self._advance(number, unpack(row), first)
             )
         except InvalidInput:
             is_right = False
         return is_right and self._chain.epoch_of(Hash32(self._hash)) == number
 
-    def _advance(self, number: int, body: bytes, gas_limit: Gas) -> bool:
+    def _advance(self, number: int, body: bytes, first: RootBlock) -> bool:
         fields, parent_hash = self._fields, Hash32(self._hash)
         fields[_PARENT], fields[_NUMBER] = b"\xa0" + parent_hash, rlp.encode_scalar(number)
         at = 6 + sum(
             map(len, fields[:_TIMESTAMP])
         )  # after the prefixes of the block and the header
         timestamp = rlp.scalar(rlp.decode(body[at : at + len(fields[_TIMESTAMP])]), bits=64)
-        base_fee = base_fee_after_empty(self._base_fee, gas_limit)
+        if first.rules and first.rules.base_fee_doubling_s:
+            base_fee = base_fee_after_time(self._base_fee, self._record, first.rules)
+            self._record = self._record.followed_by(timestamp - self._timestamp, 0, Demand.MET)
+            fields[_EXTRA] = rlp.encode_bytes(self._record.encode())
+        else:
+            base_fee = base_fee_after_empty(self._base_fee, first.header.gas_limit, first.rules)
         fields[_TIMESTAMP], fields[_SEED] = (
             rlp.encode_scalar(timestamp),
             b"\xa0" + seed_after(parent_hash),

@@ -26,12 +26,12 @@ from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.chain.chain_ids import key_chain_id
-from quarkparsec.chain.fees import next_base_fee
+from quarkparsec.chain.fees import next_base_fee, within_rules
 from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import Log, bloom, union
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.rules import Permissions, RuleChange
+from quarkparsec.chain.rules import Permissions, RuleChange, decode_rules
 from quarkparsec.chain.signer import encode_without_signature
 from quarkparsec.chain.transaction import (
     InitcodeTooLarge,
@@ -214,7 +214,8 @@ class _Simulation:
         header = _header(self._parent_hash, block, calls)
         self._block, self._parent_hash = block, header.hash
         self._hashes[block.number] = header.hash
-        self._base_fee = next_base_fee(block.base_fee, header.gas_used, block.header_gas_limit)
+        moved = next_base_fee(block.base_fee, header.gas_used, block.header_gas_limit)
+        self._base_fee = within_rules(moved, decode_rules(self._query.environment.rules))
         return SimulatedBlock(header.encode(), tuple(calls))
 
     def _with_due_change(self, block: BlockContext, number: int | None) -> BlockContext:

@@ -3,9 +3,9 @@
 *Intrinsic gas* pays for the transaction itself (EIP-2028, EIP-2930, EIP-3860, EIP-7702). The *floor* is the minimum
 that a transaction pays for its data, however little it executes (EIP-7623, Prague).
 
-The whole cluster has one *base fee*. It changes by at most an eighth per epoch, so that the blocks of the fullest
-shard are half full on average (EIP-1559). All shards wait for that one, so it must not stay cheap because others are
-empty. A shard that ran out of time counts as full, however little gas it used. The base fee never falls below 0.001
+The whole cluster has one *base fee*. If the rules give it a doubling time, it follows time and the load of all
+shards (`load`). Otherwise it changes by at most an eighth with every block, so that the blocks of the fullest shard
+are half full on average (EIP-1559). The rules can also fix it, or say how low it may fall. By default that is 0.001
 gwei, so it rises in time if an idle chain is flooded. If a chain begins with a base fee of 0, gas is free forever.
 """
 
@@ -17,6 +17,8 @@ from typing import Final, Protocol
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.chain.header import Header
+from quarkparsec.chain.load import LoadRecord, record_of
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import AccessList, Transaction
 from quarkparsec.types import Demand, Gas, Recipient, Wei
 
@@ -31,7 +33,7 @@ AUTHORIZATION_GAS: Final = 25_000
 FLOOR_TOKEN_GAS: Final = 10
 
 BASE_FEE_MIN: Final = Wei(1_000_000)
-"""The lowest base fee: 0.001 gwei. It rises a thousandfold in 60 full blocks. From 7 wei, that takes 250."""
+"""The usual lowest base fee: 0.001 gwei. Ten doublings take it to a gwei. From 7 wei, that takes 27."""
 
 _NONZERO_BYTE_TOKENS: Final = NONZERO_BYTE_GAS // ZERO_BYTE_GAS
 """A zero byte is one token."""
@@ -99,25 +101,45 @@ def next_base_fee(parent_base_fee: Wei, gas_used: Gas, gas_limit: Gas) -> Wei:
     return Wei(parent_base_fee - change)
 
 
-def base_fee_after(block: RootBlock | Header) -> Wei:
-    """The base fee of the epoch that follows `block`. A header alone knows no shards, so Ethereum's rule holds."""
+def base_fee_after(block: RootBlock | Header, rules: ChainRules | None = None) -> Wei:
+    """The base fee of the epoch that follows `block`. A header alone knows no shards, so Ethereum's rule holds.
+
+    `rules` are those of that epoch. Only after a block that names none, such as block 0, must they be given.
+    """
     if isinstance(block, Header):
         return next_base_fee(block.base_fee, block.gas_used, block.gas_limit)
     base_fee, gas_limit = block.header.base_fee, block.header.gas_limit
+    rules = rules or block.next_rules
+    if rules and rules.base_fee_doubling_s:
+        return base_fee_after_time(base_fee, record_of(block.header) or LoadRecord(), rules)
     gas_used = block.gas_as_fullest
     if block.demand == Demand.UNMET:
         gas_used = gas_limit
     elif block.demand == Demand.PUT_OFF:
         gas_used = Gas(max(gas_used, gas_limit // _ELASTICITY))
-    return _with_floor(base_fee, gas_used, gas_limit)
+    return _bounded(next_base_fee(base_fee, gas_used, gas_limit), base_fee, rules)
 
 
-def base_fee_after_empty(base_fee: Wei, gas_limit: Gas) -> Wei:
-    """The base fee of the epoch that follows a root block in which no shard took part."""
-    return _with_floor(base_fee, Gas(0), gas_limit)
+def base_fee_after_time(base_fee: Wei, record: LoadRecord, rules: ChainRules) -> Wei:
+    """The base fee of the epoch that follows a root block with this record, under rules with a doubling time."""
+    return _bounded(record.move(base_fee, rules.base_fee_doubling_s), base_fee, rules)
 
 
-def _with_floor(base_fee: Wei, gas_used: Gas, gas_limit: Gas) -> Wei:
-    if not base_fee:
+def base_fee_after_empty(base_fee: Wei, gas_limit: Gas, rules: ChainRules | None = None) -> Wei:
+    """The base fee of the epoch that follows a root block without shards, under rules without a doubling time."""
+    return _bounded(next_base_fee(base_fee, Gas(0), gas_limit), base_fee, rules)
+
+
+def within_rules(base_fee: Wei, rules: ChainRules | None) -> Wei:
+    """The nearest base fee that a fixed or a lowest one allows."""
+    if rules is None:
+        return base_fee
+    return Wei(rules.fixed_base_fee or max(base_fee, rules.min_base_fee))
+
+
+def _bounded(moved: Wei, before: Wei, rules: ChainRules | None) -> Wei:
+    if not before:
         return Wei(0)
-    return Wei(max(next_base_fee(base_fee, gas_used, gas_limit), min(base_fee, BASE_FEE_MIN)))
+    if rules and rules.least_base_fee:
+        return within_rules(moved, rules)
+    return Wei(max(moved, min(before, BASE_FEE_MIN)))

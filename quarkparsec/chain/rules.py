@@ -1,4 +1,4 @@
-"""The rules of a chain that can change at a block: its fork, limits, coinbase, permissions and producer.
+"""The rules of a chain that can change at a block: its fork, limits, fees, coinbase, permissions and producer.
 
 The genesis file gives the first rules. A root block *records* a change, together with the later block from which it
 holds. Every root block lists the changes that are still to come, so the rules of a block follow from its parent
@@ -8,8 +8,8 @@ A block that names its rules is a *true block*: its transactions are listed in t
 roots are Ethereum's over that list (`serial_order`). Block 0 and the blocks of data format 5 name none. They have the
 rules of the genesis file, and list their transactions by shard.
 
-To add a rule, give `ChainRules` a field for a number or a flag before `revision`, with the behaviour so far as its
-default. If operators may change it, give `RuleChange` the same field. Both encode it by its name (`_NAMED`).
+To add a rule, give `ChainRules` and `RuleChange` a field without a position (`named_only`), with the behaviour so far
+as its default. Both encode it by its name (`_NAMED`). Earlier releases can't read that, so it needs a revision.
 
 A *revision* is a change of rules that a release brings. No block records it beforehand: a block just names a higher
 one than its parent.
@@ -17,7 +17,7 @@ one than its parent.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
@@ -28,6 +28,7 @@ from quarkparsec.limits import (
     BLOCK_GAS_MAX,
     CODE_BYTES_MAX,
 )
+from quarkparsec.named_only import NamedOnly
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
 from quarkparsec.versions import FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
 
@@ -41,7 +42,13 @@ CODE_SIZE_LIMIT_MAX: Final = 122_880
 """The highest limit for a contract's code. With a constructor, so much still fits into a transaction."""
 
 ALLOWED_MAX: Final = 1_000
-"""Accounts in an allow-list. The rules travel with every block and every call."""
+"""Accounts in an allow-list, or in the deny-list. The rules travel with every block and every call."""
+
+PRICE_MAX: Final = 2**63 - 1
+"""The highest fixed or lowest base fee: about nine ether for a gas."""
+
+USUAL_DOUBLING_S: Final = 72
+"""The doubling time of a new chain's base fee. Ethereum's, an eighth more in every 12 s, is 70.6 s."""
 
 AllowList = frozenset[Recipient]
 """The accounts that may do something. An empty list allows everybody."""
@@ -65,12 +72,26 @@ _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """The sender of calls that name none. No transaction comes from it."""
 
 
-class Permissions(NamedTuple):
-    """Who may send transactions and create contracts, and how large those may be."""
+_OF_FEE_RULES: Final = (
+    "base_fee_doubling_s",
+    "min_base_fee",
+    "fixed_base_fee",
+    "denied_senders",
+)
+"""The fields that came with that revision."""
 
+
+class _PermissionsTuple(NamedTuple):
     code_size_limit: int = CODE_BYTES_MAX
     senders: AllowList = frozenset()
     deployers: AllowList = frozenset()
+
+
+class Permissions(NamedOnly, _PermissionsTuple):
+    """Who may send transactions and create contracts, and how large those may be."""
+
+    named_only = ("denied_senders",)
+    denied_senders: frozenset[Recipient] = frozenset()
 
     @property
     def initcode_size_limit(self) -> int:
@@ -87,9 +108,7 @@ USUAL_PERMISSIONS: Final = Permissions()
 """Ethereum's."""
 
 
-class ChainRules(NamedTuple):
-    """The rules of some consecutive blocks."""
-
+class _RulesTuple(NamedTuple):
     since: Epoch
     """The first block with these rules."""
 
@@ -123,6 +142,34 @@ class ChainRules(NamedTuple):
     revision: int = 0
     """Counts the changes of rules that releases have brought. A chain raises it by itself, and never lowers it."""
 
+
+class ChainRules(NamedOnly, _RulesTuple):
+    """The rules of some consecutive blocks."""
+
+    named_only = _OF_FEE_RULES
+
+    base_fee_doubling_s: int = 0
+    """The time in which a full cluster doubles the base fee (`load`). With 0, the fee moves with every block."""
+
+    min_base_fee: int = 0
+    """The lowest base fee, in wei; 0 for the usual one (`fees`)."""
+
+    fixed_base_fee: int = 0
+    """The base fee of every block, in wei; 0 if it moves."""
+
+    denied_senders: frozenset[Recipient] = frozenset()
+    """The accounts that may send nothing, even if they are among the `senders`."""
+
+    @property
+    def has_lists(self) -> bool:
+        """Whether they list accounts, and so can be long."""
+        return bool(self.senders or self.deployers or self.denied_senders)
+
+    @property
+    def least_base_fee(self) -> int:
+        """The base fee below which the operator lets no block go; 0 if there is no such rule."""
+        return self.fixed_base_fee or self.min_base_fee
+
     def block_gas_limit(self, shard_count: int) -> Gas:
         """The gas limit of the cluster's block."""
         return Gas(self.gas_limit * (1 if self.shares_gas else shard_count))
@@ -130,7 +177,7 @@ class ChainRules(NamedTuple):
     @property
     def permissions(self) -> Permissions:
         """What transactions are checked against."""
-        return Permissions(self.code_size_limit, self.senders, self.deployers)
+        return _permissions_of(self)
 
     def changed(self, change: RuleChange) -> ChainRules:
         """The rules from the block of a change on."""
@@ -172,6 +219,17 @@ class ChainRules(NamedTuple):
             return "a chain without a producer can't have an owner"
         if _NOBODY in (self.producer, self.owner):
             return "producer and owner must not be the zero address, whose key nobody has"
+        return self._fault_of_fee_rules()
+
+    def _fault_of_fee_rules(self) -> str:
+        if len(self.denied_senders) > ALLOWED_MAX:
+            return f"denied_senders may list at most {ALLOWED_MAX} accounts"
+        if self.senders and self.senders <= self.denied_senders:
+            return "all allowed senders are denied, so nobody could send"
+        if max(self.min_base_fee, self.fixed_base_fee) > PRICE_MAX:
+            return f"min_base_fee and fixed_base_fee must be at most {PRICE_MAX}"
+        if 0 < self.fixed_base_fee < self.min_base_fee:
+            return "fixed_base_fee must not be below min_base_fee"
         return ""
 
     def encode(self) -> bytes:
@@ -179,7 +237,8 @@ class ChainRules(NamedTuple):
 
         Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow. With a producer they
         always do, and so do the producer, the owner and the appointment. If shards share their gas, a 1 follows.
-        Each later field that hasn't its default follows as [name, number], such as ["spread", 1] or ["revision", 1].
+        Each later field that hasn't its default follows as [name, number], such as ["spread", 1] or ["revision", 1],
+        or as [name, [account …]].
         """
         return _encode_rules(self)
 
@@ -189,7 +248,7 @@ class ChainRules(NamedTuple):
         match item:
             case [*_, [b"revision", number]] if rlp.scalar(number, bits=64) > LATEST_REVISION:
                 raise UnknownRules(upgrade_advice(rlp.scalar(number), LATEST_REVISION))
-        item, named = _split_named(item, cls._field_defaults)
+        item, named = _split_named(item, cls)
         return cls._from_positions(item)._replace(**named)
 
     @classmethod
@@ -211,9 +270,7 @@ class ChainRules(NamedTuple):
         return rules
 
 
-class RuleChange(NamedTuple):
-    """New values for some rules. The others are None, and stay as they are by then."""
-
+class _ChangeTuple(NamedTuple):
     block: Epoch
     """The first block that has the new values."""
 
@@ -228,11 +285,26 @@ class RuleChange(NamedTuple):
     owner: Recipient | None = None
     spread_contracts: bool | None = None
 
+
+class RuleChange(NamedOnly, _ChangeTuple):
+    """New values for some rules. The others are None, and stay as they are by then."""
+
+    named_only = _OF_FEE_RULES
+    base_fee_doubling_s: int | None = None
+    min_base_fee: int | None = None
+    fixed_base_fee: int | None = None
+    denied_senders: frozenset[Recipient] | None = None
+
+    @property
+    def revision(self) -> int:
+        """The oldest revision whose blocks can record it."""
+        return FEE_RULES if self.values.keys() & _OF_FEE_RULES else 0
+
     @property
     def values(self) -> dict[str, Any]:
         """The new values, by the names of their rules."""
-        named = zip(self._fields[1:], self[1:], strict=True)
-        return {name: value for name, value in named if value is not None}
+        named = self._asdict().items()
+        return {name: value for name, value in named if value is not None and name != "block"}
 
     def encode(self) -> bytes:
         """rlp([block, fork, gas limit, transaction gas limit, coinbase]). What stays is an empty string.
@@ -247,7 +319,7 @@ class RuleChange(NamedTuple):
     @classmethod
     def from_item(cls, item: rlp.Item) -> RuleChange:
         """Read a decoded change. Raises InvalidInput."""
-        item, named = _split_named(item, cls._field_defaults)
+        item, named = _split_named(item, cls)
         if not isinstance(item, list) or len(item) not in (5, 8, 10):
             raise InvalidInput("a change of rules has five, eight or ten fields")
         if item[5:] == [b""] * 3 or item[8:] == [b""] * 2:
@@ -274,10 +346,16 @@ class RuleChange(NamedTuple):
 
 
 _NAMED: Final = {
-    name: b"spread" if name == "spread_contracts" else name.encode()
-    for name in ChainRules._fields[ChainRules._fields.index("shares_gas") + 1 :]
+    "spread_contracts": b"spread",
+    **{name: name.encode() for name in (*_OF_FEE_RULES, "revision")},
 }
-"""The fields that are encoded with a name, in their order. No name may have 20 bytes, as an allowed account has."""
+"""The fields that are encoded with a name, in their order. No name may have 20 bytes, as an allowed account has.
+The revision is last, where every release looks for it."""
+
+_DEFAULTS: Final[dict[type, dict[str, Any]]] = {
+    kind: kind._field_defaults | {name: getattr(kind, name) for name in kind.named_only}
+    for kind in (ChainRules, RuleChange)
+}
 
 
 def rules_in_force(named: ChainRules | None, first: ChainRules) -> ChainRules:
@@ -345,6 +423,11 @@ def with_change(
 def check_change(rules: ChainRules, change: RuleChange) -> None:
     """Raise Rejected unless a chain with these rules can make the change."""
     after = rules.changed(change)
+    if change.revision > rules.revision:
+        raise Rejected(
+            f"rules for the base fee and denied senders need revision {change.revision} of the rules, "
+            "which begins once every process is upgraded and connected"
+        )
     if FORKS.index(after.fork) < FORKS.index(rules.fork):
         raise Rejected(
             f"block {change.block} can't go back from {rules.fork} to {after.fork}: "
@@ -360,10 +443,17 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
 
 
 @lru_cache(maxsize=UPCOMING_CHANGES_MAX)
+def _permissions_of(rules: ChainRules) -> Permissions:
+    """Cached, because every call needs them."""
+    lists = rules.senders, rules.deployers
+    return Permissions(rules.code_size_limit, *lists, denied_senders=rules.denied_senders)
+
+
+@lru_cache(maxsize=UPCOMING_CHANGES_MAX)
 def _encode_rules(rules: ChainRules) -> bytes:
     """Cached, because allow-lists can be long."""
     keys = _encode_keys(rules.producer, rules.owner)
-    is_usual = not keys and rules.permissions == USUAL_PERMISSIONS
+    is_usual = not keys and rules.permissions[:] == USUAL_PERMISSIONS[:]
     rest = b"" if is_usual else _encode_rest(*rules.permissions)
     if keys:
         rest += keys + rlp.encode_bytes(rules.appointment)
@@ -376,23 +466,29 @@ def _encode_rules(rules: ChainRules) -> bytes:
 
 
 def _encode_named(values: ChainRules | RuleChange) -> bytes:
-    defaults = values._field_defaults
+    defaults = _DEFAULTS[type(values)]
     return b"".join(
-        rlp.encode([tag, rlp.scalar_bytes(int(getattr(values, name)))])
+        rlp.encode([tag, _item_of(getattr(values, name))])
         for name, tag in _NAMED.items()
         if name in defaults and getattr(values, name) != defaults[name]
     )
 
 
-def _split_named(item: rlp.Item, defaults: Mapping[str, Any]) -> tuple[rlp.Item, dict[str, Any]]:
-    """A list without the named fields at its end, and their values. `defaults`: by field. Raises InvalidInput."""
+def _item_of(value: int | frozenset[Recipient]) -> rlp.Item:
+    return rlp.scalar_bytes(int(value)) if isinstance(value, int) else [*sorted(value)]
+
+
+def _split_named(item: rlp.Item, kind: type) -> tuple[rlp.Item, dict[str, Any]]:
+    """A list without the named fields at its end, and their values. Raises InvalidInput."""
     values: dict[str, Any] = {}
+    defaults = _DEFAULTS[kind]
     for name, tag in reversed(_NAMED.items()):
         match item:
-            case [*earlier, [found, number]] if found == tag and name in defaults:
-                is_flag = isinstance(ChainRules._field_defaults[name], bool)
-                value = rlp.scalar(number, bits=64)
-                if value == defaults[name] or (is_flag and value > 1):
+            case [*earlier, [found, given]] if found == tag and name in defaults:
+                usual = _DEFAULTS[ChainRules][name]
+                is_flag, is_list = isinstance(usual, bool), isinstance(usual, frozenset)
+                value = _decode_allowed(given) if is_list else rlp.scalar(given, bits=64)
+                if value in (None, defaults[name]) or (is_flag and value not in (0, 1)):
                     raise InvalidInput(f"the rules can't name {name} {value}")
                 item, values[name] = earlier, bool(value) if is_flag else value
     return item, values

@@ -261,6 +261,10 @@ def check_permitted(transaction: Transaction, permissions: Permissions) -> None:
         raise Rejected(
             f"sender not authorized: 0x{sender.hex()} is not among the senders that this chain allows"
         )
+    if sender in permissions.denied_senders:
+        raise Rejected(
+            f"sender not authorized: 0x{sender.hex()} is among the senders that this chain denies"
+        )
     if transaction.to is not None:
         return
     if permissions.deployers and sender not in permissions.deployers:

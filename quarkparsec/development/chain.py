@@ -254,6 +254,10 @@ class DevChain:
             raise Rejected(
                 "a development chain can go back, so it can't be followed, and has no producer"
             )
+        if wanted.base_fee_doubling_s:
+            raise Rejected(
+                "the base fee of a development chain moves with its blocks, not with time"
+            )
         rules = self._rules
         outlook = outlook_of(self.head, rules, wanted)
         if not is_dry_run:

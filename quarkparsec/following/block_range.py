@@ -22,6 +22,7 @@ from quarkparsec.chain.commitments import root_state_root
 from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
+from quarkparsec.chain.load import record_of
 from quarkparsec.chain.signed import (
     BlockSignature,
     SignedBlock,
@@ -201,6 +202,8 @@ def _check_uncovered(block: RootBlock, parent: RootBlock) -> None:
     ]
     if block.participants != tuple([shard for shard, has_block in enumerate(is_new) if has_block]):
         raise InvalidInput(f"block {block.number} has other participants than its summaries show")
+    if (record := record_of(block.header)) and record.demand != block.demand:
+        raise InvalidInput(f"block {block.number} has another demand than its header shows")
     try:
         base_fee = block.header.base_fee
         fits = (base_fee_after(replace(parent, demand=each)) == base_fee for each in Demand)

@@ -1,9 +1,10 @@
 """Fee suggestions for wallets, and the fee history for wallets that decide for themselves.
 
-A priority fee only helps while blocks are crowded, which means that the fullest shard is above the target of
-EIP-1559. So the suggestion is based on the average fees of recent crowded blocks. It is their 60th percentile, as in
-geth's oracle, or next to nothing if there were none. The averages come from the summaries in root blocks, so no
-receipts are read.
+A priority fee only helps in a shard that is crowded: more than half full, or out of time. Among equal tips, the
+earlier arrival wins. So a block's *entry tip* is a wei more than the average of its dearest crowded shard, which
+outbids some transaction that got in. The suggestion is the 60th percentile of recent entry tips, as in geth's oracle,
+or next to nothing if no block was crowded. The averages come from the summaries in root blocks, so no receipts are
+read.
 """
 
 from __future__ import annotations
@@ -12,12 +13,20 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.load import FULL, record_of
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.types import Demand, Wei
 
 SUGGESTION_BLOCKS: Final = 20
 """The number of recent blocks that a suggestion is based on (geth's default)."""
+
+SUGGESTION_BLOCKS_MAX: Final = 200
+"""How far a suggestion looks back for a crowded block while heavy transactions are put off: four seconds at the
+fastest usual pace."""
+
+SUGGESTION_S: Final = 12
+"""Older blocks don't count, except for the latest. On a quiet chain, twenty blocks can reach back for days."""
 
 TIP_MIN: Final = Wei(1_000_000)
 """0.001 gwei per gas: geth's minimum for transactions that it mines."""
@@ -31,15 +40,22 @@ BLOB_BASE_FEE: Final = 1
 _PERCENTILE: Final = 60
 
 
-def suggested_tip(recent: Sequence[RootBlock]) -> Wei:
+def suggested_tip(recent: Sequence[RootBlock], now_s: int = 0) -> Wei:
     """A priority fee per gas that gets a transaction into one of the next blocks; 0 if gas is free."""
     if recent and not recent[-1].header.base_fee:
         return Wei(0)
-    averages = sorted([_average_tip(block) for block in recent if _is_crowded(block)])
-    if not averages:
+    fresh = [block for block in recent if block.header.timestamp >= now_s - SUGGESTION_S]
+    tips = sorted([_entry_tip(block) for block in fresh or recent[-1:] if _is_crowded(block)])
+    if not tips:
         return TIP_MIN
-    usual = averages[(len(averages) - 1) * _PERCENTILE // 100]
+    usual = tips[(len(tips) - 1) * _PERCENTILE // 100]
     return Wei(max(TIP_MIN, min(usual, TIP_MAX)))
+
+
+def hides_a_crowd(recent: Sequence[RootBlock]) -> bool:
+    """Whether heavy transactions waited in these blocks, and only earlier ones show what they pay."""
+    is_put_off = any(block.demand == Demand.PUT_OFF for block in recent)
+    return is_put_off and not any(map(_is_crowded, recent))
 
 
 def block_rewards(
@@ -81,9 +97,12 @@ def fee_history_view(
     return view
 
 
-def _average_tip(block: RootBlock) -> int:
-    tips = sum(block.summaries[shard_id].tips for shard_id in block.participants)
-    return tips // max(block.header.gas_used, 1)
+def _entry_tip(block: RootBlock) -> int:
+    """A block doesn't say which shard ran out of time, so all count that have used half the gas of the fullest."""
+    summaries = [block.summaries[shard_id] for shard_id in block.participants]
+    shards = [(each.shard_header().gas_used, each.tips) for each in summaries]
+    most = max([gas for gas, _ in shards], default=0)
+    return 1 + max([tips // gas for gas, tips in shards if 2 * gas > most], default=0)
 
 
 def _is_crowded(block: RootBlock) -> bool:
@@ -91,5 +110,7 @@ def _is_crowded(block: RootBlock) -> bool:
 
 
 def _gas_used_ratio(block: RootBlock) -> float:
-    header = block.header
-    return header.gas_used / header.gas_limit if header.gas_limit else 0.0
+    """The load, if the base fee follows that. Unless a shard lacked time, it is the share of the gas."""
+    header, record = block.header, record_of(block.header)
+    used = header.gas_used / header.gas_limit if header.gas_limit else 0.0
+    return used if record is None else max(used, record.load / FULL)

@@ -47,9 +47,9 @@ def plan_after(
     time_ms, chosen = settings.next_time_ms(clock_ms, parent.header.timestamp), settings.next_block
     plan = plan_epoch(parent, Round(Epoch(parent.number + 1), 0, 0), (), {}, time_ms)
     if chosen == NextBlock():
-        return plan._replace(rules=rules_after(parent, first_rules))
+        return plan.under(rules_after(parent, first_rules), parent)
+    plan = plan.under(next_rules(parent, first_rules, chosen), parent)
     return plan._replace(
-        rules=next_rules(parent, first_rules, chosen),
         base_fee=plan.base_fee if chosen.base_fee is None else from_amount(chosen.base_fee),
         seed=plan.seed if chosen.seed is None else Hash32(chosen.seed),
     )

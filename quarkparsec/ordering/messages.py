@@ -56,6 +56,9 @@ class SealOrder(Struct, frozen=True):
     seed: Hash32 | None = None
     """The seed that shuffles the candidates; None keeps the order of arrival."""
 
+    ahead: int = 0
+    """How many of the first candidates stay before the others, and are shuffled among themselves."""
+
 
 class SpawnExecutor(Struct, frozen=True):
     """A request for a new executor for each of some strands, which follow one another in the order."""

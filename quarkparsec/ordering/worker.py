@@ -9,7 +9,7 @@ executors for locks.
 from the epoch's seed and the content of all candidates, so a sender that doesn't know the other transactions can't
 choose its place. Places are given out by rank. If one sender has several places, its candidates take them in the
 order of their nonces. The result depends only on seed and content, not on the order of arrival, so all replicas
-agree.
+agree. If the block may not have room for all, the shard names those that are sure to fit, and they stay ahead.
 
 *Progress.* As locks are acknowledged, the longest fully recorded prefix of the order grows, and with it the write
 watermark (R18). As executors finish, the read watermark follows (R20).
@@ -84,7 +84,7 @@ class Worker:
             case TransactionRequest():
                 return self._take(message)
             case SealOrder():
-                return self._seal(message.seed)
+                return self._seal(message.seed, message.ahead)
             case ExecutorPIDAssigned():
                 return self._execute(message)
             case KVSLockAcquired():
@@ -127,8 +127,8 @@ class Worker:
 
     # --- order
 
-    def _seal(self, seed: Hash32 | None) -> list[Reply]:
-        candidates = order_of(tuple(self._waiting.values()), seed)
+    def _seal(self, seed: Hash32 | None, ahead: int) -> list[Reply]:
+        candidates = order_of(tuple(self._waiting.values()), seed, ahead)
         self._waiting.clear()
         if not candidates:
             return []
@@ -228,13 +228,15 @@ class _Prefix:
 
 
 def order_of(
-    candidates: Sequence[TransactionCandidate], seed: Hash32 | None
+    candidates: Sequence[TransactionCandidate], seed: Hash32 | None, ahead: int = 0
 ) -> tuple[TransactionCandidate, ...]:
     """The candidates in the order in which they get their numbers; those of one sender in the order of their nonces.
 
-    Without a `seed`, the order is that of arrival.
+    Without a `seed`, the order is that of arrival. With one, the first `ahead` candidates stay before the others.
     """
-    places = candidates if seed is None else _shuffled(candidates, seed)
+    places = candidates
+    if seed is not None:
+        places = _shuffled(candidates[:ahead], seed) + _shuffled(candidates[ahead:], seed)
     if len({candidate.sender for candidate in candidates}) == len(candidates):
         return tuple(places)
     by_sender: dict[bytes, list[TransactionCandidate]] = {}

@@ -6,7 +6,7 @@
     2 ‖ body    a *landmark*, which pruning keeps
 
 A body is the block's encoding, deflated. So an empty block has the same size at any number of shards. Unless the
-block is a landmark, rules with allow-lists are replaced by the number of the block that they begin with.
+block is a landmark, rules with lists are replaced by the number of the block that they begin with.
 
 Landmarks are the blocks that say more than what happened in them: those that create contracts (`directory`), split
 the shards, or are the first or the last with some rules. They refer to no other row.
@@ -57,7 +57,7 @@ def encode_row(block: RootBlock) -> bytes:
     if _is_landmark(block):
         return _pack(_LANDMARK, block.encode())
     body = block.encode()
-    if block.rules.senders or block.rules.deployers:
+    if block.rules.has_lists:
         body = _with_reference(body, _RULES, block.rules.since)
     if block.participants or any(each.sweep != SWEPT for each in block.summaries):
         return _pack(_BUSY, body)

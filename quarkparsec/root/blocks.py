@@ -19,11 +19,12 @@ block, however long a shard takes to divide its data.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT, RootBlock, ShardSummary
 from quarkparsec.chain.commitments import EMPTY_LISTS, ListRoots, root_state_root
 from quarkparsec.chain.header import ZERO_HASH, Header
+from quarkparsec.chain.load import load_of, record_after
 from quarkparsec.chain.log import union
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import InvalidInput, Rejected, invariant
@@ -92,6 +93,7 @@ def build_root_block(
     fees: Wei,
     *,
     demand: Demand = Demand.MET,
+    load: int | None = None,
     splits: bool = False,
     roots: ListRoots = EMPTY_LISTS,
     upcoming: tuple[RuleChange, ...] | None = None,
@@ -100,6 +102,7 @@ def build_root_block(
 
     `fees` is what the coinbase was credited in this epoch, and `demand` the highest of any shard. `splits` doubles
     the number of shards. A true block has the `roots`, and the `upcoming` changes if those aren't its parent's.
+    `load`: what `block_load` gives, if shards had no time for some transactions.
     """
     invariant(tuple(sorted(reported)) == plan.participants, "every participant has sealed")
     summaries = tuple(
@@ -112,7 +115,8 @@ def build_root_block(
         fees_pending >= 0 <= supply, "no fee is credited twice, and no more is burned than exists"
     )
     upcoming = still_upcoming(parent) if upcoming is None else upcoming
-    header = root_header(parent, plan, summaries, Wei(fees_pending), Wei(supply), roots, upcoming)
+    money = Wei(fees_pending), Wei(supply)
+    header = root_header(parent, plan, summaries, *money, roots, upcoming, demand, load)
     return RootBlock(
         header,
         summaries,
@@ -131,6 +135,19 @@ def still_upcoming(parent: RootBlock) -> tuple[RuleChange, ...]:
     return tuple([change for change in parent.upcoming if change.block > parent.number + 1])
 
 
+def block_load(
+    parent: RootBlock,
+    plan: EpochPlan,
+    summaries: Mapping[ShardId, ShardSummary] | Sequence[ShardSummary],
+    demands: Mapping[ShardId, Demand],
+) -> int:
+    """The load of the block after `parent` if its base fee follows time; else 0."""
+    if not (plan.rules and plan.rules.base_fee_doubling_s):
+        return 0
+    headers = {shard_id: summaries[shard_id].shard_header() for shard_id in plan.participants}
+    return load_of(headers, demands, plan.rules.block_gas_limit(parent.shard_count))
+
+
 def root_header(
     parent: RootBlock,
     plan: EpochPlan,
@@ -139,6 +156,8 @@ def root_header(
     supply: Wei,
     roots: ListRoots = EMPTY_LISTS,
     upcoming: tuple[RuleChange, ...] = (),
+    demand: Demand = Demand.MET,
+    load: int | None = None,
 ) -> Header:
     """The sum of the epoch's work. Shards that didn't take part contribute only their state."""
     headers = [summaries[shard_id].shard_header() for shard_id in plan.participants]
@@ -150,6 +169,10 @@ def root_header(
         gas_limit = Gas(parent.summaries[0].shard_header().gas_limit * parent.shard_count)
     else:
         gas_limit = plan.rules.block_gas_limit(parent.shard_count)
+    extra_data = b""
+    if plan.rules and plan.rules.base_fee_doubling_s:
+        load = block_load(parent, plan, summaries, {}) if load is None else load
+        extra_data = record_after(parent.header, plan.timestamp, load, demand).encode()
     return Header(
         parent_hash=parent.hash,
         coinbase=(plan.rules or parent.header).coinbase,
@@ -161,6 +184,7 @@ def root_header(
         gas_limit=gas_limit,
         gas_used=Gas(sum(header.gas_used for header in headers)),
         timestamp=plan.timestamp,
+        extra_data=extra_data,
         prevrandao=plan.seed,
         base_fee=plan.base_fee,
         parent_beacon_block_root=ZERO_HASH,

@@ -96,6 +96,11 @@ class EpochPlan(NamedTuple):
         """Whether a shard of the given block has dropped out, so that the others can only refute it."""
         return self.given is not None and not {*self.given.participants} <= {*self.participants}
 
+    def under(self, rules: ChainRules | None, parent: RootBlock) -> EpochPlan:
+        """This plan with its final rules. Those of the first true block may change its base fee."""
+        base_fee = self.base_fee if parent.is_true else base_fee_after(parent, rules)
+        return self._replace(rules=rules, base_fee=base_fee)
+
     def splits(self, parent: RootBlock) -> bool:
         """Whether the given block splits the shards."""
         return self.given is not None and self.given.shard_count != parent.shard_count

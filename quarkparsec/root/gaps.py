@@ -8,12 +8,15 @@ the number of the gap's last block.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Epoch
+
+_NUMBER_BYTES: Final = 8
+"""No other extra data after block 0 has this length."""
 
 
 class Gap(NamedTuple):
@@ -31,7 +34,7 @@ class Gap(NamedTuple):
             number=Epoch(number),
             timestamp=before.header.timestamp + (number - before.number) * self.interval_s,
             prevrandao=keccak(before.hash + number.to_bytes(8, "big")),
-            extra_data=self.last.to_bytes(8, "big"),
+            extra_data=self.last.to_bytes(_NUMBER_BYTES, "big"),
         )
         return replace(before, header=header)
 
@@ -40,6 +43,6 @@ def end_of_gap(header: Header) -> Epoch | None:
     """The last block of the gap that a block is in; None if it is in none."""
     return (
         Epoch(int.from_bytes(header.extra_data, "big"))
-        if header.number and header.extra_data
+        if header.number and len(header.extra_data) == _NUMBER_BYTES
         else None
     )

@@ -37,7 +37,7 @@ from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
-from quarkparsec.root.blocks import build_root_block, read_summary
+from quarkparsec.root.blocks import read_summary
 from quarkparsec.root.clock.chain_clock import ChainClock
 from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
@@ -480,13 +480,10 @@ class RootMachine:
     def _store_if_sealed(self, now: AwaitingSeals) -> State:
         if len(now.summaries) < len(now.plan.participants):
             return now
-        made = self._head, now.plan, now.summaries, now.credited
         splits, roots = self._rearrangement.splits, now.roots()
         if (block := now.plan.given) is None:
             upcoming = self._rule_changes.record(self._head, now.plan.rules)
-            block = build_root_block(
-                *made, demand=now.demand, splits=splits, roots=roots, upcoming=upcoming
-            )
+            block = now.block(self._head, roots, upcoming, splits=splits)
         elif fault := result_fault(block, self._head, now.summaries, now.credited, roots):
             return self._refute(now, fault)
         return WritingRootBlock(block, self._write(block, splits=splits))

@@ -1,7 +1,7 @@
 """When the next epoch opens, which shards take part in it, and how much slow work it takes.
 
 An epoch opens when there is work: `min_epoch_ms` after the last one if a transaction can run. It opens later if all
-waiting transactions are priced below the base fee (an empty block lowers the base fee) or need a shard that is away.
+waiting transactions are priced below the base fee (empty blocks lower the base fee) or need a shard that is away.
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
 requested split or change of rules opens an epoch, too. None opens while a shard that is awake lags behind.
@@ -92,11 +92,9 @@ SLOW_EPOCH_MS: Final = 1_000
 """The pace of empty blocks while no waiting transaction can run. They let the base fee fall, and find out whether a
 shard is back."""
 
-CONFIRMATIONS: Final = 12
-"""Blocks that follow the last transaction quickly: as many as careful clients wait for."""
-
 CONFIRMATION_MS: Final = 250
-"""The pace of these blocks. All of them come before most libraries ask for the second time, after four seconds."""
+"""The pace of the blocks that follow the last transaction. Twelve come before most libraries ask for the second time,
+after four seconds."""
 
 TICKETS_PER_ROUND: Final = 4_096
 """Tickets that a broker gets for one epoch: more than the transactions that a full block's gas can pay for."""
@@ -201,7 +199,8 @@ class Pace:
 
     def committed(self, now_ms: int, transactions: int, *, has_room: bool = True) -> None:
         """An epoch with so many transactions has ended. `has_room`: whether its blocks were less than half full."""
-        self._confirmations = CONFIRMATIONS if transactions else max(0, self._confirmations - 1)
+        left = max(0, self._confirmations - 1)
+        self._confirmations = self._genesis.confirmations if transactions else left
         # Lingering must not make a block busy, or a wallet beside a script would wait longer.
         transactions = int(transactions * self._usual_share)
         busy_ms = min(
@@ -234,8 +233,8 @@ class Pace:
         """When the next attempt may begin; None if there is no reason for one, or a shard lags behind.
 
         `heartbeat_ms`: how often a block is made that nothing needs; 0 means never, and None what the genesis file
-        says. `is_awaited`: the next block is needed, even if it is empty. `has_dormant`: more shards have joined
-        than `members` has.
+        says, with confirmations. `is_awaited`: the next block is needed, even if it is empty. `has_dormant`: more
+        shards have joined than `members` has.
         """
         present = [member for member in members if member.joined]
         if {member.applied for member in present} - {head}:
@@ -252,8 +251,9 @@ class Pace:
         elif work != Work.NONE:
             times_ms.append(max(soon_ms, self.opened_ms + SLOW_EPOCH_MS))
         if heartbeat_ms is None:
-            usual_ms = self._genesis.heartbeat_ms
-            heartbeat_ms = min(CONFIRMATION_MS, usual_ms) if self._confirmations else usual_ms
+            heartbeat_ms = self._genesis.heartbeat_ms
+            if self._confirmations:
+                heartbeat_ms = min(CONFIRMATION_MS, heartbeat_ms or CONFIRMATION_MS)
         if heartbeat_ms and has_shards:
             times_ms.append(self.opened_ms + heartbeat_ms)
         return min(times_ms, default=None)
@@ -365,7 +365,7 @@ class Schedule:
         topology = self._rearrangement.topology
         slow = self.pace.slow_work(now_ms, self._members.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
-        return plan._replace(rules=rules, turn=slow.turn, turn_gas=slow.turn_gas)
+        return plan.under(rules, head)._replace(turn=slow.turn, turn_gas=slow.turn_gas)
 
     def next_round(self, head: RootBlock) -> Round:
         """The next attempt at the epoch after `head`."""

@@ -22,9 +22,10 @@ from typing import NamedTuple, TypeGuard, Union
 from quarkparsec import effects as effect
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import ListRoots, list_roots
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.effects import Persisted, Tick
-from quarkparsec.root.blocks import coinbase_home
+from quarkparsec.root.blocks import block_load, build_root_block, coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, paid_shard
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Demand, Hash32, Lane, ShardId, Wei
@@ -61,8 +62,8 @@ class AwaitingSeals(NamedTuple):
     plan: EpochPlan
     tips: dict[ShardId, Wei]
     """The tips of each participant's lanes."""
-    demand: Demand
-    """The highest of any participant."""
+    demands: dict[ShardId, Demand]
+    """Whether each participant had time for all its transactions."""
     fees: dict[ShardId, Wei]
     """What the coinbase's shard credits, if it takes part."""
     summaries: dict[ShardId, ShardSummary]
@@ -78,6 +79,27 @@ class AwaitingSeals(NamedTuple):
     def credited(self) -> Wei:
         """What the coinbase gets in this epoch."""
         return Wei(sum(self.fees.values()))
+
+    def block(
+        self,
+        head: RootBlock,
+        roots: ListRoots,
+        upcoming: tuple[RuleChange, ...],
+        *,
+        splits: bool,
+    ) -> RootBlock:
+        """The block after `head`, once all have answered."""
+        return build_root_block(
+            head,
+            self.plan,
+            self.summaries,
+            self.credited,
+            demand=max(self.demands.values(), default=Demand.MET),
+            load=block_load(head, self.plan, self.summaries, self.demands),
+            splits=splits,
+            roots=roots,
+            upcoming=upcoming,
+        )
 
     def roots(self) -> ListRoots:
         """The roots of the block's transactions and receipts, once all have answered. Raises InvalidInput."""
@@ -101,10 +123,10 @@ def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
     tips = {shard_id: from_amount(ended.tips) for shard_id, ended in now.ended.items()}
     paid = paid_shard(coinbase_home(head), now.ended)
     total = Wei(head.fees_pending + sum(tips.values()))
-    demand = Demand(max((ended.demand for ended in now.ended.values()), default=Demand.MET))
+    demands = {shard_id: Demand(ended.demand) for shard_id, ended in now.ended.items()}
     fees = {} if paid is None else {paid: total}
     outlines = {each.shard_id: each.outline for each in now.ended.values() if each.outline}
-    return AwaitingSeals(now.plan, tips, demand, fees, {}, outlines, {})
+    return AwaitingSeals(now.plan, tips, demands, fees, {}, outlines, {})
 
 
 def latecomers(

@@ -115,7 +115,10 @@ class ShardChain:
         is_divided = event.shard_count == self.state.shard_count
         invariant(follows and is_divided, "an epoch follows the root chain's head")
         opening = open_block(self._genesis, self.block_hash, event, self.blocks.root_hash)
-        return begin_round(event, opening, self.state, pool, self.hints)
+        # Gas that was paid for, because gas limits alone would buy a place before the shuffle for nothing.
+        last = self.blocks.head_header(self.state) if opening.order_seed else None
+        is_crowded = last is not None and 2 * last.gas_used > last.gas_limit
+        return begin_round(event, opening, self.state, pool, self.hints, is_crowded=is_crowded)
 
     def journal(self) -> Journal:
         """The accounts as the next block finds them."""

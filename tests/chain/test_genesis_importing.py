@@ -296,3 +296,50 @@ def test_a_user_has_at_most_one_account_in_a_shard():
 def test_the_report_says_where_a_value_comes_from(file, label, reason):
     lines = imported(file)[1].splitlines()
     assert [line.split()[0] for line in lines if reason in line] == [label]
+
+
+def with_config(**config):
+    """The chain of a file with this `config`, and the warnings about it."""
+    file = {
+        "config": {"chainId": 7, **config},
+        "alloc": {},
+        "baseFeePerGas": config.pop("wei", None),
+    }
+    imported = import_genesis(json.dumps(file).encode(), fields())
+    return parse_genesis(imported.text), [each for each in imported.report if "Warning" in each]
+
+
+def test_besus_fixed_base_fee_stays_fixed():
+    genesis, (warning,) = with_config(londonBlock=0, fixedBaseFee=True, wei=hex(25 * 10**9))
+    assert genesis.fixed_base_fee == 25 * 10**9
+    assert "--min-gas-price" in warning
+    free, _ = with_config(londonBlock=0, fixedBaseFee=True, zeroBaseFee=True)
+    assert (free.base_fee, free.fixed_base_fee) == (0, 0)
+
+
+def test_a_subnet_keeps_its_price_and_its_lists():
+    genesis, warnings = with_config(
+        feeConfig={"gasLimit": 8_000_000, "minBaseFee": 25 * 10**9},
+        txAllowListConfig={"blockTimestamp": 0, "enabledAddresses": [USER, OPERATOR]},
+        contractDeployerAllowListConfig={"blockTimestamp": 0, "enabledAddresses": [USER]},
+    )
+    assert (genesis.base_fee, genesis.min_base_fee) == (25 * 10**9, 25 * 10**9)
+    assert (len(genesis.rules.senders), genesis.gas_limit, warnings) == (2, 8_000_000, [])
+    assert genesis.rules.deployers == {bytes.fromhex(USER[2:])}
+
+
+@pytest.mark.parametrize(
+    ("config", "words"),
+    [
+        ({"txAllowListConfig": {"managerAddresses": [USER]}}, "can't change the list"),
+        ({"txAllowListConfig": {"blockTimestamp": 0}}, "everybody may send"),
+        ({"txAllowListConfig": {"blockTimestamp": 9, "enabledAddresses": [USER]}}, "of time 9"),
+        ({"contractNativeMinterConfig": {"adminAddresses": [USER]}}, "no account can mint"),
+        ({"feeManagerConfig": {"adminAddresses": [USER]}}, "no account can change the fees"),
+        ({"feeConfig": {"targetGas": 15_000_000}}, "doesn't keep targetGas"),
+        ({"feeConfig": {"minBaseFee": 2**70}}, "is lowered"),
+    ],
+)
+def test_each_permission_or_price_that_is_lost_has_its_own_warning(config, words):
+    (warning,) = with_config(**config)[1]
+    assert words in warning

@@ -129,3 +129,37 @@ def test_the_number_of_upcoming_changes_is_limited():
         upcoming = with_change(CANCUN, upcoming, RuleChange(10 + number, None, 31 * M + number))
     with pytest.raises(Rejected, match="at most 16 changes"):
         with_change(CANCUN, upcoming, RuleChange(5, coinbase=OTHER))
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "none"),
+    [
+        ("base_fee_doubling_s", 72, 0),
+        ("min_base_fee", 25 * 10**9, 0),
+        ("fixed_base_fee", 2**63 - 1, 0),
+        ("denied_senders", frozenset({OTHER, bytes(20)}), frozenset()),
+    ],
+)
+def test_a_rule_of_revision_3_can_be_set_and_taken_back(name, value, none):
+    on, off = RuleChange(5, **{name: value}), RuleChange(9, **{name: none})
+    latest = CANCUN.revised(1)
+    assert with_change(latest, [on], off) == (on, off)
+    assert [RuleChange.from_item(rlp.decode(each.encode())) for each in (on, off)] == [on, off]
+    assert getattr(decode_rules(latest.changed(on).encode()), name) == value
+    assert latest.changed(on).changed(off).encode() == latest._replace(since=9).encode()
+    # That is where earlier releases look, before they read anything else.
+    assert rlp.decode(latest.changed(on).encode())[-1] == [b"revision", b"\3"]
+    with pytest.raises(Rejected, match="need revision 3"):
+        with_change(CANCUN.revised(1, 2), [], on)
+
+
+@pytest.mark.parametrize(
+    ("values", "words"),
+    [
+        ({"min_base_fee": 8, "fixed_base_fee": 7}, "must not be below min_base_fee"),
+        ({"senders": frozenset({OTHER}), "denied_senders": frozenset({OTHER})}, "nobody could"),
+    ],
+)
+def test_rules_of_revision_3_that_contradict_each_other_are_refused(values, words):
+    with pytest.raises(Rejected, match=words):
+        with_change(CANCUN.revised(1), [], RuleChange(5, **values))

@@ -102,7 +102,10 @@ def test_a_client_that_waits_for_a_receipt_ends_the_lingering(tmp_path, monkeypa
         monkeypatch.setattr(schedule, name, ENDLESS_MS)
 
     async def scene():
-        async with running(make_identity(tmp_path, heartbeat_ms=0)) as (router, admission):
+        async with running(make_identity(tmp_path, heartbeat_ms=0, confirmations=0)) as (
+            router,
+            admission,
+        ):
             waits = BlockWaits(router, TransactionSearch(router), admission)
             await admission.submit([transfer(ALICE, BOB, nonce) for nonce in (0, 1)])
             await until(lambda: router.root._lingers)

@@ -47,7 +47,8 @@ def launcher_of(code):
 def devnet_with(folder, **fields):
     """The flags for a devnet with two shards, that makes no empty blocks. None leaves a field out."""
     path = folder / "chain.json"
-    fields = json.loads(DEVNET.read_bytes()) | {"heartbeat_ms": 0, "shard_count": 2} | fields
+    quiet = {} if fields.get("heartbeat_ms") else {"heartbeat_ms": 0, "confirmations": 0}
+    fields = json.loads(DEVNET.read_bytes()) | quiet | {"shard_count": 2} | fields
     path.write_text(json.dumps({name: each for name, each in fields.items() if each is not None}))
     return "--genesis", str(path)
 

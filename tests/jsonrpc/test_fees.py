@@ -2,7 +2,18 @@
 
 from __future__ import annotations
 
-from quarkparsec.jsonrpc.fees import TIP_MAX, TIP_MIN, suggested_tip
+from dataclasses import replace
+
+from quarkparsec.chain.load import FULL, LoadRecord
+from quarkparsec.jsonrpc.fees import (
+    SUGGESTION_S,
+    TIP_MAX,
+    TIP_MIN,
+    fee_history_view,
+    hides_a_crowd,
+    suggested_tip,
+)
+from quarkparsec.types import Demand
 from tests.jsonrpc.cluster import Did, MemoryCluster, sign
 from tests.jsonrpc.headers import GWEI, SHARD_GAS_LIMIT
 
@@ -28,9 +39,41 @@ def test_blocks_that_have_room_do_not_count() -> None:
 def test_the_suggestion_is_between_its_bounds() -> None:
     assert suggested_tip(crowded(0).roots) == TIP_MIN
     assert suggested_tip(crowded(TIP_MAX * 2).roots) == TIP_MAX
-    assert suggested_tip(crowded(7 * GWEI).roots) == 7 * GWEI
+    assert suggested_tip(crowded(7 * GWEI).roots) == 7 * GWEI + 1
 
 
 def test_the_suggestion_is_the_60th_percentile_of_crowded_blocks() -> None:
     blocks = [crowded(tip * GWEI).roots[-1] for tip in (5, 1, 4, 2, 3)]
-    assert suggested_tip(blocks) == 3 * GWEI
+    assert suggested_tip(blocks) == 3 * GWEI + 1
+
+
+def test_low_tips_in_other_shards_do_not_lower_the_suggestion() -> None:
+    cluster = MemoryCluster()
+    dear, cheap = (sign(maxPriorityFeePerGas=tip, maxFeePerGas=50 * GWEI) for tip in (GWEI, 0))
+    others = {shard: [Did(cheap, SHARD_GAS_LIMIT * 2 // 3)] for shard in (1, 2, 3)}
+    cluster.seal({0: [Did(dear, SHARD_GAS_LIMIT)], **others})
+    assert suggested_tip(cluster.roots) == GWEI + 1
+
+
+def test_a_crowd_of_long_ago_counts_only_if_it_is_the_latest_block() -> None:
+    cluster = crowded(GWEI)
+    then_s = cluster.roots[-1].header.timestamp
+    assert suggested_tip(cluster.roots, then_s + 60) == GWEI + 1
+    cluster.seal({})
+    assert suggested_tip(cluster.roots, then_s + SUGGESTION_S) == GWEI + 1
+    assert suggested_tip(cluster.roots, then_s + 60) == TIP_MIN
+
+
+def test_blocks_that_put_heavy_transactions_off_hide_what_those_pay() -> None:
+    empty, full = crowded(GWEI).roots[-2:]
+    light = replace(empty, demand=Demand.PUT_OFF)
+    assert hides_a_crowd([empty, light])
+    assert not hides_a_crowd([empty])
+    assert not hides_a_crowd([full, light])
+
+
+def test_the_history_shows_the_load_that_the_base_fee_follows() -> None:
+    empty = MemoryCluster().seal({})
+    extra_data = LoadRecord(Demand.UNMET, FULL // 4).encode()
+    late = replace(empty, header=replace(empty.header, extra_data=extra_data))
+    assert fee_history_view([empty, late], None, 1)["gasUsedRatio"] == [0, 0.25]

@@ -21,7 +21,7 @@ from quarkparsec.ordering.messages import (
     UpdateSeenAll,
 )
 from quarkparsec.ordering.program import WHOLE_SHARD, Label, Miss, NoEffect, Success
-from quarkparsec.ordering.worker import Worker
+from quarkparsec.ordering.worker import Worker, order_of
 from quarkparsec.types import Stage
 from quarkparsec.wire.queries import TransactionAck
 from tests.ordering.places import EPOCH, at, candidate, finished, seen
@@ -208,3 +208,10 @@ def test_only_the_missed_transactions_of_a_strand_are_ordered_again() -> None:
     replies = made.step(ExecutorFinished((Ended(at(0), endings, {}),)))
     assert of(SpawnExecutor, replies) == SpawnExecutor((at(3),), at(0))
     assert made.place(keccak(b"\2")) == at(3)
+
+
+def test_a_shuffle_keeps_those_ahead_that_are_sure_to_fit() -> None:
+    given = request(*range(1, 21)).candidates
+    ordered = order_of(given, keccak(b"seed"), ahead=8)
+    assert ordered[:8] != given[:8]
+    assert {each.hash for each in ordered[:8]} == {each.hash for each in given[:8]}

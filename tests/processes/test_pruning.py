@@ -31,11 +31,8 @@ LOGS = assemble("0 SLOAD 1 ADD 0 SSTORE 0 0 LOG0")
 def with_heartbeat(tmp_path, heartbeat_ms):
     """The flags for a chain that keeps 40 blocks. A heartbeat of 0 makes it stand still."""
     path = tmp_path / "genesis.json"
-    path.write_text(
-        json.dumps(
-            json.loads(DEVNET.read_bytes()) | {"heartbeat_ms": heartbeat_ms, "shard_count": 2}
-        )
-    )
+    pace = {"heartbeat_ms": heartbeat_ms, "confirmations": 12 if heartbeat_ms else 0}
+    path.write_text(json.dumps(json.loads(DEVNET.read_bytes()) | pace | {"shard_count": 2}))
     return "--genesis", str(path), "--keep-blocks", "40"
 
 

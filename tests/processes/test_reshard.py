@@ -66,7 +66,12 @@ def test_everything_that_a_wallet_saw_stays_the_same(tmp_path: Path) -> None:
 def archive_without_heartbeats(folder: Path) -> Path:
     """A genesis file without pruning and without heartbeats, because the test asks about every block."""
     path = folder / "archive.json"
-    chain = {**orjson.loads(DEVNET.read_bytes()), "archive": True, "heartbeat_ms": 0}
+    chain = {
+        **orjson.loads(DEVNET.read_bytes()),
+        "archive": True,
+        "heartbeat_ms": 0,
+        "confirmations": 0,
+    }
     path.write_bytes(orjson.dumps(chain))
     return path
 

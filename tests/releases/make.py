@@ -4,7 +4,7 @@ answers.
     PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
 
 The chain has blocks whose shards interleave, calls with several transactions, routed calls, spread contracts, a
-split, and changes of rules, also one to come.
+split, a base fee that follows time, and changes of rules, also one to come.
 """
 
 import json
@@ -28,11 +28,20 @@ PORT = 19_460
 """The ports between the processes follow from it, and are stored."""
 TRANSACTIONS = 30
 HOLDING = {"fork": "osaka", "gasLimit": hex(20_000_000), "coinbase": "0x" + "c5" * 20}
-UPCOMING = {"gasLimit": hex(25_000_000), "coinbase": "0x" + "c6" * 20}
-LISTS = {"codeSizeLimit": hex(30_000), "deployers": ["0x" + "de" * 20]}
+UPCOMING = {
+    "gasLimit": hex(25_000_000),
+    "coinbase": "0x" + "c6" * 20,
+    "fixedBaseFee": hex(2 * 10**9),
+}
+LISTS = {
+    "codeSizeLimit": hex(30_000),
+    "deployers": ["0x" + "de" * 20],
+    "deniedSenders": ["0x" + "dd" * 20],
+    "minBaseFee": hex(10**9),
+}
 """Rules that hold for the last few transactions."""
 BLOCKS_AHEAD = 30
-"""More than the quick blocks that follow the last transaction, which are all that an idle chain makes here."""
+"""More than the chain makes before it stops."""
 OF_A_TRANSACTION = (
     "eth_getTransactionByHash",
     "eth_getTransactionReceipt",
@@ -44,6 +53,7 @@ OF_A_TRANSACTION = (
 def write_genesis(path):
     genesis = json.loads((ROOT / "genesis" / "devnet.json").read_text())
     genesis |= {"fork": "prague", "shard_count": 2, "min_epoch_ms": 100, "heartbeat_ms": 0}
+    genesis["confirmations"] = 0
     path.write_text(json.dumps(genesis))
     return str(path)
 

@@ -24,6 +24,9 @@ from tests.releases.stored import unpack
 
 pytestmark = pytest.mark.processes
 
+AS_BEFORE = {"base_fee_doubling_s": None, "confirmations": None}
+"""Earlier releases refuse a genesis file with these fields."""
+
 
 def revision_of(cluster, number):
     return int(cluster.rpc("qp_getRules", hex(number))["revision"], 16)
@@ -33,7 +36,7 @@ def revision_of(cluster, number):
 def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_upgraded(
     tmp_path, request, release, code
 ):
-    chain, old = devnet_with(tmp_path), launcher_of(request.getfixturevalue(code))
+    chain, old = devnet_with(tmp_path, **AS_BEFORE), launcher_of(request.getfixturevalue(code))
     producer = cluster_in(tmp_path, "producer", *chain, installed=old)
     following = *chain, "--follow", producer.url
     new = cluster_in(tmp_path, "new", *following)
@@ -71,7 +74,11 @@ def check_that_it_stops_before(rise, follower):
 
 
 def test_the_forks_are_known_when_the_block_before_the_rise_is_pruned(tmp_path, old_code):
-    flags = *devnet_with(tmp_path, fork="prague", heartbeat_ms=50), "--keep-blocks", "40"
+    flags = (
+        *devnet_with(tmp_path, fork="prague", heartbeat_ms=50, **AS_BEFORE),
+        "--keep-blocks",
+        "40",
+    )
     with cluster_in(tmp_path, "chain", *flags, installed=launcher_of(old_code)) as cluster:
         succeeds(cluster, "change_rules", "--fork", "osaka", "--yes")
         pay_at(cluster, 3)

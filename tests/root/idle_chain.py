@@ -15,11 +15,12 @@ from tests.chain.genesis_text import text
 class IdleChain:
     """Block n has the time of block 0 plus 2n seconds."""
 
-    def __init__(self, count, changes=(), **fields):
+    def __init__(self, count, changes=(), revision=0, **fields):
         """`changes` of rules are recorded by block 1."""
         self.genesis, self.store = parse_genesis(text(**fields)), MemoryStore()
         self.chain = open_root_chain(self.store, self.genesis, (SlavePlace("slave", "here", 1),))
         self.blocks = [self.chain.head()]
+        self._revision = revision
         self._changes = tuple(RuleChange(block, **values) for block, values in changes)
         for _ in range(count):
             self.add(self.following())
@@ -33,7 +34,8 @@ class IdleChain:
             {},
             1_000 * (parent.header.timestamp + after_s),
         )
-        plan = plan._replace(rules=parent.next_rules or self.genesis.rules.made_true(1))
+        first = self.genesis.rules.made_true(1).revised(1, self._revision)
+        plan = plan.under(parent.next_rules or first, parent)
         return build_root_block(
             parent, plan, {}, 0, upcoming=None if parent.number else self._changes
         )

@@ -2,12 +2,14 @@
 
 import pytest
 
+from quarkparsec.chain.load import FULL, record_of
 from quarkparsec.chain.rules import RuleChange, decode_rules
 from quarkparsec.errors import Rejected
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.states import AllUpgraded, LinkDown
 from quarkparsec.root.store import term_batch
 from quarkparsec.store import MemoryStore
+from quarkparsec.types import Demand
 from quarkparsec.versions import FORMAT_ROW
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount, to_amount
@@ -177,3 +179,19 @@ def test_a_block_with_another_outline_than_was_announced_excludes_its_shard():
     driven.give(wire.LaneEnded(HOME, order.round, 1, b"", (), ()))
     driven.give(driven.sealed(order))
     assert "hasn't the outline" in driven.excluded[-1].reason
+
+
+def test_only_the_shard_that_ran_out_of_time_counts_as_full():
+    driven = joined()
+    change(driven, RuleChange(0, base_fee_doubling_s=72))
+    before, first = block(driven), block(driven)
+    assert record_of(before.header) is None
+    assert record_of(first.header).load == first.header.gas_used * FULL // first.header.gas_limit
+    driven.work(OTHER, after_ms=1_000)
+    orders = open_orders(driven)
+    for order in orders:
+        driven.lane_ended(order, demand=Demand.UNMET if order.shard_id == OTHER else Demand.MET)
+    for order in orders:
+        driven.give(driven.sealed(order))
+    assert len(orders) == 2
+    assert FULL // 2 <= record_of(driven.machine.head.header).load < FULL * 0.52

@@ -5,12 +5,13 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.chain.genesis.definition import USUAL_CONFIRMATIONS
 from quarkparsec.root.membership import Member
 from quarkparsec.root.schedule import (
     BUSY_EPOCH_MS,
     CAUTION_MS,
     CONFIRMATION_MS,
-    CONFIRMATIONS,
     LINGER_FACTOR,
     LONG_EPOCH_MS,
     SLOW_EPOCH_MS,
@@ -22,6 +23,7 @@ from quarkparsec.root.topology import Topology, alone
 from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import JoinAttempt, LaneEnded, Round, Work
+from tests.chain.genesis_text import text
 from tests.simulation.scenery import genesis_of
 
 START_MS = 10_000
@@ -110,7 +112,7 @@ def test_a_few_blocks_quickly_confirm_the_last_transaction() -> None:
     idle = [member(0)]
     quick = pace(heartbeat_ms=700)
     quick.committed(START_MS, 1)
-    for _ in range(CONFIRMATIONS):
+    for _ in range(USUAL_CONFIRMATIONS):
         assert quick.due_ms(idle, HEAD) == START_MS + CONFIRMATION_MS
         quick.committed(START_MS, 0)
     assert quick.due_ms(idle, HEAD) == START_MS + 700
@@ -273,3 +275,14 @@ def test_what_has_arrived_while_lingering_does_not_make_a_block_busy() -> None:
     made.opened(opened_ms)
     made.committed(opened_ms + 10, 75)
     assert made.due_ms([member(0, Work.READY)], HEAD) == opened_ms + 20
+
+
+def test_confirmations_also_come_without_a_heartbeat() -> None:
+    made = Pace(parse_genesis(text(heartbeat_ms=0)))
+    made.opened(START_MS)
+    made.committed(START_MS, 1)
+    for _ in range(12):
+        assert made.due_ms([member(0)], HEAD) == START_MS + CONFIRMATION_MS
+        assert made.due_ms([member(0)], HEAD, heartbeat_ms=0) is None, "the disk is nearly full"
+        made.committed(START_MS, 0)
+    assert made.due_ms([member(0)], HEAD) is None

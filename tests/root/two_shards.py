@@ -21,7 +21,7 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import EpochCommitted, Excluded, Held, Rearranged
 from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.store import MemoryStore
-from quarkparsec.types import Epoch, Gas, ShardId, Wei
+from quarkparsec.types import Demand, Epoch, Gas, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount, to_amount
 from tests.simulation.scenery import genesis_of
@@ -131,6 +131,7 @@ class Driven:
         tips: int = 0,
         wants: tuple[int, ...] = (),
         reaches: tuple[ShardId, ...] = (),
+        demand: Demand = Demand.MET,
     ) -> list[wire.FromMaster]:
         """The answer to an order to run a lane."""
         assert isinstance(opened, wire.Open | wire.OpenLane)
@@ -139,7 +140,14 @@ class Driven:
         outline = OUTLINE if plan and plan.rules else b""
         return self.give(
             wire.LaneEnded(
-                opened.shard_id, opened.round, lane, amount, wants, reaches, outline=outline
+                opened.shard_id,
+                opened.round,
+                lane,
+                amount,
+                wants,
+                reaches,
+                demand,
+                outline=outline,
             )
         )
 

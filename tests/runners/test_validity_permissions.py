@@ -96,3 +96,9 @@ def test_an_allow_list_has_one_encoding():
     item[6].reverse()
     with pytest.raises(InvalidInput, match="ascending"):
         RuleChange.from_item(item)
+
+
+def test_a_denied_sender_gets_into_no_block_even_if_it_is_allowed():
+    outcome = allowing(senders=[SENDER, OTHER], denied_senders=[SENDER]).outcome(OTHER)
+    assert "among the senders that this chain denies" in outcome.reason
+    assert allowing(denied_senders=[OTHER]).execute(OTHER).status == 1

@@ -6,6 +6,7 @@ from functools import cache
 from typing import Final
 
 from quarkparsec.chain.genesis import Genesis, Shuffle, sum_up
+from quarkparsec.chain.genesis.definition import USUAL_CONFIRMATIONS
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -107,6 +108,7 @@ def genesis_of(
         coinbase=Recipient(b"\xc0" * 20),
         min_epoch_ms=min_epoch_ms,
         heartbeat_ms=heartbeat_ms,
+        confirmations=USUAL_CONFIRMATIONS if heartbeat_ms else 0,
         history_ms=4 * max(1, min_epoch_ms),
         archive=False,
         contract_calls="any_key",

@@ -12,7 +12,22 @@ from typing import Any, Final
 import click
 
 from cluster.command import Command
-from cluster.commands.allow_lists import Accounts, allow_option, deployer_notes, edited, how_many
+from cluster.commands.allow_lists import (
+    EVERYBODY,
+    NOBODY,
+    Accounts,
+    allow_option,
+    deny_option,
+    deployer_notes,
+    edited,
+    edited_denials,
+    how_many,
+)
+from cluster.commands.operating.fee_options import (
+    FEE_RULES,
+    fee_options,
+    shown_fee_rule,
+)
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.local.admin_port import admin_client
@@ -37,6 +52,10 @@ _NAMES: Final = {
     "producer": "producer",
     "owner": "owner",
     "spreadContracts": "new spread contracts",
+    "baseFeeDoublingSeconds": "base fee",
+    "minBaseFee": "lowest base fee",
+    "fixedBaseFee": "fixed base fee",
+    "deniedSenders": "who is denied",
 }
 
 _DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
@@ -71,9 +90,17 @@ class _Number(ValueType[int]):
 @click.option(
     "--code-size-limit", type=_Number(), help="Bytes of code that a new contract may have."
 )
+@fee_options
 @allow_option("sender", "send transactions")
 @click.option(
     "--revoke-sender", type=Accounts(), multiple=True, help="Accounts that may no longer send."
+)
+@deny_option
+@click.option(
+    "--undeny-sender",
+    type=Accounts(),
+    multiple=True,
+    help=f"Accounts that leave the deny-list. `{EVERYBODY}` empties it.",
 )
 @allow_option("deployer", "create contracts")
 @click.option(
@@ -104,16 +131,16 @@ class _Number(ValueType[int]):
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
 def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **options: Any) -> None:
-    """Change the fork, the limits, the coinbase, the permissions or the keys of a running chain.
+    """Change the fork, the limits, the fees, the coinbase, the permissions or the keys of a running chain.
 
     A block records the change, and it holds from a later one. Earlier blocks keep their rules, and the genesis file
     stays as it is. To withdraw a change that is still to come, ask for the old values at its block.
     """
-    if not any(options.values()) and options["spread_contracts"] is None:
+    if all(value in (None, ()) for value in options.values()):
         raise click.UsageError(
             "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
             "--producer, --owner or --spread-contracts, "
-            "or accounts to allow or revoke"
+            "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:
         if options["producer"] is not None:
@@ -192,6 +219,13 @@ def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) ->
         "spreadContracts": options["spread_contracts"],
         "atBlock": at_block,
     }
+    # A gateway of an earlier release refuses these names, even without a value.
+    wanted |= {name: options[one] for name, one in FEE_RULES.items() if options[one] is not None}
+    if options["deny_sender"] or options["undeny_sender"]:
+        listed = _rules_at(data_dir, at_block).get("deniedSenders", ())
+        wanted["deniedSenders"] = edited_denials(
+            listed, options["deny_sender"], options["undeny_sender"]
+        )
     for role in ("sender", "deployer"):
         allowed, revoked = options[f"allow_{role}"], options[f"revoke_{role}"]
         if allowed or revoked:
@@ -216,7 +250,7 @@ def _preview(data_dir: Path, change: Mapping[str, Any]) -> str:
     except Rejected as error:
         if "transaction_gas_limit must be" in str(error) and not change["transactionGasLimit"]:
             raise Rejected(f"{error}; lower that too, with --transaction-gas-limit") from error
-        if "admin_changeRules does not exist" not in str(error):
+        if not re.search("admin_changeRules does not exist|unknown field", str(error)):
             raise
         raise Rejected(
             f"rules can change once every process runs release {RELEASE} or a later one, "
@@ -247,7 +281,7 @@ def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterato
         old, new = before.get(name, "none"), after.get(name, "none")
         if old != new:
             yield f"  {text:{width}}  {_shown(name, old)} → {_shown(name, new)}"
-        if isinstance(new, list) and new:
+        if isinstance(new, list) and (new or name == "deniedSenders"):
             yield from (f"    + {_address(each)}" for each in sorted({*new} - {*old}))
             yield from (f"    - {_address(each)}" for each in sorted({*old} - {*new}))
 
@@ -256,7 +290,9 @@ def _shown(name: str, value: str | bool | list[str]) -> str:
     if isinstance(value, bool):
         return "allowed" if value else "not allowed"
     if isinstance(value, list):
-        return how_many(value)
+        return how_many(value, NOBODY if name == "deniedSenders" else EVERYBODY)
+    if name in FEE_RULES:
+        return shown_fee_rule(name, int(value, 16))
     if name == "fork" or value == "none":
         return value
     return _address(value) if name in ("coinbase", "producer", "owner") else f"{int(value, 16):,}"

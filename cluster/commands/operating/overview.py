@@ -10,9 +10,15 @@ from rich.padding import Padding
 from rich.table import Table
 from rich.text import Text
 
-from cluster.commands.allow_lists import how_many
+from cluster.commands.allow_lists import EVERYBODY, NOBODY, how_many
 from cluster.commands.operating.diagnosis import View, since
-from quarkparsec.chain.rules import LATEST_REVISION, USUAL_PERMISSIONS, RuleChange
+from cluster.commands.operating.fee_options import FEE_RULES, shown_fee_rule
+from quarkparsec.chain.rules import (
+    LATEST_REVISION,
+    USUAL_DOUBLING_S,
+    USUAL_PERMISSIONS,
+    RuleChange,
+)
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Epoch
 
@@ -29,6 +35,10 @@ _RULES: Final = {
     "producer": "producer {}",
     "owner": "owner {}",
     "spreadContracts": "{} spread contracts",
+    "baseFeeDoublingSeconds": "base fee {}",
+    "minBaseFee": "lowest base fee {}",
+    "fixedBaseFee": "fixed base fee {}",
+    "deniedSenders": "{} denied",
 }
 
 
@@ -107,8 +117,16 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
     rules = view.get("rules")
     if rules is None:
         return
-    usual = values_view(RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict()))
-    yield "rules", _values({name: one for name, one in rules.items() if usual.get(name) != one})
+    fees = {
+        "base_fee_doubling_s": USUAL_DOUBLING_S,
+        "min_base_fee": 0,
+        "fixed_base_fee": 0,
+    }
+    usual = values_view(RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict(), **fees))
+    yield (
+        "rules",
+        _values({name: one for name, one in rules.items() if usual.get(name) != one}),
+    )
     for change in rules["upcoming"]:
         yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
     if int(rules.get("revision", "0x0"), 16) < LATEST_REVISION and int(view["epoch"], 16):
@@ -153,7 +171,9 @@ def _value(name: str, value: str | bool | list[str]) -> str | int:
     if isinstance(value, bool):
         return "with" if value else "without"
     if isinstance(value, list):
-        return how_many(value)
+        return how_many(value, NOBODY if name == "deniedSenders" else EVERYBODY)
+    if name in FEE_RULES:
+        return shown_fee_rule(name, int(value, 16))
     return int(value, 16) if name.endswith("Limit") else value
 
 

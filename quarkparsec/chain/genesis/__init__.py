@@ -5,7 +5,7 @@ accounts      the accounts of block 0, and their summary
 values        numbers, addresses and bytes as people write them
 fields        what each field of our own format means
 file          our own format
-importing     the formats of other nodes: `ethereum` and `quarkchain` translate them into ours
+importing     the formats of other nodes: `ethereum`, `subnet` and `quarkchain` translate them into ours
 system_contracts    those of Ethereum, which such files have
 """
 

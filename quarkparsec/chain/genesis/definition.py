@@ -1,7 +1,8 @@
 """The beginning of a chain.
 
 `Genesis.hash` covers everything that all nodes of a chain must agree on. The pace of epochs, the start block and
-the length of the history aren't part of it.
+the length of the history aren't part of it. Nor is the base fee's doubling time, which block 1 names: so a file that
+has gained one, as the devnet's, still describes the chains that began without it.
 
 A migrated chain also says which blocks were made under other rules (`Migration`).
 """
@@ -40,7 +41,10 @@ from quarkparsec.types import (
 )
 
 SETTINGS: Final = ("min_epoch_ms", "heartbeat_ms", "history_ms", "archive")
-"""The fields that aren't part of the hash, and so may change."""
+"""Fields that aren't part of the hash, and so may change. `confirmations` is one, too."""
+
+USUAL_CONFIRMATIONS: Final = 12
+"""Blocks that follow the last transaction quickly: as many as careful clients wait for."""
 
 ContractKey = Literal["home", "common"]
 """Where a new contract lives: under its creator's home key, or all under one key."""
@@ -108,6 +112,14 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """Whether transactions can create spread contracts."""
     start_block: int = 0
     """The block of another chain from which the accounts are. Contracts may have stored its number."""
+    base_fee_doubling_s: int = 0
+    """The time in which a full cluster doubles the base fee. With 0, the fee moves with every block."""
+    min_base_fee: int = 0
+    """The lowest base fee; 0 for the usual one."""
+    fixed_base_fee: int = 0
+    """The base fee of every block; 0 if it moves."""
+    confirmations: int = USUAL_CONFIRMATIONS
+    """Blocks that follow the last transaction quickly, whatever the heartbeat is."""
 
     @property
     def empty_until(self) -> int:
@@ -134,6 +146,10 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             self.producer,
             self.owner,
             spread_contracts=self.spread_contracts,
+            base_fee_doubling_s=0 if self.development else self.base_fee_doubling_s,
+            min_base_fee=self.min_base_fee,
+            fixed_base_fee=self.fixed_base_fee,
+            denied_senders=self.permissions.denied_senders,
         )
 
     @property
@@ -165,7 +181,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             self.base_fee,
         )
         is_usual = self.permissions == USUAL_PERMISSIONS and not (
-            self.producer or self.spread_contracts
+            self.producer or self.spread_contracts or self.rules.least_base_fee
         )
         choices = (self.fork, self.contract_calls, self.contract_key, self.shuffle)
         return keccak(
@@ -179,7 +195,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
                     digest_of(self.well_known),
                     *sorted(self.everywhere),
                     *([b"development"] if self.development else ()),
-                    *([] if is_usual else [self.rules.encode()]),
+                    *([] if is_usual else [self.rules._replace(base_fee_doubling_s=0).encode()]),
                 ]
             )
         )
@@ -237,7 +253,7 @@ def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
     reason = ", ".join(changes) or "its chain id, fork, other rules or accounts differ"
     return InvalidInput(
         f"the genesis file isn't the one with which this chain began: {reason}. "
-        "Undo the change; only min_epoch_ms, heartbeat_ms, the history and archive may change there. "
-        "`quarkparsec change-rules` changes the fork, the limits, the coinbase, the permissions "
+        "Undo the change; only min_epoch_ms, heartbeat_ms, confirmations, the history and archive may change "
+        "there. `quarkparsec change-rules` changes the fork, the limits, the fees, the coinbase, the permissions "
         "and the producer of a running chain"
     )

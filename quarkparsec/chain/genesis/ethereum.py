@@ -1,4 +1,4 @@
-"""Translates the genesis files of geth, Besu and GoQuorum, and the state dumps of anvil and forge.
+"""Translates the genesis files of geth, Besu, GoQuorum and subnet-evm, and the state dumps of anvil and forge.
 
 All functions raise InvalidInput.
 """
@@ -11,6 +11,7 @@ from typing import Final
 
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.accounts import Entries
+from quarkparsec.chain.genesis.subnet import take_subnet
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
 from quarkparsec.chain.genesis.values import (
     Fields,
@@ -78,15 +79,12 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     _take_fork(config, draft)
     used = _USED_OF_CONFIG | _name_later_forks(config, draft)
     draft.take_timestamp(top, "timestamp")
-    draft.take_gas_limit(top.get("gaslimit", read_number, 0))
+    draft.take_gas_limit(top.get("gaslimit", read_number, 0) or _subnet_gas_limit(config, draft))
     if limit := config.get("contractsizelimit", read_number, 0):
         draft.take_code_size_limit(limit)
     elif not draft.as_before_0_4:
         used |= _take_quorum_code_size(config, draft)
-    is_free = config.get("zerobasefee", read_flag, False)
-    has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.members)
-    usual = _FIRST_BASE_FEE if has_fees else 0
-    _take_base_fee(0 if is_free else top.get("basefeepergas", read_number, usual), draft)
+    used |= _take_prices(top, config, draft)
     _take_coinbase(top, "coinbase", draft)
     draft.leave_out(
         name
@@ -195,6 +193,38 @@ def _steps(config: Fields, name: str) -> list[Fields]:
     """The objects of a list in which GoQuorum schedules changes."""
     listed: list[object] = config.get(name, read_list, [])
     return [Fields(each) for each in listed]
+
+
+def _subnet_gas_limit(config: Fields, draft: Translation) -> int:
+    if draft.as_before_0_7:
+        return 0
+    return in_lower_case(config.inner("feeconfig")).get("gaslimit", read_number, 0)
+
+
+def _take_prices(top: Fields, config: Fields, draft: Translation) -> set[str]:
+    """Take the base fee, its rules and the allow-lists. Returns the names of the members that are dealt with."""
+    has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.members)
+    wei = top.get("basefeepergas", read_number, _FIRST_BASE_FEE if has_fees else 0)
+    wei = 0 if config.get("zerobasefee", read_flag, False) else wei
+    if draft.as_before_0_7:
+        _take_base_fee(wei, draft)
+        return set()
+    for name in (
+        "min_base_fee",
+        "fixed_base_fee",
+    ):  # the template may be that of a running chain
+        draft.fields.pop(name, None)
+    used = take_subnet(config, draft)
+    if least := int(draft.fields.get("min_base_fee", "0"), 16):
+        wei = max(least, top.get("basefeepergas", read_number, 0))
+    _take_base_fee(wei, draft)
+    if wei and config.get("fixedbasefee", read_flag, False):
+        draft.take_price("fixed_base_fee", wei, "a fixed base fee")
+        draft.warn(
+            f"Besu fixes the base fee at its --min-gas-price, which the file doesn't say; here it is {wei:,} wei, "
+            "and `--fixed-base-fee` of `new-genesis` or `change-rules` sets another"
+        )
+    return {*used, "fixedbasefee"}
 
 
 def _take_base_fee(wei: int, draft: Translation) -> None:

@@ -16,15 +16,21 @@ FIELDS: Final[Mapping[str, str]] = {
         cluster's block is this times the shard count.""",
     "transaction_gas_limit": """The gas limit of one transaction. `"0x1000000"` is Ethereum's (EIP-7825), and the
         most under Osaka. With a larger one, a single transaction can hold up its shard for longer.""",
-    "base_fee": """Wei per gas in the first epoch. After that, it follows the fullest shard as in EIP-1559, but never
-        falls below 0.001 gwei. `"0x0"` makes gas free forever, so accounts without money can send transactions.""",
+    "base_fee": """Wei per gas in block 0. `"0x0"` makes gas free forever, so accounts without money can send
+        transactions.""",
+    "base_fee_doubling_s": """The seconds in which the base fee doubles while all shards are full, and halves while
+        all are idle. If it is 0 or left out, and on a development chain, the fee moves with every block, and follows
+        the fullest shard. Only a chain's first block reads it, and it isn't part of the hash.""",
+    "min_base_fee": "The lowest base fee, in wei per gas. If it is left out, that is 0.001 gwei.",
+    "fixed_base_fee": "The base fee of every block after block 0, in wei per gas. If it is left out, the fee moves.",
     "coinbase": """The account that receives the tips of every epoch: at its home, or wherever it lives if it is a
         contract.""",
     "min_epoch_ms": """The minimum time between the beginnings of two epochs. After a busy block, or while no client
         asks for a receipt, the next one collects transactions for up to 150 ms. After one with more than 750, for up
         to 250 ms, if blocks are less than half full and quickly made.""",
-    "heartbeat_ms": """How often an idle chain makes a block; 0 means never. After the last transaction, 12 blocks
-        come faster, one every 250 ms, for clients that wait for confirmations.""",
+    "heartbeat_ms": """How often an idle chain makes a block; 0 means never.""",
+    "confirmations": """How many blocks follow the last transaction, one every 250 ms, for clients that wait for
+        confirmations. They also come without a heartbeat. If it is left out, that is 12.""",
     "history_ms": """For how long the state of a past epoch can be read, at least. An idle chain makes fewer epochs,
         and keeps them for longer.""",
     "archive": """`true` keeps the state of all epochs, which takes more disk space. Otherwise older states are
@@ -36,13 +42,15 @@ FIELDS: Final[Mapping[str, str]] = {
         in one shard, which has to run them all.""",
     "shuffle": """The order of a shard's own transactions within a block. `"none"`: the highest tip first, and the
         earlier arrival if tips are equal; but once the calls of one contract have half a block's gas, those of others
-        go first. `"seeded"`: a random order.""",
+        go first. `"seeded"`: a random order; but in a crowded shard, those with the highest tips come
+        before the others.""",
     "extra_data": "Up to 32 bytes in block 0.",
     "code_size_limit": """Bytes of a new contract's code: from Ethereum's 24,576, which holds if this is left out, to
         122,880. Init code may have twice as many, within the 128 KiB of a transaction. A byte costs 200 gas, so
         Osaka's limit for a transaction allows about 75,000. Lua keeps the usual limit.""",
     "senders": "The addresses that may send transactions. If it is empty or left out, everybody may.",
     "deployers": "The addresses that may create contracts. If it is empty or left out, everybody may.",
+    "denied_senders": "The addresses that may send nothing, even if they are among `senders`. May be left out.",
     "producer": "The address whose key signs the blocks. If it is left out, nobody can follow the chain.",
     "owner": "The address whose key can appoint another producer. May be left out.",
     "alloc": """Recipient → `balance`, `nonce`, `code`, `storage` (slot → word), `spread` (for a contract) and

@@ -19,6 +19,7 @@ from quarkparsec.chain.genesis.accounts import (
     write_account,
 )
 from quarkparsec.chain.genesis.definition import (
+    USUAL_CONFIRMATIONS,
     ContractCalls,
     ContractKey,
     Genesis,
@@ -86,6 +87,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
         coinbase=file.get("coinbase", read_address),
         min_epoch_ms=file.get("min_epoch_ms", _read_count),
         heartbeat_ms=file.get("heartbeat_ms", _read_count),
+        confirmations=file.get("confirmations", _read_count, USUAL_CONFIRMATIONS),
         history_ms=file.get("history_ms", _read_count),
         archive=file.get("archive", read_flag),
         contract_calls=file.get("contract_calls", one_of(get_args(ContractCalls))),
@@ -100,11 +102,17 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
             file.get("code_size_limit", _read_count, USUAL_PERMISSIONS.code_size_limit),
             file.get("senders", _read_allowed, USUAL_PERMISSIONS.senders),
             file.get("deployers", _read_allowed, USUAL_PERMISSIONS.deployers),
+            denied_senders=file.get(
+                "denied_senders", _read_allowed, USUAL_PERMISSIONS.denied_senders
+            ),
         ),
         producer=file.get("producer", read_address, None),
         owner=file.get("owner", read_address, None),
         spread_contracts=file.get("spread_contracts", read_flag, False),
         start_block=file.get("start_block", _read_count, 0),
+        base_fee_doubling_s=file.get("base_fee_doubling_s", _read_count, 0),
+        min_base_fee=file.get("min_base_fee", _read_count, 0),
+        fixed_base_fee=file.get("fixed_base_fee", _read_count, 0),
         alloc=known or sum_up(read_alloc(file.inner("alloc"), track), track),
     )
     _check(genesis)
@@ -261,6 +269,10 @@ def _check(genesis: Genesis) -> None:
         ),
         (is_shard_count(genesis.shard_count), "shard_count must be a power of two"),
         (not genesis.rules.fault(), genesis.rules.fault()),
+        (
+            genesis.base_fee or not genesis.rules.least_base_fee,
+            "a base_fee of 0 makes gas free, so there can be no min_base_fee or fixed_base_fee",
+        ),
         (genesis.history_ms >= 1, "history_ms must be at least 1"),
         (len(genesis.extra_data) <= 32, "extra_data must have at most 32 bytes"),
         (genesis.supply < 1 << 256, "alloc holds more than 2^256 wei"),

@@ -52,11 +52,12 @@ def import_genesis(
     *,
     funded: Entries | None = None,
     as_before_0_4: bool = False,
+    as_before_0_7: bool = False,
 ) -> Imported:
     """Read a file of any format. What a foreign one doesn't say comes from the fields of `template`.
 
     `shards` replaces the number of shards. `funded` accounts are added to a state dump that lacks them.
-    `as_before_0_4` reads the file as older releases did. Raises InvalidInput.
+    `as_before_0_4` and `as_before_0_7` read the file as older releases did. Raises InvalidInput.
     """
     text, names = _opened(text)
     if "jsonrpc" in names:  # the whole answer to anvil_dumpState
@@ -65,7 +66,8 @@ def import_genesis(
         )
     if names & _OURS or not (names & _OF_OTHERS or any(map(_ADDRESS.fullmatch, names))):
         return _of_ours(text, shards)
-    file, draft = Fields(load_object(text)), Translation(template, as_before_0_4=as_before_0_4)
+    file = Fields(load_object(text))
+    draft = Translation(template, as_before_0_4=as_before_0_4, as_before_0_7=as_before_0_7)
     if "quarkchain" in names:
         source = "a configuration of pyquarkchain"
         quarkchain.translate_config(file, draft, read_file)

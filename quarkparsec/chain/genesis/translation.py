@@ -9,8 +9,14 @@ from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.chain.genesis.accounts import Entries, read_account, write_account
 from quarkparsec.chain.genesis.file import write_well_known
 from quarkparsec.chain.genesis.system_contracts import HISTORY, SYSTEM_CONTRACTS
-from quarkparsec.chain.genesis.values import Fields, named, number_of, read_address, read_data
-from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, TRANSACTION_GAS_MIN
+from quarkparsec.chain.genesis.values import (
+    Fields,
+    named,
+    number_of,
+    read_address,
+    read_data,
+)
+from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, PRICE_MAX, TRANSACTION_GAS_MIN
 from quarkparsec.codec.quantities import data
 from quarkparsec.limits import (
     CODE_BYTES_MAX,
@@ -32,14 +38,23 @@ _USUAL_GAS_LIMIT: Final = 30_000_000
 class Translation:
     """A genesis file in the making. It begins with the fields of a template, and takes what the other file says."""
 
-    def __init__(self, template: Mapping[str, Any], *, as_before_0_4: bool = False) -> None:
+    def __init__(
+        self,
+        template: Mapping[str, Any],
+        *,
+        as_before_0_4: bool = False,
+        as_before_0_7: bool = False,
+    ) -> None:
         self.as_before_0_4: Final = as_before_0_4
         """Whether to leave out what older releases didn't take, so that their chains keep their hashes."""
+        self.as_before_0_7: Final = as_before_0_4 or as_before_0_7
+        """Whether to leave out fixed and lowest base fees and allow-lists, for the same reason."""
         self.fields: Final[dict[str, Any]] = {**template, "extra_data": "0x"}
         self.taken: Final[list[str]] = []
         self.chosen: Final[list[str]] = []
         self.changed: Final[list[str]] = []
         self._left_out: Final[list[str]] = []
+        self._warnings: Final[list[str]] = []
 
     def take(self, name: str, value: object, words: str) -> None:
         """Set a field to what the other file says."""
@@ -54,6 +69,20 @@ class Translation:
     def leave_out(self, names: Iterable[str]) -> None:
         """Note fields that mean nothing here."""
         self._left_out.extend(map(named, names))
+
+    def warn(self, words: str) -> None:
+        """Note a permission or a price that the chain doesn't get. Each has a line of its own."""
+        self._warnings.append(f"Warning: {words}")
+
+    def take_price(self, name: str, wei: int, words: str) -> None:
+        """Take a lowest or a fixed base fee."""
+        if wei > PRICE_MAX:
+            self.warn(
+                f"{words} of {wei:,} wei is lowered to {PRICE_MAX:,}, the most that is possible"
+            )
+            wei = PRICE_MAX
+        if wei:
+            self.take(name, hex(wei), f"{words} of {wei:,} wei")
 
     def take_timestamp(self, fields: Fields, name: str) -> None:
         """Take the time of block 0 from a member of the other file."""
@@ -193,6 +222,7 @@ class Translation:
         return [
             f"Read {source}:",
             *(f"  {label:15}{'; '.join(notes)}" for label, notes in lines.items() if notes),
+            *self._warnings,
         ]
 
 

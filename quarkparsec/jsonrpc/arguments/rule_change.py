@@ -21,6 +21,10 @@ _VALUES: Final = (
     "producer",
     "owner",
     "spreadContracts",
+    "baseFeeDoublingSeconds",
+    "minBaseFee",
+    "fixedBaseFee",
+    "deniedSenders",
 )
 _MEMBERS: Final = (*_VALUES, "atBlock", "dryRun")
 
@@ -49,6 +53,10 @@ def parse_rule_change(value: object) -> WantedChange:
         optional(members, "producer", parse_recipient),
         optional(members, "owner", parse_recipient),
         optional(members, "spreadContracts", parse_bool),
+        base_fee_doubling_s=optional(members, "baseFeeDoublingSeconds", _parse_number),
+        min_base_fee=optional(members, "minBaseFee", _parse_number),
+        fixed_base_fee=optional(members, "fixedBaseFee", _parse_number),
+        denied_senders=optional(members, "deniedSenders", _parse_allowed),
     )
     if not change.values:
         raise InvalidInput(f"nothing to change: name at least one of {', '.join(_VALUES)}")
@@ -59,6 +67,13 @@ def _parse_positive(value: object) -> int:
     number = parse_count(value)
     if not 0 < number < 2**63:
         raise InvalidInput("expected a number between 1 and 2^63 - 1")
+    return number
+
+
+def _parse_number(value: object) -> int:
+    number = parse_count(value)
+    if not 0 <= number < 2**63:
+        raise InvalidInput("expected a number between 0 and 2^63 - 1")
     return number
 
 

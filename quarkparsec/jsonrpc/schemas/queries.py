@@ -61,6 +61,10 @@ _VALUES: Final = {
     "senders": list_of(RECIPIENT),
     "deployers": list_of(RECIPIENT),
     "spreadContracts": BOOLEAN,
+    "baseFeeDoublingSeconds": QUANTITY,
+    "minBaseFee": QUANTITY,
+    "fixedBaseFee": QUANTITY,
+    "deniedSenders": list_of(RECIPIENT),
 }
 
 _KEYS: Final = {"producer": RECIPIENT, "owner": RECIPIENT}

@@ -37,8 +37,16 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
         "producer": rules.producer and data(rules.producer),
         "owner": rules.owner and data(rules.owner),
         "spreadContracts": rules.spread_contracts,
+        "baseFeeDoublingSeconds": _number_view(rules.base_fee_doubling_s),
+        "minBaseFee": _number_view(rules.min_base_fee),
+        "fixedBaseFee": _number_view(rules.fixed_base_fee),
+        "deniedSenders": _allowed_view(rules.denied_senders),
     }
     return {name: value for name, value in view.items() if value is not None}
+
+
+def _number_view(number: int | None) -> str | None:
+    return None if number is None else quantity(number)
 
 
 def _allowed_view(allowed: AllowList | None) -> list[str] | None:

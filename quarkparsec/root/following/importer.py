@@ -29,7 +29,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import EpochPlan
-from quarkparsec.root.following.successor import check_successor, plan_of
+from quarkparsec.root.following.successor import check_successor, plan_of, stated_load
 from quarkparsec.root.membership import Membership
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
 from quarkparsec.root.store import block_batch, signature_batch
@@ -218,6 +218,7 @@ def result_fault(
         summaries,
         fees,
         demand=block.demand,
+        load=stated_load(block),
         splits=block.shard_count != parent.shard_count,
         roots=roots,
         upcoming=block.upcoming,

@@ -5,6 +5,9 @@ and gas from the summaries. So a block is checked by computing its header again 
 follows the equations of `quarkparsec.root.blocks`. A split is allowed only once all shards are swept. It doubles the
 summaries, which follow from those that the block would have had without it.
 
+Only the producer has seen which shards ran out of time. So a block's load must lie between what its gas and its
+demand allow.
+
 Up to the first block of a migrated chain, base fees and gas limits followed other rules. They are taken as they are,
 and the genesis file has the hash of that block.
 """
@@ -15,10 +18,12 @@ from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import ListRoots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
-from quarkparsec.chain.rules import check_change
+from quarkparsec.chain.load import record_of
+from quarkparsec.chain.rules import ChainRules, check_change
 from quarkparsec.chain.signed import appointer, is_appointed
 from quarkparsec.errors import InvalidInput, Rejected, ReportFinding
 from quarkparsec.root.blocks import (
+    block_load,
     check_split,
     check_summary,
     divide,
@@ -59,12 +64,36 @@ def check_successor(
     elif block.hash != genesis.migration.first_hash:
         report("the block of the migration isn't the one that the genesis file names")
     roots = ListRoots(block.header.transactions_root, block.header.receipts_root)
+    money, load = (block.fees_pending, block.supply), stated_load(block)
     wanted = root_header(
-        parent, plan, block.summaries, block.fees_pending, block.supply, roots, block.upcoming
+        parent, plan, block.summaries, *money, roots, block.upcoming, block.demand, load
     )
     for reason in differences(block.header, wanted):
         report(reason)
     _check_money(block, parent, genesis, report)
+    _check_load(block, parent, plan, report)
+
+
+def stated_load(block: RootBlock) -> int | None:
+    """The load that a block's header states; None if it states none."""
+    record = record_of(block.header)
+    return None if record is None else record.load
+
+
+def _check_load(
+    block: RootBlock,
+    parent: RootBlock,
+    plan: EpochPlan,
+    report: ReportFinding,
+) -> None:
+    if (load := stated_load(block)) is None:
+        return
+    least = block_load(parent, plan, block.summaries, {})
+    most = block_load(
+        parent, plan, block.summaries, dict.fromkeys(plan.participants, block.demand)
+    )
+    if not least <= load <= most:
+        report(f"the block states a load of {load}, but its shards allow {least} to {most}")
 
 
 def _check_halves(
@@ -79,7 +108,7 @@ def plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
     """What the master must have decided when it opened the epoch."""
     epoch_round = Round(Epoch(parent.number + 1), 0, 0)
     plan = plan_epoch(parent, epoch_round, block.participants, {}, block.header.timestamp * 1_000)
-    return plan._replace(rules=block.rules)
+    return plan.under(block.rules, parent)
 
 
 def _check_rules(
@@ -88,6 +117,8 @@ def _check_rules(
     rules = block.rules
     is_first_true = not parent.is_true and (rules or genesis.producer) is not None
     due = genesis.rules.made_true(block.number) if is_first_true else parent.next_rules
+    if due and rules and is_first_true:  # the hash of the genesis file doesn't cover it
+        due = due._replace(base_fee_doubling_s=rules.base_fee_doubling_s)
     if due and rules and rules.producer and is_appointed(block):
         if due.owner is None or appointer(genesis, rules, parent.hash) != due.owner:
             report("the owner hasn't appointed the block's producer")
@@ -99,8 +130,11 @@ def _check_rules(
     is_chosen = genesis.development and block.begins_rules
     if rules != due and not is_chosen:
         report("the block's rules aren't those that the blocks before it have recorded")
-    if rules is None:
-        return
+    if rules is not None:
+        _check_upcoming(block, rules, report)
+
+
+def _check_upcoming(block: RootBlock, rules: ChainRules, report: ReportFinding) -> None:
     last = block.number
     for change in block.upcoming:
         if change.block <= last:

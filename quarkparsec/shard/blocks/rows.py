@@ -143,14 +143,10 @@ def header_row(stored: StoredHeader) -> bytes:
         + rlp.encode_bytes(stored.sweep)
         + (
             rlp.encode_scalar(stored.rules.since)
-            if stored.rules and _has_lists(stored.rules)
+            if stored.rules and stored.rules.has_lists
             else encode_rules(stored.rules)
         )
     )
-
-
-def _has_lists(rules: ChainRules) -> bool:
-    return bool(rules.senders or rules.deployers)
 
 
 def _read_rules(item: rlp.Item, reader: Reader | None) -> ChainRules:
@@ -269,7 +265,7 @@ def body_batch(
     epoch = Epoch(header.number)
     stored = StoredHeader(header, block.legs, block.fees, len(entries), block.sweep, block.rules)
     batch: WriteBatch = {epoch_key(HEADER, epoch): header_row(stored), **mark_for(block.rules)}
-    if block.rules is not None and _has_lists(block.rules):
+    if block.rules is not None and block.rules.has_lists:
         batch[epoch_key(LISTS, block.rules.since)] = block.rules.encode()
     if not entries:
         return batch

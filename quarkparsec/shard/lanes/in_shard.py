@@ -89,10 +89,11 @@ def run_in_shard(
     time: BlockTime,
     hints: Hints,
     seed: Hash32 | None = None,
+    ahead: int = 0,
 ) -> None:
     """Order and execute the candidates, and write the results into the draft.
 
-    `seed`: shuffles the candidates; None keeps their order.
+    `seed`: shuffles the candidates; None keeps their order. The first `ahead` of them stay before the others.
     """
     context = draft.context
     # A run on stale copies may go astray, and no transaction must wait for an absent shard because of that.
@@ -105,7 +106,7 @@ def run_in_shard(
         Timeline(IN_JOURNAL, (lane_router.shard_id,), BLOCK_CANDIDATES_MAX),
     )
     engines.step(TransactionRequest(tuple(candidates)))
-    engines.step(SealOrder(seed))
+    engines.step(SealOrder(seed, ahead))
 
 
 class Taker:

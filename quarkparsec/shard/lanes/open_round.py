@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import cached_property
+from itertools import accumulate
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fees import TRANSACTION_GAS
@@ -36,9 +37,15 @@ EARLY_MESSAGES_MAX: Final = 4_096
 class CandidateOrder:
     """The candidates of lane 1, and their order."""
 
-    def __init__(self, candidates: Sequence[Pooled], seed: Hash32 | None) -> None:
+    def __init__(
+        self, candidates: Sequence[Pooled], seed: Hash32 | None, gas_ahead: int = 0
+    ) -> None:
+        """`gas_ahead`: the gas of the first candidates, which a shuffle keeps before the others."""
         self.candidates: Final = candidates
         self.seed: Final = seed
+        gas = accumulate(each.transaction.gas_limit for each in candidates)
+        self.ahead: Final = sum(total <= gas_ahead for total in gas) if gas_ahead else 0
+        """The number of candidates that stay ahead."""
 
     def number(self, transaction_hash: Hash32) -> int | None:
         """A candidate's first number; None if the transaction isn't a candidate."""
@@ -47,7 +54,7 @@ class CandidateOrder:
     @cached_property
     def _numbers(self) -> Mapping[Hash32, int]:
         """Computed on demand, because few rounds need it."""
-        ordered = order_of(self.candidates, self.seed)
+        ordered = order_of(self.candidates, self.seed, self.ahead)
         return {candidate.hash: number for number, candidate in enumerate(ordered)}
 
 
@@ -92,8 +99,13 @@ def begin_round(
     state: ShardState,
     pool: Pool,
     hints: Hints,
+    *,
+    is_crowded: bool = False,
 ) -> OpenRound:
-    """Begin the round of the master's `Open`, with the current state and pool."""
+    """Begin the round of the master's `Open`, with the current state and pool.
+
+    `is_crowded`: whether a shuffle keeps the highest tips ahead, so that they get in.
+    """
     context = opening.context
     # The block's gas can't pay for more transactions than this.
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
@@ -105,7 +117,7 @@ def begin_round(
         opening,
         draft,
         LaneRouter(state.shard_id, event.shard_count, frozenset(event.present)),
-        CandidateOrder(candidates, opening.order_seed),
+        CandidateOrder(candidates, opening.order_seed, context.gas_limit * is_crowded),
         event.tickets,
         BlockTime(takes_heavy=event.takes_heavy),
         hints,

@@ -57,6 +57,7 @@ def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> Non
             time,
             open_round.hints,
             order.seed,
+            order.ahead,
         )
 
 

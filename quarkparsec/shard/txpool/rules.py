@@ -49,6 +49,8 @@ class AdmissionRules(NamedTuple):
     read them."""
     spread_contracts: bool = False
     has_free_gas: bool = False
+    least_base_fee: int = 0
+    """The fixed or the lowest base fee, if the rules have one. No block could take a lower fee cap."""
 
 
 def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRules:
@@ -64,6 +66,7 @@ def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRule
         named is not None,
         rules.spread_contracts,
         not genesis.base_fee,
+        rules.least_base_fee,
     )
 
 
@@ -95,6 +98,11 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
     if transaction.chain_id != rules.chain_id:
         _check_other_id(transaction, rules)
     check_permitted(transaction, rules.permissions)
+    if transaction.max_fee_per_gas < rules.least_base_fee:
+        raise Rejected(
+            f"transaction underpriced: maxFeePerGas {transaction.max_fee_per_gas} is below "
+            f"this chain's lowest base fee, {rules.least_base_fee}"
+        )
     if transaction.access_list or transaction.to == SPREAD_ADDRESS:
         _check_spreading(transaction, rules)
     if transaction.type == SET_CODE and not FEATURES[rules.fork].has_delegations:

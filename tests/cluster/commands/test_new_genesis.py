@@ -170,3 +170,55 @@ def test_a_deployer_that_may_not_send_is_noted(tmp_path, senders, is_noted):
     lists = "--allow-sender", senders, "--allow-deployer", CHECKED
     code, said, _ = run(tmp_path, "--chain-id", "5", "--free-gas", *lists)
     assert (code, f"{CHECKED} may deploy, but not send" in said) == (0, is_noted)
+
+
+FUNDED = "--chain-id", "7", "--fund", f"{RICH}=5"
+
+
+def test_a_new_chain_has_steady_fees_and_ethereums_pace_and_says_so(tmp_path):
+    _, said, genesis = run(tmp_path, *FUNDED)
+    assert (genesis.base_fee_doubling_s, 0 < genesis.heartbeat_ms <= 12_000) == (72, True)
+    for words in (
+        "at least 0.001 gwei; it doubles in 72 s",
+        "every 250 ms (min_epoch_ms), 12 quick ones",
+        "and then every 10 s",
+        "Order within a block: random",
+        "the state of the last 24 h",
+    ):
+        assert words in said
+
+
+def test_a_base_file_of_an_earlier_release_gets_steady_fees(tmp_path):
+    (tmp_path / "base.json").write_bytes(text())
+    assert run(tmp_path, "--base", str(tmp_path / "base.json"))[2].base_fee_doubling_s == 72
+
+
+def test_prices_and_denied_senders_become_rules(tmp_path):
+    flags = (
+        "--min-base-fee",
+        "0.5gwei",
+        "--fixed-base-fee",
+        "25000000000",
+        "--deny-sender",
+        CHECKED,
+    )
+    _, said, genesis = run(tmp_path, *FUNDED, *flags)
+    rules = genesis.rules
+    assert (rules.min_base_fee, rules.fixed_base_fee) == (5 * 10**8, 25 * 10**9)
+    assert rules.denied_senders == {bytes.fromhex(CHECKED[2:])}
+    assert "fixed at 25 gwei" in said
+
+
+@pytest.mark.parametrize(
+    ("flags", "words"),
+    [
+        (("--min-base-fee", "0.5"), "not a price such as 25gwei"),
+        (("--min-base-fee", "1ether"), "not a price such as 25gwei"),
+        (("--fixed-base-fee", "1gwei", "--free-gas"), "--free-gas leaves no room"),
+        (("--fixed-base-fee", "1", "--min-base-fee", "2"), "must not be below"),
+        (("--deny-sender", "everybody"), "can't be denied"),
+    ],
+)
+def test_rules_that_no_chain_can_have_are_refused(tmp_path, flags, words):
+    status, said, genesis = run(tmp_path, *FUNDED, *flags)
+    assert (status, words in said, genesis) == (2, True, False), said

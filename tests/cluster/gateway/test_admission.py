@@ -115,7 +115,10 @@ def test_while_batches_pause_a_single_transaction_gets_in_and_its_block_ends_the
     raws = [transfer(ALICE, BOB, nonce) for nonce in range(5)]
 
     async def scene() -> None:
-        async with running(make_identity(tmp_path, heartbeat_ms=0)) as (_, admission):
+        async with running(make_identity(tmp_path, heartbeat_ms=0, confirmations=0)) as (
+            _,
+            admission,
+        ):
             await admission.submit([b"\x00"] * 10)  # refused ones cause no pause
             await admission.submit(raws[1:3])  # they wait for nonce 0, so no block is made
             paused = asyncio.create_task(admission.submit(raws[3:]))
@@ -131,7 +134,10 @@ def test_batches_never_pause_on_a_development_chain(tmp_path: Path) -> None:
     raws = [transfer(ALICE, BOB, nonce) for nonce in range(1, 5)]
 
     async def scene() -> None:
-        async with running(make_identity(tmp_path, heartbeat_ms=0)) as (router, _):
+        async with running(make_identity(tmp_path, heartbeat_ms=0, confirmations=0)) as (
+            router,
+            _,
+        ):
             with closing(Admission(router, development=True)) as admission:
                 verdicts = await admission.submit(raws[:2]) + await admission.submit(raws[2:])
             assert not any(isinstance(each, Exception) for each in verdicts)

@@ -81,7 +81,7 @@ def with_still_chain(
     """Run a scene at block 0. The gateway is told its role, and a follower's blocks come from the scene."""
 
     async def run() -> None:
-        identity = make_identity(folder, heartbeat_ms=0)
+        identity = make_identity(folder, heartbeat_ms=0, confirmations=0)
         async with running(identity) as (router, admission), asyncio.timeout(PATIENCE_S):
             # Before the master's first lease, `refresh` returns without waiting.
             await until(lambda: router.root._lease.gateways > 0)

@@ -107,7 +107,7 @@ async def compare(node: ClusterNode, plain: ClusterNode) -> None:
 
 def test_cached_and_fresh_reads_agree_after_every_block(tmp_path: Path) -> None:
     async def scene() -> None:
-        identity = make_identity(tmp_path, CONTRACTS, heartbeat_ms=0)
+        identity = make_identity(tmp_path, CONTRACTS, heartbeat_ms=0, confirmations=0)
         async with running(identity) as (router, admission):
             node = ClusterNode(identity, router, admission, "0")
             for nonce in range(2):
@@ -122,7 +122,7 @@ def test_cached_and_fresh_reads_agree_after_every_block(tmp_path: Path) -> None:
 def test_only_a_contract_away_from_home_needs_the_directory(tmp_path: Path) -> None:
     async def scene() -> None:
         rich = contract(assemble("STOP")) | {"balance": "0x7"}
-        identity = make_identity(tmp_path, {PLACED: rich}, heartbeat_ms=0)
+        identity = make_identity(tmp_path, {PLACED: rich}, heartbeat_ms=0, confirmations=0)
         async with running(identity) as (router, admission):
             nobody = Recipient(b"\x55" * 20)
             asked = [PLACED, nobody, *USERS]
@@ -142,7 +142,9 @@ def play(tmp_path: Path, program: str, scene) -> None:
     """Play a scene with a node, its router and its admission. PLACED has the program."""
 
     async def on_stage() -> None:
-        identity = make_identity(tmp_path, {PLACED: contract(assemble(program))}, heartbeat_ms=0)
+        identity = make_identity(
+            tmp_path, {PLACED: contract(assemble(program))}, heartbeat_ms=0, confirmations=0
+        )
         async with running(identity) as (router, admission):
             await scene(ClusterNode(identity, router, admission, "0"), router, admission)
 

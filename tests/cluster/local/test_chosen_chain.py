@@ -73,3 +73,14 @@ def test_a_file_opens_the_chain_that_release_0_3_0_has_made_of_it(tmp_path, file
     assert (held.hash.hex()[:16], held.start_block) == (old_hash, 0)
     with pytest.raises(InvalidInput, match="holds another chain"):
         continue_chain(stored, held, saved(tmp_path, dump(503)), None, untracked)
+
+
+@pytest.mark.parametrize("as_before_0_7", [False, True])
+def test_the_file_of_a_subnet_opens_the_chain_that_any_release_made_of_it(tmp_path, as_before_0_7):
+    lists = {"txAllowListConfig": {"adminAddresses": [OPERATOR]}, "feeConfig": {"minBaseFee": 7}}
+    path = saved(tmp_path, QUORUM | {"config": QUORUM["config"] | lists})
+    text = import_file(path, as_before_0_7=as_before_0_7).text
+    held = parse_genesis(text)
+    save_genesis(tmp_path / "genesis.json", text, held)
+    assert held.min_base_fee == (0 if as_before_0_7 else 7)
+    assert continue_chain(tmp_path / "genesis.json", held, path, None, untracked) == (None, [])

@@ -10,7 +10,6 @@ import pytest
 from cluster.metrics.exposition import expose
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Between, State, WritingRootBlock
-from quarkparsec.types import Demand
 from tests.cluster.metrics.queries import Scrape
 
 WRITING = WritingRootBlock(Mock(participants=(0,)), 1)
@@ -22,7 +21,7 @@ def lane(number: int, attempt: int = 0) -> State:
 
 
 def seal(attempt: int = 0) -> State:
-    return AwaitingSeals(Mock(round=attempt), {}, Demand.MET, {}, {}, {}, {})
+    return AwaitingSeals(Mock(round=attempt), {}, {}, {}, {}, {}, {})
 
 
 def after(*states: State | None) -> Scrape:

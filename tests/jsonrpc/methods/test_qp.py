@@ -182,6 +182,10 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
         "senders": [],
         "deployers": [],
         "spreadContracts": False,
+        "baseFeeDoublingSeconds": "0x0",
+        "minBaseFee": "0x0",
+        "fixedBaseFee": "0x0",
+        "deniedSenders": [],
         "upcoming": [],
     }
     assert door.request("qp_getRules", "0x2") == old

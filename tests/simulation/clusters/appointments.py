@@ -41,7 +41,10 @@ class Appointments(Stage):
     has_liar = False
 
     def __init__(self, seed):
-        super().__init__(replace(honest().genesis, heartbeat_ms=HEARTBEAT_MS, archive=True), seed)
+        super().__init__(
+            replace(honest().genesis, heartbeat_ms=HEARTBEAT_MS, confirmations=12, archive=True),
+            seed,
+        )
         self._heirs = ["B", "C"] if seed % 2 else ["B"]
         self._made = {}
         """The first block of each appointment."""

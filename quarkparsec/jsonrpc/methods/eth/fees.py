@@ -15,8 +15,10 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_count
 from quarkparsec.jsonrpc.fees import (
     BLOB_BASE_FEE,
     SUGGESTION_BLOCKS,
+    SUGGESTION_BLOCKS_MAX,
     block_rewards,
     fee_history_view,
+    hides_a_crowd,
     suggested_tip,
 )
 from quarkparsec.jsonrpc.limits import FEE_HISTORY_BLOCKS_MAX, FEE_HISTORY_REWARD_BLOCKS_MAX
@@ -51,7 +53,7 @@ async def blob_base_fee(_node: Node) -> str:
 async def fee_history(
     node: Node, count: int, newest: Height, percentiles: tuple[float, ...]
 ) -> dict[str, Any]:
-    """The base fees, gas usage and priority fees of the blocks up to the newest one."""
+    """The base fees, loads and priority fees of the blocks up to the newest one."""
     head = node.head().header.number
     last = head if isinstance(newest, Tag) else newest
     if last > head:
@@ -81,8 +83,14 @@ async def _history(
 
 async def _tip(node: Node) -> Wei:
     head = node.head().header.number
-    first = max(min(node.first_kept, head), head + 1 - SUGGESTION_BLOCKS)
-    return suggested_tip(await node.root_blocks(list(map(Epoch, range(first, head + 1)))))
+    oldest = max(min(node.first_kept, head), head + 1 - SUGGESTION_BLOCKS_MAX)
+    blocks: Sequence[RootBlock] = ()
+    for last in range(head, oldest - 1, -SUGGESTION_BLOCKS):
+        first = max(oldest, last + 1 - SUGGESTION_BLOCKS)
+        blocks = await node.root_blocks(list(map(Epoch, range(first, last + 1))))
+        if not hides_a_crowd(blocks):
+            break
+    return suggested_tip(blocks, (await node.next_plan()).timestamp)
 
 
 async def _rewards(

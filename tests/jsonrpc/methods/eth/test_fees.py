@@ -20,11 +20,13 @@ def test_an_idle_cluster_suggests_next_to_nothing(door: Door) -> None:
     assert door.request("eth_blobBaseFee") == "0x1"
 
 
-def test_a_crowded_cluster_suggests_what_others_paid(door: Door, cluster: MemoryCluster) -> None:
+def test_a_crowded_cluster_suggests_more_than_others_paid(
+    door: Door, cluster: MemoryCluster
+) -> None:
     for nonce in range(6, 10):
         raw = sign(nonce=nonce, maxPriorityFeePerGas=3 * GWEI, maxFeePerGas=100 * GWEI)
         cluster.seal({shard: [Did(raw, SHARD_GAS_LIMIT)] for shard in range(4)})
-    assert int(door.request("eth_maxPriorityFeePerGas"), 16) == 3 * GWEI
+    assert int(door.request("eth_maxPriorityFeePerGas"), 16) == 3 * GWEI + 1
 
 
 def test_the_base_fee_is_the_one_that_the_next_block_will_have(

@@ -1,0 +1,115 @@
+"""The load of the whole cluster, and how it moves a base fee that follows time.
+
+A block's *load* is the share of the cluster's gas limit that it has used. A shard that ran out of time counts as
+full, however little gas it used, and one that had to put heavy transactions off as at least half full. So one busy
+shard among four is a load of a quarter. Blocks come as fast as the hosts allow, and only fill up when those fall
+behind, so no rule has to guess how much gas a second the hosts can do.
+
+The load of a second is the highest of the blocks with its timestamp, and it lasts until the next timestamp. Over that
+time, the base fee is multiplied by 2^((2 · load − 1) · seconds / doubling time). As on Arbitrum and Avalanche
+(ACP-176), the number of blocks doesn't matter, and a second without load undoes one with full load.
+
+After more than 12 s without a block, the chain may have been idle or stopped, or its clock may have jumped. So the
+load of such a *pause* is the lower of those before and after it, and raises the fee for only 12 s.
+
+Every root header records all this in its extra data, so the next base fee follows from that header alone.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Mapping
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.header import Header
+from quarkparsec.types import Demand, ShardId, Wei
+
+FULL: Final = 1_000_000
+"""The load of a cluster whose shards are all full."""
+
+RISE_S_MAX: Final = 12
+"""The most time for which one block raises the base fee: that of one block of Ethereum."""
+
+_SECONDS_MAX: Final = 2**32 - 1
+"""The longest pause that a header can record."""
+
+_RECORD: Final = struct.Struct(">BIIII")
+
+_ONE: Final = 10**18
+_LN_2: Final = 693_147_180_559_945_309
+"""Powers are computed in integers, so that all hosts get the same digits."""
+
+
+class LoadRecord(NamedTuple):
+    """The extra data of a root header whose base fee follows time."""
+
+    demand: int = Demand.MET
+    """The block's `Demand`, which its hash wouldn't cover otherwise."""
+    load: int = 0
+    """The block's own load, up to FULL."""
+    peak: int = 0
+    """The highest load of the blocks with this timestamp, up to this one."""
+    past: int = 0
+    """The load of the time since the parent; 0 if none has passed."""
+    seconds: int = 0
+    """The time since the parent."""
+
+    def encode(self) -> bytes:
+        """A byte, and four numbers of four bytes."""
+        return _RECORD.pack(*self)
+
+    def followed_by(self, seconds: int, load: int, demand: Demand) -> LoadRecord:
+        """The record of the next block, which comes so much later."""
+        if seconds <= 0:
+            return LoadRecord(demand, load, max(load, self.peak))
+        past = self.peak if seconds <= RISE_S_MAX else min(load, self.peak)
+        return LoadRecord(demand, load, load, past, min(seconds, _SECONDS_MAX))
+
+    def move(self, base_fee: Wei, doubling_s: int) -> Wei:
+        """The base fee after the time that this record covers."""
+        excess = 2 * min(self.past, FULL) - FULL
+        seconds = min(self.seconds, RISE_S_MAX) if excess > 0 else self.seconds
+        doublings, rest = divmod(abs(excess) * seconds, FULL * doubling_s)
+        factor = _exponential(rest * _LN_2 // (FULL * doubling_s))
+        if excess > 0 and seconds:
+            return Wei(max(base_fee + 1, (base_fee << doublings) * factor // _ONE))
+        return Wei(base_fee * _ONE // factor >> doublings)
+
+
+def record_of(header: Header) -> LoadRecord | None:
+    """What a root header records; None if its base fee doesn't follow time."""
+    if not header.number or len(header.extra_data) != _RECORD.size:
+        return None
+    return LoadRecord._make(_RECORD.unpack(header.extra_data))
+
+
+def record_after(parent: Header, timestamp: int, load: int, demand: Demand) -> LoadRecord:
+    """The record of the block after `parent`. The first one covers no time."""
+    before = record_of(parent)
+    if before is None:
+        return LoadRecord().followed_by(0, load, demand)
+    return before.followed_by(timestamp - parent.timestamp, load, demand)
+
+
+def load_of(
+    headers: Mapping[ShardId, Header], demands: Mapping[ShardId, Demand], gas_limit: int
+) -> int:
+    """The load of a block with these participants. `gas_limit` is the cluster's."""
+    gas = 0
+    for shard_id, header in headers.items():
+        halves = _HALVES[demands.get(shard_id, Demand.MET)]
+        gas += max(header.gas_used, header.gas_limit * halves // 2)
+    return min(FULL, gas * FULL // max(1, gas_limit))
+
+
+_HALVES: Final = {Demand.MET: 0, Demand.PUT_OFF: 1, Demand.UNMET: 2}
+"""How full a shard counts at least."""
+
+
+def _exponential(power: int) -> int:
+    """e to a power below 1, by its Taylor series. Both are in units of _ONE."""
+    total, term, index = 0, _ONE, 0
+    while term:
+        total, index = total + term, index + 1
+        term = term * power // (_ONE * index)
+    return total

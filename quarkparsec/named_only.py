@@ -1,0 +1,54 @@
+"""Fields of a named tuple that have a name but no position, as the later ones of `os.stat_result`.
+
+Programs unpack the tuples that the manual promises, so these can't get longer.
+"""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar, Self
+
+
+class NamedOnly:
+    """The first base of a class whose second base is a named tuple.
+
+    The class lists its further fields in `named_only`, and has their defaults as attributes. They can be given by
+    keyword and replaced, and they count in comparisons.
+    """
+
+    named_only: ClassVar[tuple[str, ...]]
+
+    def __new__(cls, *values: Any, **by_name: Any) -> Self:
+        further = {name: by_name.pop(name) for name in cls.named_only if name in by_name}
+        made = super().__new__(cls, *values, **by_name)
+        vars(made).update(
+            {name: one for name, one in further.items() if one != getattr(cls, name)}
+        )
+        return made
+
+    def __init__(self, *values: Any, **by_name: Any) -> None:
+        """Tells type checkers of the further keywords."""
+
+    def _asdict(self) -> dict[str, Any]:
+        names = (*self._fields, *self.named_only)  # type: ignore[attr-defined]
+        return {name: getattr(self, name) for name in names}
+
+    def _replace(self, **by_name: Any) -> Self:
+        return type(self)(**self._asdict() | by_name)
+
+    __replace__ = _replace
+
+    def __setattr__(self, name: str, value: object) -> None:
+        raise AttributeError(f"{name} of a tuple can't be set")
+
+    def __eq__(self, other: object) -> bool:
+        return super().__eq__(other) is True and vars(self) == getattr(other, "__dict__", {})
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return super().__hash__()
+
+    def __repr__(self) -> str:
+        values = ", ".join(f"{name}={one!r}" for name, one in self._asdict().items())
+        return f"{type(self).__name__}({values})"
