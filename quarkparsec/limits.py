@@ -200,6 +200,12 @@ LOAD_BLOCKS: Final = 256
 LOG_PAGE_BYTES: Final = 2**20
 """A shard sends this much of them at once: 10,000 small logs, or so little data that nothing else has to wait."""
 
+SEARCH_PAGE_MS: Final = 500
+"""A shard ends a page of a search after the block in which this time is over, even if it has found nothing."""
+
+INDEX_LOOK_MS: Final = 1_000
+"""How often the index looks for new blocks."""
+
 # --- calls and traces
 
 CALL_OUTPUT_BYTES_MAX: Final = 2**20

@@ -17,7 +17,7 @@ import msgspec
 from quarkparsec.durations import duration_text, parse_duration_ms
 from quarkparsec.errors import InvalidInput
 
-Written = int | float | str
+Written = bool | int | float | str
 """A value as a flag or cluster.json has it."""
 
 GAS_UNLIMITED: Final = 10**12
@@ -76,6 +76,12 @@ def _read_ether(text: str) -> float:
     return float(text)
 
 
+def _read_switch(text: str) -> bool:
+    if text.lower() not in ("true", "false"):
+        raise InvalidInput("expected true or false")
+    return text.lower() == "true"
+
+
 class Unit(NamedTuple):
     """How the values of a limit are written."""
 
@@ -89,6 +95,9 @@ NUMBER: Final = Unit("NUMBER", _read_count, int)
 TIME: Final = Unit("TIME", _read_time_ms, duration_text)
 SIZE: Final = Unit("SIZE", _read_bytes, _bytes_text)
 ETHER: Final = Unit("ETHER", _read_ether, lambda ether: ether if ether % 1 else int(ether))
+
+SWITCH: Final = Unit("[=false]", _read_switch, lambda is_on: "true" if is_on else "false")
+"""A flag without a value means true."""
 
 
 class Limit(NamedTuple):
@@ -237,6 +246,15 @@ class Limits(msgspec.Struct, frozen=True):
             _COUNT_MAX,
         ),
     ] = 10
+    is_index_disabled: Annotated[
+        bool,
+        Limit(
+            "history.logs.disable",
+            SWITCH,
+            "Keep no index of logs and accounts, and delete the one that there is. Searches then scan their range.",
+            True,
+        ),
+    ] = False
 
     @property
     def call_wait_ms(self) -> int:

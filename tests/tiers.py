@@ -94,6 +94,7 @@ COMPUTING = (
     "tests/conformance/test_trie_tests.py",
     "tests/crypto",
     "tests/gateway",
+    "tests/index",
     "tests/moving",
     "tests/ordering",
     "tests/replication",

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from typing import Final
 
 from cluster.development.disks import FolderDisks, MemoryDisks
+from cluster.development.indexing import DevIndexing
 from cluster.development.placing import Placing
 from cluster.development.status import Status
 from cluster.driver import now_ms
@@ -111,10 +112,16 @@ class ChainService:
         self._journal: Final = (
             self._open_journal(identity) if isinstance(disks, FolderDisks) else None
         )
+        self._indexing: Final = DevIndexing(
+            databases,
+            lambda query: self.answer("", query),
+            is_enabled=not identity.config.limits_in_force.is_index_disabled,
+        )
         self._keep_time()
 
     def close(self) -> None:
         """Stop mining, and make everything durable unless the chain has failed."""
+        self._indexing.close()
         if self._timer is not None:
             self._timer.cancel()
         if self._journal is not None:

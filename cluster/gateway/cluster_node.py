@@ -32,7 +32,6 @@ from cluster.gateway.workbench import Workbench
 from cluster.identity import Identity
 from cluster.limits import LARGE_PIECE_BYTES, LARGE_VIEW_ITEMS
 from quarkparsec.chain.block import BodyEntry, RootBlock
-from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.errors import (
@@ -46,7 +45,6 @@ from quarkparsec.jsonrpc.next_block import rules_after
 from quarkparsec.jsonrpc.node import (
     ClusterView,
     Made,
-    MinedLog,
     NewArrivals,
     ShardLoad,
     ShardStatus,
@@ -55,10 +53,9 @@ from quarkparsec.jsonrpc.node import (
 )
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.pubsub.lost_arrivals import with_lost_arrivals
-from quarkparsec.jsonrpc.quotas import LogResults
 from quarkparsec.limits import LOAD_BLOCKS
 from quarkparsec.queries.accounts import ReadPendingNonce
-from quarkparsec.queries.blocks import BlockId, MinedTransaction, ReadSize
+from quarkparsec.queries.blocks import MinedTransaction, ReadSize
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import read_response
 from quarkparsec.root.blocks import swept_percent
@@ -129,6 +126,7 @@ class ClusterNode:
         self.traces, self.trace_call = traces.of_block, traces.of_call
         self._reverts: Final = RevertData(traces)
         self.revert_data = self._reverts.find
+        self.chosen_traces = traces.of_chosen
         self.storage_words = RemoteStorage(router).words
 
     def close(self) -> None:
@@ -306,14 +304,13 @@ class ClusterNode:
         )
         return await with_lost_arrivals(self, head, after, dict(zip(slaves, answers, strict=True)))
 
-    async def logs(
-        self, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults
-    ) -> Sequence[MinedLog]:
-        shards = range(self.head().shard_count)
-        parts = await asyncio.gather(
-            *(self._shard_logs(ShardId(shard), wanted, first, last, results) for shard in shards)
-        )
-        return [log for part in parts for log in part]
+    async def search(
+        self, searches: Sequence[queries.SearchQuery], kind: type[Made]
+    ) -> Sequence[Made]:
+        return await asyncio.gather(*(self._router.search(each, kind) for each in searches))
+
+    def clock_ms(self) -> int:
+        return now_ms()
 
     # --- operators
 
@@ -437,28 +434,3 @@ class ClusterNode:
         return await self._workbench.do(
             lambda: MinedTransaction.of(found), is_large=len(found.receipt) > LARGE_PIECE_BYTES
         )
-
-    async def _shard_logs(
-        self, shard_id: ShardId, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults
-    ) -> list[MinedLog]:
-        recipients = list[bytes](sorted(wanted.recipients))
-        topics = [list[bytes](sorted(choices or ())) for choices in wanted.topics]
-        found: list[MinedLog] = []
-        place: tuple[int, int] | None = (first, 0)
-        while place is not None:
-            query = queries.ReadLogs(shard_id, *place, last, recipients, topics)
-            page = await self._router.find_logs(query)
-            results.add(len(page.logs), page.size_bytes)
-            found += [_mined_log(shard_id, one) for one in page.logs]
-            place = page.next
-        return found
-
-
-def _mined_log(shard_id: ShardId, found: queries.LogRow) -> MinedLog:
-    return MinedLog(
-        BlockId(shard_id, Epoch(found.epoch)),
-        found.transaction_index,
-        found.log_index,
-        Hash32(found.transaction_hash),
-        Log(Recipient(found.recipient), tuple(map(Hash32, found.topics)), found.data),
-    )

@@ -41,7 +41,7 @@ from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.queries import LogsResponse, QueryRequest, ReadLogs, Response, Submission
+from quarkparsec.wire.queries import QueryRequest, Response, SearchQuery, Submission
 from quarkparsec.wire.root_queries import Locate, Located, Location, RemovedLogs
 
 Outcome = TypeVar("Outcome")
@@ -144,13 +144,10 @@ class Router:
 
         return await self.settled(attempt)
 
-    async def find_logs(self, query: ReadLogs) -> LogsResponse:
-        """Search one shard for logs. Raises Unavailable."""
-
-        async def attempt() -> LogsResponse:
-            return await self.slaves.request_replica(ShardId(query.shard_id), query, LogsResponse)
-
-        return await self.settled(attempt)
+    async def search(self, query: SearchQuery, kind: type[Outcome]) -> Outcome:
+        """Ask a shard for a page of a search. Raises Unavailable."""
+        ask = partial(self.slaves.request_replica, ShardId(query.shard_id), query, kind)
+        return await self.settled(ask)
 
     async def settled(self, attempt: Callable[[], Awaitable[Outcome]]) -> Outcome:
         """Repeat an attempt until no slave answers Elsewhere. Raises Unavailable."""

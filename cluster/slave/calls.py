@@ -1,4 +1,4 @@
-"""Calls, gas estimates and log searches in a slave. All but small calls run in a sandbox when they get a turn.
+"""Calls, gas estimates and traces in a slave. All but small calls run in a sandbox when they get a turn.
 
 Small calls (quarkparsec/calls/small_calls.py) run on the event loop, for no more time than the process has lately
 been idle. So a slave that is busy with blocks, or is flooded with calls, leaves them to its sandboxes.
@@ -17,7 +17,7 @@ from functools import cached_property, partial
 from time import monotonic, process_time
 from typing import TYPE_CHECKING, Final
 
-from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, REQUEST_TIMEOUT_MS, SANDBOXES_MAX
+from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, SANDBOXES_MAX
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_on
 from quarkparsec.calls.fair_queue import FairQueue
@@ -33,13 +33,10 @@ from quarkparsec.errors import Unavailable, answer_of
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.store import Source
 from quarkparsec.wire.envelope import Message, raise_failure
-from quarkparsec.wire.queries import QueryRequest, ReadLogs, ReadOnlyCall, Response
+from quarkparsec.wire.queries import QueryRequest, ReadOnlyCall, Response
 
 if TYPE_CHECKING:
     from quarkparsec.calls.small_calls import Lent
-
-SEARCHES: Final = "searches"
-"""Log searches take turns with the clients' calls as if they all came from one more client."""
 
 Turn = asyncio.Future[None]
 """A call's place in the queue. It is done when the call may run."""
@@ -116,19 +113,15 @@ class Calls:
 
     async def handle(self, shard: OpenShard, query: SandboxQuery) -> Message:
         """Answer from the state of the requested epoch. Raises the sandbox's errors, and Unavailable."""
-        if isinstance(query, ReadLogs):
-            last, client, time_ms = query.last, SEARCHES, REQUEST_TIMEOUT_MS
-        else:
-            last, client = query.environment.epoch, query.client
-            time_ms = wait_ms_of(query, self._chain.limits) + CALL_GRACE_MS
-        await shard.reached(last)
+        time_ms = wait_ms_of(query, self._chain.limits) + CALL_GRACE_MS
+        await shard.reached(query.environment.epoch)
         if isinstance(query, ReadOnlyCall) and (
             small := await self._on_loop.answer(shard.store, query)
         ):
             return small
         is_long = False
         while True:
-            async with self._turn(client, is_long=is_long) as turn:
+            async with self._turn(query.client, is_long=is_long) as turn:
                 answer = await self._run(turn, shard, query, _now_ms() + time_ms)
             if not isinstance(answer, Stopped):
                 return raise_failure(answer)

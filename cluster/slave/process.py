@@ -35,6 +35,9 @@ from cluster.slave.maintenance.pruner import keep_pruning
 from cluster.slave.maintenance.scrubber import Scrubber
 from cluster.slave.moves import SlaveMoves
 from cluster.slave.open_shard import OpenShard
+from cluster.slave.searching.indexing import Indexing
+from cluster.slave.searching.searches import Searches
+from cluster.slave.searching.time_slices import TimeSlices
 from cluster.slave.shard_registry import ShardRegistry
 from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.calls.messages import PassedOn, SandboxQuery
@@ -96,6 +99,12 @@ class Slave:
 
         self._scrubber: Final = Scrubber(self.registry.replicated)
         self._pruner: Final = asyncio.create_task(keep_pruning(self.registry.open_shards))
+        self._slices: Final = TimeSlices()
+        self._searches: Final = Searches(self._slices)
+        indexing = Indexing(
+            identity, self.registry.open_shards, self._slices, self._calls, self.request_master
+        )
+        self._indexer: Final = asyncio.create_task(indexing.run())
         self._arrivals: Final = Arrivals(_wall_clock_ms())
         self._filters: Final = FilterStore()
         self._shortage = ""
@@ -125,6 +134,7 @@ class Slave:
         """Stop all shards and close their databases."""
         self._scrubber.close()
         self._pruner.cancel()
+        self._indexer.cancel()
         self.moves.close()
         self.lanes.close()
         self._calls.close()
@@ -266,6 +276,8 @@ class Slave:
         with shard.in_use():
             if isinstance(message, queries.QueryRequest):
                 return await shard.handle(message)
+            if isinstance(message, queries.SearchQuery):
+                return await self._searches.handle(shard, message)
             if isinstance(message, SandboxQuery):
                 return await self._calls.handle(shard, message)
             if isinstance(message, CopyQuery) and isinstance(shard, LeaderShard):

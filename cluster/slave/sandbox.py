@@ -10,8 +10,7 @@ its answer or error back. It never waits longer than a call may take, so a shard
 Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn. If it has
 also computed for long, its process gets the lowest priority on the machine, unless it is the one call that keeps its
 priority (`calls.fair_queue`). A process can't raise its priority again, so this sandbox isn't reused, and a call that
-starves in it has to start over in another to get its priority back. Searches always end by themselves, so they keep
-their priority.
+starves in it has to start over in another to get its priority back.
 """
 
 from __future__ import annotations
@@ -70,7 +69,7 @@ from quarkparsec.store import Reader
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 from quarkparsec.wire.envelope import Message, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
-from quarkparsec.wire.queries import QueryRequest, ReadLogs
+from quarkparsec.wire.queries import QueryRequest
 
 OUT_OF_MEMORY: Final = "execution aborted (out of memory)"
 
@@ -157,7 +156,7 @@ class Sandbox(asyncio.Protocol):
                 if not may_go_on():
                     return Stopped.FOR_OTHERS
                 use.check()
-                if isinstance(query, ReadLogs) or not use.is_long:
+                if not use.is_long:
                     continue
                 if not has_priority():
                     self._lower()

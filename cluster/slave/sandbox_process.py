@@ -32,7 +32,6 @@ from cluster.engine import start_engine
 from cluster.lifeline import end_with
 from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
 from quarkparsec.calls.dispatch import CallQuery, run_query, time_ms_of
-from quarkparsec.calls.execution import find
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
@@ -52,7 +51,6 @@ from quarkparsec.limits import (
 from quarkparsec.runners.evm.native.layout import ARENA_BYTES
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
-from quarkparsec.wire.queries import ReadLogs
 
 RECEIVED_BYTES_MAX: Final = 65_536
 """Bytes that are read from a socket at once."""
@@ -87,8 +85,6 @@ class SandboxProcess:
         reader = RemoteReader(task, self._known, self._ask)
         query = task.query
         try:
-            if isinstance(query, ReadLogs):
-                return find(reader, query)
             start_timer = _timers(wait_ms_of(query, chain.limits))
             block_hash = query.environment.block_hash
             shards = RemoteShards(query.shard_count, block_hash, self._known, self._ask)

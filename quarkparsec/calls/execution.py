@@ -9,7 +9,6 @@ from quarkparsec.calls.cluster_state import AskShard, ClusterState
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny, PastShards
-from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
 from quarkparsec.errors import Elsewhere, Rejected
 from quarkparsec.limits import CALL_OUTPUT_BYTES_MAX
@@ -22,13 +21,12 @@ from quarkparsec.runners.evm.estimate import AlwaysFails, NeedsMoreGas, estimate
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.validity import check_target
-from quarkparsec.shard.blocks.log_search import LogPlace, find_logs
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.store import Reader
-from quarkparsec.types import Address, Epoch, Gas, Hash32, Recipient, ShardId, Wei
+from quarkparsec.types import Address, Epoch, Gas, Hash32, ShardId, Wei
 from quarkparsec.wire import queries
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.queries import AccessesResponse, CallResponse
@@ -148,27 +146,6 @@ def view_of(reader: Reader, query: queries.AtKey, epoch: Epoch) -> StateView:
     if view.place.shard_count != query.shard_count:
         raise Elsewhere(f"shard {query.shard_id} was split")
     return view
-
-
-def find(reader: Reader, query: queries.ReadLogs) -> queries.LogsResponse:
-    """One page of the matching logs. Raises PrunedHistory."""
-    topics = tuple(frozenset(map(Hash32, choices)) or None for choices in query.topics)
-    wanted = LogFilter(frozenset(map(Recipient, query.recipients)), topics)
-    first = LogPlace(Epoch(query.first), query.first_position)
-    page = find_logs(reader, first, Epoch(query.last), wanted)
-    logs = [
-        queries.LogRow(
-            one.place.epoch,
-            one.place.position,
-            one.position,
-            one.transaction_hash,
-            one.log.recipient,
-            list(one.log.topics),
-            one.log.data,
-        )
-        for one in page.logs
-    ]
-    return queries.LogsResponse(logs, page.size_bytes, page.next)
 
 
 def block_of(

@@ -38,9 +38,7 @@ from quarkparsec.wire.queries import (
     CallResponses,
     EstimateGas,
     ListAccesses,
-    LogsResponse,
     QueryRequest,
-    ReadLogs,
     ReadOnlyCall,
     Response,
 )
@@ -58,7 +56,7 @@ WAITED_TOO_LONG: Final = (
 )
 
 TraceQuery = TraceCall | TraceTransactions | StorageQuery
-SandboxQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | ReadLogs | TraceQuery
+SandboxQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | TraceQuery
 
 
 class ChainParameters(msgspec.Struct, frozen=True, tag=True):
@@ -170,13 +168,6 @@ ToSandbox = (
     ChainParameters | SandboxTask | Value | Words | Scanned | Response | RootHashes | Failure
 )
 SandboxResponse = (
-    CallResponse
-    | CallResponses
-    | AccessesResponse
-    | Simulated
-    | LogsResponse
-    | Traces
-    | StorageWords
-    | Failure
+    CallResponse | CallResponses | AccessesResponse | Simulated | Traces | StorageWords | Failure
 )
 FromSandbox = SandboxReady | SandboxRead | SandboxResponse

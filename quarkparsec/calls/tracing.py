@@ -137,7 +137,7 @@ def _limited(options: TraceOptions, chain: ChainParameters) -> TraceOptions:
 
 
 def _traces(replay: _Replay, query: TraceTransactions) -> Traces:
-    wanted, bytes_max = query.position, query.options.bytes_max
+    last, bytes_max = max(query.only, default=query.position), query.options.bytes_max
     traces, size_bytes = [], 0
     for position, due in enumerate(replay.run()):
         if replay.is_wanted(position):
@@ -145,7 +145,7 @@ def _traces(replay: _Replay, query: TraceTransactions) -> Traces:
             size_bytes += len(traces[-1].json)
         if size_bytes > bytes_max:
             raise too_large(bytes_max)
-        if wanted == position:
+        if position == last:
             break
     return Traces(traces)
 
@@ -214,8 +214,10 @@ class _Replay:
 
     def is_wanted(self, position: int) -> bool:
         """Whether the query asks for the transaction at a position."""
-        is_left_out = self._query.options.only_failed and self._receipts[position].status
-        return self._query.position in (position, None) and not is_left_out
+        query = self._query
+        is_left_out = query.options.only_failed and self._receipts[position].status
+        is_named = position in query.only if query.only else query.position in (position, None)
+        return is_named and not is_left_out
 
     def _coinbase_at(self, position: int, due: Due) -> Coinbase | None:
         tips = self._query.environment.unpaid_tips

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from quarkparsec.calls.dispatch import ExecutingQuery, run_query, time_ms_of
-from quarkparsec.calls.execution import find
 from quarkparsec.calls.messages import parameters_of
 from quarkparsec.calls.scouting import StartTimer
 from quarkparsec.development.amendments import flat_rows, read_amendments
@@ -18,6 +17,9 @@ from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.development.state_dump import dump_state
 from quarkparsec.errors import Elsewhere, InvalidInput, InvariantBroken
+from quarkparsec.index.searching import search
+from quarkparsec.index.steps import finish
+from quarkparsec.limits import SEARCH_PAGE_MS
 from quarkparsec.queries.activity import SumBalances
 from quarkparsec.queries.query import KeyQuery, Query, Result
 from quarkparsec.queries.shard import Shard
@@ -31,7 +33,7 @@ from quarkparsec.types import Epoch, Hash32, ShardId, shard_of
 from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message
 
-ShardMessage = queries.QueryRequest | queries.ReadLogs | ExecutingQuery
+ShardMessage = queries.QueryRequest | queries.SearchQuery | ExecutingQuery
 
 
 class Reading:
@@ -49,8 +51,9 @@ class Reading:
     def answer(self, clock_ms: int, message: ShardMessage) -> Message:
         """Answer a message for a shard. Raises the errors of a slave."""
         shard_id, chain = ShardId(message.shard_id), self._chain
-        if isinstance(message, queries.ReadLogs):
-            return find(self._reader(shard_id, None), message)
+        if isinstance(message, queries.SearchQuery):
+            is_over = self._start_timer(SEARCH_PAGE_MS)
+            return finish(search(self._reader(shard_id, None), message, is_over))
         if message.shard_count != chain.head.shard_count:
             raise Elsewhere(f"shard {shard_id} was split")
         if isinstance(message, queries.QueryRequest):

@@ -105,11 +105,11 @@ OVERRIDE_BYTES_MAX: Final = 2**20
 SIMULATED_CALLS_MAX: Final = 1_000
 """Calls in one eth_simulateV1. More wouldn't be done in a call's usual time."""
 
-TRACED_BLOCKS_MAX: Final = 100
-"""Blocks with transactions that one trace_filter runs again. Small ones take about 20 ms each."""
+SEARCH_TIME_MS: Final = 20_000
+"""After this time, a search begins nothing more. So its refusal arrives within the time for one answer."""
 
-LOG_RANGE_BLOCKS_MAX: Final = 10_000
-"""Blocks that one eth_getLogs may cover. It reads one bloom filter for each."""
+ACCOUNT_PAGE_MAX: Final = 1_000
+"""The size of a page of an account's transactions. A request for more gets this many, and the rest of their block."""
 
 LOG_FILTER_ITEMS_MAX: Final = 1_000
 """Recipients in a filter, or alternatives for one topic, as in geth."""

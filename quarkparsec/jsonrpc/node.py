@@ -28,16 +28,15 @@ from msgspec import Struct
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.chain.transaction import AccessList
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.following.range_assembly import RangeReader
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
-from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
+from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.accounts import AccountInfo
-from quarkparsec.queries.blocks import BlockId, MinedTransaction
+from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.runners.call_message import CallMessage
@@ -59,7 +58,7 @@ from quarkparsec.wire.member_status import MemberStatus, Starving
 from quarkparsec.wire.network import NetworkOrder, NetworkStatus
 from quarkparsec.wire.operations import ClockOrder, ClockStatus, Moves, Operation, RulesChanged
 from quarkparsec.wire.overrides import Overrides
-from quarkparsec.wire.queries import StoredFilter, Submission, WriteFilter
+from quarkparsec.wire.queries import SearchQuery, StoredFilter, Submission, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 
@@ -126,16 +125,6 @@ class TransactionStatus(NamedTuple):
     """Whether it is ADMITTED, but waits for an earlier nonce or for money."""
     reason: str = ""
     """The reason why it was REFUSED."""
-
-
-class MinedLog(NamedTuple):
-    """A committed log and its position in its shard block."""
-
-    block: BlockId
-    transaction_index: int
-    log_index: int
-    transaction_hash: Hash32
-    log: Log
 
 
 class SimulationCall(NamedTuple):
@@ -418,13 +407,11 @@ class Node(Protocol):
     async def arrivals(self, after: Mapping[str, int]) -> NewArrivals:
         """The transactions that the pools have accepted since the last time. At first, the place is empty."""
 
-    async def logs(
-        self, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults
-    ) -> Sequence[MinedLog]:
-        """The matching logs of the epochs first … last, in any order.
+    async def search(self, searches: Sequence[SearchQuery], kind: type[Made]) -> Sequence[Made]:
+        """Let several shards search at once. Returns a page of each. Raises Unavailable, PrunedHistory."""
 
-        All results are reported to `results` as soon as they are found. If it raises an error, the search ends.
-        """
+    def clock_ms(self) -> int:
+        """A monotonic time."""
 
     # --- filters
 
@@ -489,6 +476,15 @@ class Node(Protocol):
 
         `client` is the IP address that asks. It has to `pay` for each shard's block that must run again.
         """
+
+    async def chosen_traces(
+        self,
+        block: RootBlock,
+        chosen: Mapping[ShardId, Sequence[int]],
+        options: TraceOptions,
+        results: TraceResults,
+    ) -> Sequence[Trace]:
+        """The traces of the transactions at these ascending positions of the shards' blocks, in the block's order."""
 
     async def trace_call(
         self, request: CallMessage, epoch: Epoch, options: TraceOptions, *, is_next: bool = False

@@ -14,12 +14,8 @@ Request bodies count, too, because a client may send one slowly.
 - A network may hold as much as remains free for others. So the first one gets at most half of the budget, the next
   one half of the rest, and there is always some left for one more.
 
-*Logs.* All shards search at once and report their results page by page. As soon as `LogResults` exceed the limits of
-one answer, the search ends with the error messages of public providers. Libraries recognise them, and ask for fewer
-blocks.
-
 *Traces.* A cheap transaction can have a trace of many megabytes. So `TraceResults` count each shard's part as it
-arrives, too.
+arrives.
 """
 
 from __future__ import annotations
@@ -169,34 +165,6 @@ class ResponseBytes:
             else:
                 self._is_given_up = True
         return not self._is_given_up
-
-
-class LogResults:
-    """Counts the results of one search in all shards."""
-
-    def __init__(self, add_bytes: Callable[[int], bool], limits: Limits) -> None:
-        self._limits: Final = limits
-        self._add_bytes: Final = add_bytes
-        """Makes room for the results in this process, and returns whether there was any."""
-        self._count = 0
-        self._size_bytes = 0
-
-    def add(self, count: int, size_bytes: int) -> None:
-        """Count more results of a shard. Raises TooManyResults, or Unavailable if there is no room now."""
-        self._count += count
-        self._size_bytes += size_bytes
-        limits = self._limits
-        if self._count > limits.log_count:
-            raise TooManyResults(
-                f"query returned more than {limits.log_count} results; {limits.cite('rpc.logcap')}"
-            )
-        if self._size_bytes > limits.log_bytes:
-            raise TooManyResults(
-                f"response size should not greater than {limits.log_bytes} bytes; "
-                + limits.cite("rpc.logsizecap")
-            )
-        if not self._add_bytes(size_bytes):
-            raise Unavailable("too many large searches at once, try again in a moment")
 
 
 class TraceResults:

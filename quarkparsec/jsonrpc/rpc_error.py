@@ -53,11 +53,27 @@ _NAME_SHOWN_MAX: Final = 80
 class RpcError(QuarkparsecError):
     """An error in an answer."""
 
-    def __init__(self, code: int, message: str, data: str | None = None) -> None:
+    def __init__(
+        self, code: int, message: str, data: str | dict[str, str | int] | None = None
+    ) -> None:
         super().__init__(message)
         self.code = code
         self.message = message
         self.data = data
+
+
+class RangeTooWide(RpcError):
+    """The refusal of a search, with a range that works. It has the form that indexers know from Infura."""
+
+    def __init__(self, reason: str, works: range, limit: int | None = None) -> None:
+        first, last = quantity(works[0]), quantity(works[-1])
+        described: dict[str, str | int] = {"from": first, "to": last}
+        super().__init__(
+            LIMIT_EXCEEDED,
+            f"{reason}. Try with this block range [{first}, {last}].",
+            described if limit is None else described | {"limit": limit},
+        )
+        self.works: Final = works
 
 
 def invalid_params(reason: str) -> RpcError:

@@ -9,8 +9,10 @@ from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Unavailable
+from quarkparsec.index.progress import IndexProgress
 from quarkparsec.queries.query import Result, Sent, ShardQuery
 from quarkparsec.queries.shard import Shard
+from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.transaction_status import to_found
 from quarkparsec.types import Epoch, Fingerprint, ShardId
 from quarkparsec.wire.queries import FoundTransaction
@@ -110,6 +112,36 @@ class ReadTransaction(ShardQuery[FoundTransaction | None, MinedTransaction | Non
 
     def read(self, sent: FoundTransaction | None) -> MinedTransaction | None:
         return None if sent is None else MinedTransaction.of(sent)
+
+
+class ReadWithoutLogs(BlockQuery[list[FoundTransaction], Sequence[MinedTransaction]], frozen=True):
+    """Read some transactions of the block. Their receipts come without logs, which may be very many."""
+
+    positions: list[int]
+
+    def handle(self, shard: Shard) -> list[FoundTransaction]:
+        blocks, found = shard.blocks(), []
+        for place in (TransactionPlace(self.epoch, each) for each in self.positions):
+            if (stored := blocks.transaction(place)) is None:
+                raise Unavailable(f"block {self.epoch} has no transaction {place.position}")
+            found.append(to_found(self.shard_id, place, stored.without_logs()))
+        return found
+
+    def read(self, sent: list[FoundTransaction]) -> Sequence[MinedTransaction]:
+        return list(map(MinedTransaction.of, sent))
+
+
+class ReadIndexProgress(ShardQuery[IndexProgress, IndexProgress], frozen=True):
+    """Read how far a shard's history index is."""
+
+    def is_heavy(self, shard: Shard) -> bool:
+        return True
+
+    def handle(self, shard: Shard) -> IndexProgress:
+        return shard.index_progress()
+
+    def read(self, sent: IndexProgress) -> IndexProgress:
+        return sent
 
 
 class ReadSize(ShardQuery[int, int], frozen=True):

@@ -17,7 +17,10 @@ CHANGES_MAX: Final = 128
 
 
 class ReadChanges(AccountQuery[list[Epoch], Sequence[Epoch]], frozen=True):
-    """Read the oldest or newest CHANGES_MAX epochs of first … last that changed an account in one shard."""
+    """Read the oldest or newest CHANGES_MAX epochs of first … last that changed an account in one shard.
+
+    Only gateways before release 0.7.0 ask, during a rolling upgrade.
+    """
 
     shard_key: ShardKey
     """The shard to ask is the one with this key."""

@@ -7,6 +7,7 @@ from typing import Final
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Elsewhere, PrunedHistory
+from quarkparsec.index.progress import IndexProgress, read_progress
 from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.pool import Pool
@@ -104,6 +105,10 @@ class Shard:
     def oldest_state(self) -> Epoch:
         """The oldest epoch whose state is still kept."""
         return read_oldest(self._store)
+
+    def index_progress(self) -> IndexProgress:
+        """How far the history index is."""
+        return read_progress(self._store.snapshot())
 
     def size_bytes(self) -> int:
         """The approximate size of the database."""

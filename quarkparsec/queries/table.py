@@ -25,10 +25,12 @@ from quarkparsec.queries.activity import ReadGlances, SumBalances
 from quarkparsec.queries.blocks import (
     ReadBlock,
     ReadEntries,
+    ReadIndexProgress,
     ReadOldestState,
     ReadReceipts,
     ReadSize,
     ReadTransaction,
+    ReadWithoutLogs,
 )
 from quarkparsec.queries.changes import FindNonce, ReadChanges
 from quarkparsec.queries.network import ReadBodies, ReadStatePage
@@ -62,6 +64,8 @@ QUERIES: Final = (
     FindNonce,
     ReadBodies,
     ReadStatePage,
+    ReadWithoutLogs,
+    ReadIndexProgress,
 )
 
 _encoder: Final = msgspec.msgpack.Encoder()

@@ -13,6 +13,7 @@
     f      a… or s… or c…               that row after the first block of a migrated chain (first_state.py)
     g      see below                    garbage that still has to be deleted
     h b x l k r p:…                     blocks, transactions, logs: quarkparsec.shard.blocks.rows
+    i                                   the history index: quarkparsec.index.segments
 
 The flat tables (a, s) serve reads, and the tries serve roots and proofs. Both hold the same state. Epochs are 8
 bytes, big endian, so keys sort by time. A path has one byte per nibble. All keys of a flat table have the same

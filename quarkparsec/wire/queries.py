@@ -417,6 +417,8 @@ class ReadLogs(AtShard, frozen=True):
     recipients: list[bytes]
     topics: list[list[bytes]]
     """The matching topics at each position; an empty list matches any."""
+    count_max: int | None = None
+    """The page ends after so many logs."""
 
 
 class LogRow(msgspec.Struct, frozen=True, array_like=True):
@@ -430,6 +432,11 @@ class LogRow(msgspec.Struct, frozen=True, array_like=True):
     topics: list[bytes]
     data: bytes
 
+    @property
+    def json_bytes(self) -> int:
+        """The approximate size in JSON: 69 bytes for a topic, two digits for a byte, and its place."""
+        return 450 + 69 * len(self.topics) + 2 * len(self.data)
+
 
 class LogsResponse(BusMessage, frozen=True, tag="LogsAnswer"):
     """A page of logs, ordered by epoch and index."""
@@ -440,6 +447,40 @@ class LogsResponse(BusMessage, frozen=True, tag="LogsAnswer"):
     next: tuple[int, int] | None
     """Epoch and position where the next page begins; None after the last page."""
 
+
+class FindInvolved(AtShard, frozen=True):
+    """Search one shard for the transactions of some accounts in a range of epochs: Involved."""
+
+    first: int
+    last: int
+    accounts: list[list[bytes]]
+    """A transaction must involve some account of each group."""
+    is_newest_first: bool
+    count: int
+    """The page ends after the block that reaches so many transactions."""
+    with_untraced: bool
+    """Whether to name the blocks whose internal calls only a trace can tell."""
+
+
+class InvolvedBlock(msgspec.Struct, frozen=True, array_like=True):
+    """The positions of such transactions in a shard block. If it is untraced, there may be others."""
+
+    epoch: int
+    positions: list[int]
+    is_untraced: bool
+
+
+class Involved(BusMessage, frozen=True):
+    """A page of blocks, in the order of the search."""
+
+    blocks: list[InvolvedBlock]
+    next: int | None
+    """The epoch with which the next page begins; None after the last page."""
+    passed_over: int | None
+    """The first untraced block that isn't named as one, in the order of the search."""
+
+
+SearchQuery = ReadLogs | FindInvolved
 
 QueryMessage = (
     Nothing
@@ -468,4 +509,6 @@ QueryMessage = (
     | AccessesResponse
     | ReadLogs
     | LogsResponse
+    | FindInvolved
+    | Involved
 )

@@ -100,6 +100,8 @@ class TraceTransactions(AtKey, frozen=True, rename={"environment": "upon"}):
     options: TraceOptions
     client: str
     """The client that asks. Clients take turns."""
+    only: frozenset[int] = frozenset()
+    """Without a `position`: the positions to trace, if not all. Release 0.6.0 traces all the same."""
 
 
 class TraceCall(AtKey, frozen=True, rename={"environment": "upon"}):

@@ -14,7 +14,8 @@ from quarkparsec.queries.accounts import Lend
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY, account_key, code_key, storage_key
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Slot
-from quarkparsec.wire.queries import QueryRequest, ReadLogs, Response
+from quarkparsec.wire.queries import QueryRequest, Response
+from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
 
 WHO, SLOT, CODE_HASH = Recipient(b"w" * 20), Slot(bytes(32)), Hash32(b"c" * 32)
 
@@ -35,8 +36,12 @@ class Slave:
         return Scanned(rows, are_all=len(rows) < query.rows_max)
 
 
+def query_to(shard):
+    return TraceTransactions(shard, 2, PastBlock(1, b"", 2, 0), None, TraceOptions(), "")
+
+
 def reader(slave: Slave, known: KnownRows, head: bytes = b"head", shard: int = 0) -> RemoteReader:
-    task = SandboxTask(ReadLogs(shard, 0, 0, 0, [], []), head, b"place")
+    task = SandboxTask(query_to(shard), head, b"place")
     return RemoteReader(task, known, slave.handle)
 
 
@@ -90,9 +95,7 @@ def test_the_first_row_takes_one_query_for_a_few_rows() -> None:
 
 
 def test_an_answer_to_another_query_is_refused() -> None:
-    confused = RemoteReader(
-        SandboxTask(ReadLogs(0, 0, 0, 0, [], []), b"", b""), KnownRows(), lambda _: None
-    )
+    confused = RemoteReader(SandboxTask(query_to(0), b"", b""), KnownRows(), lambda _: None)
     with pytest.raises(InvalidInput):
         confused.get(b"r")
     with pytest.raises(InvalidInput):

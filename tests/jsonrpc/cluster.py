@@ -20,7 +20,7 @@ from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.fees import base_fee_after, effective_gas_price
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS, Call
-from quarkparsec.chain.log import EMPTY_BLOOM, Log, LogFilter, bloom, union
+from quarkparsec.chain.log import EMPTY_BLOOM, Log, bloom, union
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.chain.serial_order import SerialOrder
@@ -28,6 +28,8 @@ from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
 from quarkparsec.gateway.filter_store import FilterStore
+from quarkparsec.index.searching import search
+from quarkparsec.index.steps import finish
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method, Subscriber
 from quarkparsec.jsonrpc.methods.table import METHODS
@@ -37,7 +39,6 @@ from quarkparsec.jsonrpc.node import (
     Acknowledged,
     ClusterView,
     Made,
-    MinedLog,
     NewArrivals,
     ShardStatus,
     Simulation,
@@ -45,7 +46,7 @@ from quarkparsec.jsonrpc.node import (
     TransactionStatus,
 )
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
-from quarkparsec.jsonrpc.quotas import LogResults, TraceResults
+from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.jsonrpc.views.marks import index_of
 from quarkparsec.operator_limits import DEFAULT_LIMITS
@@ -62,8 +63,11 @@ from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.health import NOBODY
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.shard.blocks.rows import body_batch
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.state.account import Account
+from quarkparsec.state.tables import KEPT_KEY, OLDEST_KEY, encode_epoch
+from quarkparsec.store import MemoryStore, Overlay
 from quarkparsec.types import (
     Address,
     Epoch,
@@ -102,6 +106,7 @@ class Did(NamedTuple):
     status: int = 1
     logs: tuple[Log, ...] = ()
     contract: Recipient | None = None
+    callees: tuple[Recipient, ...] = ()
 
 
 def sign(**fields: Any) -> bytes:
@@ -140,6 +145,13 @@ class MemoryCluster:
         self.filter_positions = FilterPositions()
         self.network = MemoryNetwork(self.roots)
         self.blocks: dict[BlockId, ShardBlock] = {}
+        self.stores = [MemoryStore() for _ in range(SHARD_COUNT)]
+        """The rows of each shard's blocks."""
+        self.is_old_release = False
+        """Whether new blocks are stored without their callees."""
+        self.searched = []
+        self.search_ms = 0
+        """How long a round of a search takes. If it takes any time, each page ends after a block."""
         self.block_receipts: dict[BlockId, list[Receipt]] = {}
         self.mined: dict[Hash32, MinedTransaction] = {}
         self.waiting: dict[Hash32, BodyEntry] = {}
@@ -235,6 +247,11 @@ class MemoryCluster:
         header = shard_header(block_id.epoch, gas, [log for each in done for log in each.logs])
         self.blocks[block_id] = ShardBlock(header, tuple(entries), NO_LEGS, Wei(0))
         self.block_receipts[block_id] = receipts
+        callees = {position: each.callees for position, each in enumerate(done)}
+        rows = body_batch(
+            self.blocks[block_id], receipts, None if self.is_old_release else callees
+        )
+        self.stores[block_id.shard_id].write(rows, sync=False)
         return header
 
     def _receipt(self, transaction: Transaction, done: Did, cumulative_gas: int) -> Receipt:
@@ -378,19 +395,22 @@ class MemoryCluster:
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
         return view()
 
-    async def logs(
-        self, wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults
-    ) -> Sequence[MinedLog]:
-        if first < self.first_kept:
-            raise PrunedHistory("those logs are no longer kept")
-        found = [
-            MinedLog(mined.block, mined.transaction_index, log_index, transaction_hash, log)
-            for transaction_hash, mined in self.mined.items()
-            for log_index, log in enumerate(mined.receipt.logs, mined.first_log_index)
-            if first <= mined.block.epoch <= last and wanted.matches(log)
+    async def search(self, searches, kind):
+        """The true searches, on the rows of the blocks. They have no index."""
+        self.searched += searches
+        self.now_ms += self.search_ms
+        marks = {
+            KEPT_KEY: encode_epoch(self.first_kept),
+            OLDEST_KEY: encode_epoch(self.oldest_state),
+        }
+        readers = (Overlay(self.stores[each.shard_id], marks) for each in searches)
+        return [
+            finish(search(reader, each, lambda: bool(self.search_ms)))
+            for reader, each in zip(readers, searches, strict=True)
         ]
-        results.add(len(found), sum(len(one.log.data) for one in found))
-        return sorted(found, key=lambda log: (log.block.epoch, log.block.shard_id, log.log_index))
+
+    def clock_ms(self):
+        return self.now_ms
 
     async def arrivals(self, after: Mapping[str, int]) -> NewArrivals:
         answer = self.accepted.after(self.now_ms, after.get("slave-0"))
@@ -465,6 +485,15 @@ class MemoryCluster:
     async def revert_data(self, block, wanted, client, pay):
         """No transaction has reverted with anything."""
         return {}
+
+    async def chosen_traces(self, block, chosen, options, results):
+        wanted = {
+            transaction_hash
+            for transaction_hash, each in self.mined.items()
+            if each.transaction_index in chosen.get(each.block.shard_id, ())
+        }
+        traces = await self.traces(block, None, options, results)
+        return [each for each in traces if each.transaction_hash in wanted]
 
     async def storage_words(self, parent: RootBlock, block: RootBlock, page: Any) -> list[Any]:
         """No account has storage in a page."""

@@ -9,6 +9,7 @@ from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory
+from quarkparsec.index.progress import IndexProgress
 from quarkparsec.queries.blocks import BlockId
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.state.account import Account
@@ -56,6 +57,9 @@ class MemoryShard:
 
     def oldest_state(self) -> int:
         return self._cluster.oldest_state
+
+    def index_progress(self):
+        return IndexProgress(100 - 10 * self._shard_id, self._shard_id)
 
     def pending_nonce(self, sender: Recipient) -> Nonce:
         account = self._cluster.accounts.get(sender)
@@ -129,10 +133,6 @@ class _State:
 
     def storage(self, recipient: Recipient, slot: Slot) -> int:
         return self._cluster.slots.get((recipient, slot), 0)
-
-    def changes(self, _: Recipient, epochs: range, count: int, *, newest: bool) -> list[int]:
-        """Every epoch changes every account."""
-        return list(epochs[-count:] if newest else epochs[:count])
 
 
 class _Blocks:

@@ -5,6 +5,7 @@ and passes the audit.
 import json
 import re
 import subprocess
+from collections import defaultdict
 from itertools import groupby
 
 import pytest
@@ -126,6 +127,22 @@ def reach(cluster, change):
     assert before["gasLimit"] != after["gasLimit"] == hex(shards * int(change["gasLimit"], 16))
 
 
+def check_histories(cluster):
+    """Once the index has traced the old blocks, it knows the transactions of every account that a contract called."""
+    rpc, called = JsonRpc(cluster.url), defaultdict(set)
+    wait_for(lambda: rpc.request("qp_getIndexStatus")["complete"], "the index isn't built")
+    head = int(rpc.request("eth_blockNumber"), 16)
+    numbers = range(max(1, head - BATCH_MAX + 1), head + 1)
+    blocks = [{"method": "trace_block", "params": [hex(each)]} for each in numbers]
+    for answer in answers(cluster, blocks):
+        for call in answer.get("result", ()):
+            if call["traceAddress"] and "to" in call["action"]:
+                called[call["action"]["to"]].add(call["transactionHash"])
+    for account, hashes in called.items():
+        page = rpc.request("ots_searchTransactionsBefore", account, 0, 1_000)
+        assert hashes <= {each["hash"] for each in page["txs"]}, account
+
+
 def is_about_the_past(call):
     return bool(PAST.match(call["method"])) and "latest" not in json.dumps(call["params"])
 
@@ -141,6 +158,7 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
     with cluster:
         found = differing(cluster, then["calls"])
         assert holds(list(map(list, MUST_DIFFER.get(name, []))), found), found
+        check_histories(cluster)
         pay(cluster, then["payment"])
         go_on(cluster)
         if "upcoming" in then:

@@ -107,7 +107,7 @@ def _processes(view: View, now_s: float) -> Table:
             table.add_row("release", Text(release))
         else:
             table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
-    for heading, text in (*_rules(view), *_network(view)):
+    for heading, text in (*_rules(view), *_network(view), *_index(view)):
         table.add_row(heading, Text(text))
     return table
 
@@ -159,6 +159,20 @@ def _network(view: View) -> Iterator[tuple[str, str]]:
             or f"block {int(source['block'], 16):,}{', current' * source['current']}"
         )
         yield "source", f"{source['url']}: {state}"
+
+
+def _index(view: View) -> Iterator[tuple[str, str]]:
+    """The history index, unless it is complete."""
+    index = view.get("index")
+    if index is None or index["complete"]:
+        return
+    percent, untraced = int(index["percent"], 16), int(index["untracedBlocks"], 16)
+    if not index["enabled"]:
+        yield "index", "switched off"
+    elif percent < 100:
+        yield "index", f"{percent} % of the blocks"
+    else:
+        yield "index", f"internal calls of old blocks: {untraced:,} left to trace"
 
 
 def _values(rules: Mapping[str, Any]) -> str:

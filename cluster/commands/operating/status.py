@@ -32,6 +32,9 @@ from quarkparsec.following.urls import shown_url
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
 """A gateway first waits for a master that was lost, and then says that there is none."""
 
+INDEX_PATIENCE_S: Final = 2.0
+"""A slave that is stuck must not keep the rest from being shown."""
+
 REFRESH_S: Final = 1.0
 
 
@@ -48,7 +51,8 @@ REFRESH_S: Final = 1.0
 def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     """Show the state of a running cluster, and what to do if something is wrong.
 
-    For each shard: its leader, the replicas that follow, and those that lag or are away. Then all processes.
+    For each shard: its leader, the replicas that follow, and those that lag or are away. Then all processes, and the
+    progress of the history index while it is being built.
 
     Exits with status 1 if something is wrong.
     """
@@ -95,12 +99,19 @@ async def _draw(session: aiohttp.ClientSession, urls: Sequence[str]) -> Renderab
     return overview(view, diagnose(view, time.time()), time.time())
 
 
+async def _ask(gateway: RpcClient) -> dict[str, Any]:
+    """The cluster as a gateway sees it. The progress of the index is null unless all shards tell it at once."""
+    view: dict[str, Any] = {**await gateway.call("qp_getCluster"), "index": None}
+    if all(shard["available"] for shard in view["shards"]):
+        with contextlib.suppress(QuarkparsecError, TimeoutError):
+            async with asyncio.timeout(INDEX_PATIENCE_S):
+                view["index"] = await gateway.call("qp_getIndexStatus")
+    return view
+
+
 async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str, Any]:
     """The answer of the gateway that is the first to have one. Raises Unavailable."""
-    asked = [
-        asyncio.create_task(RpcClient(session, url).call("qp_getCluster"), name=url)
-        for url in urls
-    ]
+    asked = [asyncio.create_task(_ask(RpcClient(session, url)), name=url) for url in urls]
     reason = f"it didn't answer within {PATIENCE_S:g} s"
     try:
         async with asyncio.timeout(PATIENCE_S):

@@ -7,7 +7,8 @@ a block at the same time.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from operator import itemgetter
 from typing import Final
 
 from msgspec.structs import replace
@@ -20,12 +21,15 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.quotas import TraceResults
-from quarkparsec.jsonrpc.views.marks import transaction_count
+from quarkparsec.jsonrpc.views.marks import index_of
 from quarkparsec.queries.blocks import MinedTransaction, ReadReceipts
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.traces import PastBlock, Trace, TraceOptions, Traces, TraceTransactions
+
+Chosen = Mapping[ShardId, Sequence[int]]
+"""Transactions of a block, by their ascending positions in the shards' blocks."""
 
 
 class RemoteTraces:
@@ -49,24 +53,42 @@ class RemoteTraces:
         results: TraceResults,
     ) -> Sequence[Trace]:
         """The trace of a transaction in a block, or of all. Raises Rejected, Unavailable."""
-        if not transaction_count(block):
+        if wanted is not None:
+            chosen: Chosen = {wanted.block.shard_id: [wanted.transaction_index]}
+        else:
+            counts = (
+                (each, block.summaries[each].transaction_count) for each in block.participants
+            )
+            chosen = {shard_id: range(count) for shard_id, count in counts if count}
+        return await self.of_chosen(block, chosen, options, results)
+
+    async def of_chosen(
+        self, block: RootBlock, chosen: Chosen, options: TraceOptions, results: TraceResults
+    ) -> Sequence[Trace]:
+        """The traces of some transactions, in the order of their block. Raises Rejected, Unavailable."""
+        if not chosen:
             return []
         parent = await self._parent(block)
         tips = await self._unpaid_tips(parent, block) if options.shows_changes else {}
-        position = None if wanted is None else wanted.transaction_index
-        shards = block.order.shards if wanted is None else [wanted.block.shard_id]
-        parts = []
-        for shard_id in shards:
+
+        async def of_shard(shard_id: ShardId, positions: Sequence[int]) -> list[tuple[int, Trace]]:
+            position = positions[0] if len(positions) == 1 else None
             environment = _past_block(block, parent.shard_count, shard_id, position)
             if own := tips.get(shard_id):
                 own = own if position is None else own[position : position + 1]
                 environment = replace(environment, unpaid_tips=tuple(map(to_amount, own)))
-            asking = self._ask(shard_id, environment, position, options, results)
-            parts.append(asyncio.create_task(asking))
+            is_some = 1 < len(positions) < block.summaries[shard_id].transaction_count
+            only = frozenset(positions if is_some else ())
+            traces = await self._ask(shard_id, environment, position, options, results, only)
+            if len(traces) > len(positions):  # a slave of release 0.6.0 traces all
+                traces = [traces[each] for each in positions]
+            indexes = (index_of(block, shard_id, each) for each in positions)
+            return list(zip(indexes, traces, strict=True))
+
+        parts = [asyncio.create_task(of_shard(*each)) for each in chosen.items()]
         try:
-            if wanted is not None:
-                return await parts[0]
-            return block.order.merge(dict(zip(shards, await asyncio.gather(*parts), strict=True)))
+            placed = [each for part in await asyncio.gather(*parts) for each in part]
+            return [trace for _, trace in sorted(placed, key=itemgetter(0))]
         finally:
             while (
                 parts
@@ -115,13 +137,14 @@ class RemoteTraces:
         position: int | None,
         options: TraceOptions,
         results: TraceResults,
+        only: frozenset[int] = frozenset(),
     ) -> Sequence[Trace]:
         """Ask one shard. If shards are split or moved meanwhile, ask again."""
 
         async def attempt() -> Sequence[Trace]:
             shard_count = self._router.root.head().shard_count
             query = TraceTransactions(
-                shard_id, shard_count, environment, position, options, results.client
+                shard_id, shard_count, environment, position, options, results.client, only
             )
             return (await self._router.slaves.request_replica(shard_id, query, Traces)).traces
 

@@ -33,6 +33,13 @@ class HasCall(CallTree):
         return is_wanted or any(map(self._is_within, call.calls))
 
 
+class Callees(Tracer):
+    """The targets of the internal calls, as the history index keeps them."""
+
+    def result(self, traced: Traced) -> Any:
+        return list(map(data, traced.done.callees))
+
+
 class Operations(CallTree):
     """The payments, creations and deletions that contracts have made."""
 

@@ -8,7 +8,7 @@ from typing import Final
 from quarkparsec.calls.tracers.call_tracer import CallTracer
 from quarkparsec.calls.tracers.erc7562 import Erc7562
 from quarkparsec.calls.tracers.flat_calls import FlatCalls, ParityCalls
-from quarkparsec.calls.tracers.otterscan import CallList, HasCall, Operations, RevertData
+from quarkparsec.calls.tracers.otterscan import Callees, CallList, HasCall, Operations, RevertData
 from quarkparsec.calls.tracers.prestate import Prestate
 from quarkparsec.calls.tracers.replay import Replay
 from quarkparsec.calls.tracers.selectors import Selectors
@@ -29,6 +29,7 @@ TRACERS: Final[Mapping[str, type[Tracer]]] = {
     "parityReplay": Replay,
     "otsCalls": CallList,
     "otsHasCall": HasCall,
+    "otsCallees": Callees,
     "otsOperations": Operations,
     "otsRevertData": RevertData,
 }

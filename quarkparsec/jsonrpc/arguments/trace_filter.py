@@ -8,7 +8,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height, resolve_epoch
 from quarkparsec.jsonrpc.arguments.members import optional
 from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_recipient
-from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
+from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.types import Epoch
 from quarkparsec.wire.traces import CallFilter
@@ -29,11 +29,8 @@ class TraceFilter(NamedTuple):
     """How many are wanted."""
 
     async def range(self, node: Node) -> tuple[Epoch, Epoch]:
-        """The first and the last block. Raises InvalidInput if there are too many between them."""
-        first, last = await resolve_epoch(node, self.first), await resolve_epoch(node, self.last)
-        if last - first >= LOG_RANGE_BLOCKS_MAX:
-            raise InvalidInput(f"the range has more than {LOG_RANGE_BLOCKS_MAX} blocks")
-        return first, last
+        """The first and the last block."""
+        return await resolve_epoch(node, self.first), await resolve_epoch(node, self.last)
 
 
 def parse_trace_filter(value: object) -> TraceFilter:

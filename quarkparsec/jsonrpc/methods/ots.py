@@ -10,7 +10,6 @@ from typing import Any, Final
 import orjson
 
 from quarkparsec.codec.quantities import data
-from quarkparsec.jsonrpc.account_search import AccountSearch
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
     BlockReference,
@@ -24,6 +23,8 @@ from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.debug import find_trace
 from quarkparsec.jsonrpc.methods.eth.blocks import get_block, get_block_receipts
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.searches.accounts import AccountSearch
+from quarkparsec.jsonrpc.searches.history import read_history
 from quarkparsec.jsonrpc.views.block import header_view
 from quarkparsec.jsonrpc.views.otterscan import account_page_view, details_view, page_view
 from quarkparsec.queries.accounts import ReadCode
@@ -95,11 +96,10 @@ async def search_before(
     """A page of an account's transactions before a block, the newest first; with 0, its latest ones."""
     end = node.head().number + 1
     epochs = range(max(1, node.first_kept), min(number or end, end))
-    found, is_complete = await AccountSearch(node, client, recipient).page(
-        epochs, size, newest=True
-    )
+    page = await read_history(node, client, recipient, epochs, size, is_newest_first=True)
     return await node.render_view(
-        len(found), lambda: account_page_view(found, number == 0, is_complete)
+        len(page.found),
+        lambda: account_page_view(page.found, number == 0, page.is_last, page.has_internal_calls),
     )
 
 
@@ -108,11 +108,10 @@ async def search_after(
 ) -> dict[str, Any]:
     """A page of an account's transactions after a block, the newest first; with 0, its earliest ones."""
     epochs = range(max(number + 1, node.first_kept), node.head().number + 1)
-    found, is_complete = await AccountSearch(node, client, recipient).page(
-        epochs, size, newest=False
-    )
+    page = await read_history(node, client, recipient, epochs, size, is_newest_first=False)
     return await node.render_view(
-        len(found), lambda: account_page_view(found, is_complete, number == 0)
+        len(page.found),
+        lambda: account_page_view(page.found, page.is_last, number == 0, page.has_internal_calls),
     )
 
 

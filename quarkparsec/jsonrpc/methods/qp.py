@@ -39,7 +39,7 @@ from quarkparsec.jsonrpc.views.cluster import (
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
 from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
-from quarkparsec.queries.blocks import MinedTransaction, ReadBlock
+from quarkparsec.queries.blocks import MinedTransaction, ReadBlock, ReadIndexProgress
 from quarkparsec.state.account import Spread
 from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key
 
@@ -49,6 +49,20 @@ async def get_cluster(node: Node) -> dict[str, Any]:
     return cluster_view(
         node.cluster_id, node.last_seen_head(), node.cluster_view(), node.first_rules
     )
+
+
+async def get_index_status(node: Node) -> dict[str, Any]:
+    """How far the index of logs and accounts is in the slowest shard, and how many old blocks it has yet to trace."""
+    shards = map(ShardId, range(node.head().shard_count))
+    found = await node.request_all([ReadIndexProgress(each) for each in shards])
+    percent, untraced = min(each.percent for each in found), sum(each.untraced for each in found)
+    is_enabled = not node.limits.is_index_disabled
+    return {
+        "enabled": is_enabled,
+        "complete": is_enabled and percent == 100 and not untraced,
+        "percent": quantity(percent if is_enabled else 0),
+        "untracedBlocks": quantity(untraced),
+    }
 
 
 async def get_shard_block(node: Node, shard_id: int, height: Height) -> dict[str, Any] | None:
@@ -140,6 +154,7 @@ _ADDRESS: Final = Argument("24-byte address", parse_address)
 
 METHODS: Final = (
     Method("qp_getCluster", get_cluster, (), Cost.MEMORY),
+    Method("qp_getIndexStatus", get_index_status, (), Cost.SEARCH),
     Method(
         "qp_getShardBlock",
         get_shard_block,

@@ -7,28 +7,22 @@ from typing import Final
 import orjson
 from msgspec.structs import replace
 
-from quarkparsec.errors import TooManyResults
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, find_block, parse_block
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash
 from quarkparsec.jsonrpc.arguments.trace_filter import TraceFilter, parse_trace_filter
 from quarkparsec.jsonrpc.arguments.trace_options import CallTraceOptions, parse_replay_parts
-from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods import debug
 from quarkparsec.jsonrpc.methods.debug import find_trace, traces_of_block
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.quotas import TraceResults
-from quarkparsec.jsonrpc.views.marks import transaction_count
-from quarkparsec.types import Epoch, Hash32
+from quarkparsec.jsonrpc.searches.calls import search_calls
+from quarkparsec.types import Hash32
 from quarkparsec.wire.traces import Trace, TraceOptions
 
 _CALLS: Final = TraceOptions(tracer="parityCalls")
 _PARTS: Final = Argument("trace types", parse_replay_parts)
-
-_OPENING: Final = b'{"action":'
-"""Each call begins like this, and nothing else does. So calls can be counted without parsing them."""
 
 
 async def trace_transaction(node: Node, client: Client, wanted: Hash32) -> orjson.Fragment | None:
@@ -48,26 +42,7 @@ async def trace_block(node: Node, client: Client, which: BlockReference) -> orjs
 
 async def trace_filter(node: Node, client: Client, wanted: TraceFilter) -> orjson.Fragment:
     """The calls in a range of blocks from or to some accounts, without the first `after`, and at most `count`."""
-    first, last = await wanted.range(node)
-    options = replace(_CALLS, calls=wanted.calls)
-    results = TraceResults(client.network_address, client.add_bytes)
-    stop = None if wanted.count_max is None else wanted.after + wanted.count_max
-    found: list[bytes] = []
-    traced = 0
-    for number in range(first, last + 1):
-        (block,) = await node.root_blocks([Epoch(number)])
-        if not transaction_count(block):
-            continue
-        traced += 1
-        if traced > TRACED_BLOCKS_MAX:
-            reason = f"the range has more than {TRACED_BLOCKS_MAX} blocks with transactions"
-            raise TooManyResults(reason)
-        client.pay(Cost.TRACE)
-        for trace in await node.traces(block, None, options, results):
-            found += _calls(trace)
-        if stop is not None and len(found) >= stop:
-            break
-    return _listed(found[wanted.after : stop])
+    return _listed(await search_calls(node, client, wanted, replace(_CALLS, calls=wanted.calls)))
 
 
 async def replay_transaction(
@@ -102,11 +77,6 @@ def _with_hash(trace: Trace) -> bytes:
         trace.transaction_hash.hex().encode(),
         trace.json[1:],
     )
-
-
-def _calls(trace: Trace) -> list[bytes]:
-    """The calls of a trace, each without the comma or bracket after it."""
-    return [_OPENING + rest[:-1] for rest in trace.json.split(_OPENING)[1:]]
 
 
 def _listed(calls: list[bytes]) -> orjson.Fragment:

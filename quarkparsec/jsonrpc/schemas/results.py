@@ -121,7 +121,12 @@ ACCOUNT_PAGE: Final = record(
         "receipts": list_of(record(_RECEIPT)),
         "firstPage": BOOLEAN,
         "lastPage": BOOLEAN,
+        "internalCalls": BOOLEAN,
     }
+)
+
+INDEX_STATUS: Final = record(
+    {"enabled": BOOLEAN, "complete": BOOLEAN, "percent": QUANTITY, "untracedBlocks": QUANTITY}
 )
 
 CREATOR: Final = record({"hash": HASH, "creator": RECIPIENT})
@@ -223,6 +228,7 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "qp_subscribe": QUANTITY,
         "qp_unsubscribe": BOOLEAN,
         "qp_getCluster": CLUSTER,
+        "qp_getIndexStatus": INDEX_STATUS,
         "qp_getShardBlock": or_null(SHARD_BLOCK),
         "qp_getRules": or_null(RULES),
         "qp_getBalance": QUANTITY,

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final
 
-from msgspec.structs import replace
-
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import quantity
@@ -48,24 +46,26 @@ def page_view(
 
 
 def account_page_view(
-    found: Sequence[tuple[RootBlock, MinedTransaction]], has_newest: bool, has_oldest: bool
+    found: Sequence[tuple[RootBlock, MinedTransaction]],
+    has_newest: bool,
+    has_oldest: bool,
+    has_internal_calls: bool,
 ) -> dict[str, Any]:
-    """Transactions of an account. Here, Otterscan needs a list of logs in each receipt, but doesn't read it."""
+    """Transactions of an account. Otterscan needs a list of logs in each receipt, but an empty one will do."""
     transactions, receipts = [], []
     for block, mined in found:
         block_mark = mark(block)
         index = index_of(block, mined.block.shard_id, mined.transaction_index)
         transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
         transactions.append(_shortened(transaction_view(transaction, block_mark, index)))
-        receipt = mined_receipt_view(
-            mined._replace(receipt=replace(mined.receipt, logs=())), block
-        )
+        receipt = mined_receipt_view(mined, block)
         receipts.append(receipt | {"logsBloom": None, "timestamp": block_mark.timestamp})
     return {
         "txs": transactions,
         "receipts": receipts,
         "firstPage": has_newest,
         "lastPage": has_oldest,
+        "internalCalls": has_internal_calls,
     }
 
 

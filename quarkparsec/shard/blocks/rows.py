@@ -96,6 +96,12 @@ class StoredTransaction(Struct, frozen=True, gc=False):
         except InvalidInput as error:
             raise Corrupt(f"receipt in a transaction row: {error}") from error
 
+    def without_logs(self) -> StoredTransaction:
+        """A copy whose receipt has no logs. They aren't decoded for that."""
+        *fields, _ = rlp.split_list(self.encoded_receipt)
+        receipt = rlp.encode_sequence([*fields, rlp.encode_sequence(())])
+        return StoredTransaction(self.entry, receipt, self.logs_before)
+
 
 class StoredHeader(NamedTuple):
     """A committed block without its transactions."""

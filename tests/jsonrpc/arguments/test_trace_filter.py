@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Tag
 from quarkparsec.jsonrpc.arguments.trace_filter import parse_trace_filter
-from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX, LOG_RANGE_BLOCKS_MAX
+from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 from quarkparsec.wire.traces import CallFilter
 from tests.jsonrpc.cluster import Door
 
@@ -41,5 +41,5 @@ def test_accounts_are_named_alone_or_in_lists() -> None:
 
 
 def test_a_block_that_does_not_exist_is_refused(door: Door) -> None:
-    too_late = {"fromBlock": hex(LOG_RANGE_BLOCKS_MAX)}
+    too_late = {"fromBlock": "0x99"}
     assert door.refusal("trace_filter", too_late)["message"] == "header not found"

@@ -8,9 +8,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from quarkparsec.errors import Rejected
-from quarkparsec.jsonrpc import account_search
+from quarkparsec.jsonrpc.limits import SEARCH_TIME_MS
 from quarkparsec.jsonrpc.method import Cost
-from quarkparsec.queries.changes import CHANGES_MAX
+from quarkparsec.jsonrpc.searches import history
 from tests.jsonrpc.cluster import ALICE, TOKEN, Did, Door, MemoryCluster, sign
 
 BEFORE, AFTER = "ots_searchTransactionsBefore", "ots_searchTransactionsAfter"
@@ -49,38 +49,80 @@ def test_a_page_agrees_with_the_other_methods(door: Door) -> None:
         assert receipt == door.request("eth_getTransactionReceipt", sent["hash"]) | short
 
 
-def test_a_creation_and_logs_are_found_without_a_trace(door: Door, cluster: MemoryCluster) -> None:
-    assert outline(door.request(BEFORE, "0x" + TOKEN.hex(), 0, 25)) == ([5, 3, 2, 1], True, True)
+def seal_calls(cluster, count, *, is_old_release=False):
+    """Blocks in which a contract calls the stranger."""
+    cluster.is_old_release = is_old_release
+    for _ in range(count):
+        nonce = 3 + len(cluster.roots)
+        cluster.seal({nonce % 4: [Did(sign(nonce=nonce), 30_000, callees=(b"\x55" * 20,))]})
+
+
+def test_creations_and_internal_calls_are_found_without_a_trace(door, cluster) -> None:
+    seal_calls(cluster, 2)
+    assert outline(door.request(BEFORE, "0x" + TOKEN.hex(), 0, 25)) == ([1], True, True)
+    page = door.request(BEFORE, STRANGER, 0, 25)
+    assert (outline(page), page["internalCalls"]) == (([7, 6], True, True), True)
     assert cluster.traced == []
 
 
-@pytest.mark.parametrize("limit", ["SEARCHED_ITEMS_MAX", "SEARCH_TRACES_MAX"])
-def test_a_page_is_shorter_at_a_limit(
-    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch, limit: str
-) -> None:
-    monkeypatch.setattr(account_search, limit, 1)
+@pytest.mark.parametrize("search_ms", [0, 1])
+@pytest.mark.parametrize("size", [1, 3, 50])
+def test_the_pages_of_all_shards_are_merged(door, cluster, size, search_ms) -> None:
+    seal_calls(cluster, 20)
+    cluster.search_ms = search_ms
+    for method, step, end in ((BEFORE, 1, "lastPage"), (AFTER, -1, "firstPage")):
+        pages = [door.request(method, STRANGER, 0, size)]
+        while not pages[-1][end]:
+            assert len(pages[-1]["txs"]) == size
+            number = int(pages[-1]["txs"][::step][-1]["blockNumber"], 16)
+            pages.append(door.request(method, STRANGER, number, size))
+        assert [each for page in pages[::step] for each in outline(page)[0]] == [*range(25, 5, -1)]
+
+
+def test_blocks_of_an_earlier_release_are_traced(door, cluster) -> None:
+    seal_calls(cluster, 2, is_old_release=True)
     cluster.trace = True
-    assert outline(door.request(BEFORE, STRANGER, 0, 25)) == ([5, 4, 3], True, False)
+    page = door.request(BEFORE, STRANGER, 0, 25)
+    assert (outline(page), page["internalCalls"]) == (([7, 6], True, True), True)
+
+
+@pytest.mark.parametrize("obstacle", ["too many", "no state", "a timeout"])
+def test_a_page_says_if_it_covers_a_block_that_was_not_traced(
+    door, cluster, monkeypatch, obstacle
+):
+    seal_calls(cluster, 1)
+    seal_calls(cluster, 1, is_old_release=True)
+    seal_calls(cluster, 1)
+    if obstacle == "too many":
+        monkeypatch.setattr(history, "SEARCH_TRACES_MAX", 0)
+    elif obstacle == "no state":
+        cluster.oldest_state = 4
+    else:
+        monkeypatch.setattr(
+            cluster, "traces", AsyncMock(side_effect=Rejected("execution timeout"))
+        )
+    pages = [door.request(BEFORE, STRANGER, 0, size) for size in (1, 25)]
+    assert [(outline(each)[0], each["internalCalls"]) for each in pages] == [
+        ([8], True),
+        ([8, 6], False),
+    ]
+
+
+def test_a_page_is_shorter_when_the_time_is_over(door: Door, cluster: MemoryCluster) -> None:
+    seal_calls(cluster, 20)
+    cluster.search_ms = SEARCH_TIME_MS + 1
+    assert outline(door.request(BEFORE, STRANGER, 0, 25)) == ([25], True, False)
 
 
 def test_a_search_that_gives_up_says_where_to_continue(door: Door, cluster: MemoryCluster) -> None:
-    payment = Did(sign(nonce=6))
-    cluster.seal({0: [payment]})
-    for _ in range(CHANGES_MAX - 1):
-        cluster.seal({0: []})
-    words = "no transaction found yet, continue from block 3"
+    cluster.search_ms = SEARCH_TIME_MS + 1
+    words = "no transaction found yet, continue from block 2"
     assert door.refusal(BEFORE, STRANGER, 0, 25) == {"code": -32005, "message": words}
-    assert cluster.traced == []
 
 
-def test_a_block_that_cannot_be_traced_is_passed_over(
-    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(cluster, "traces", AsyncMock(side_effect=Rejected("execution timeout")))
-    assert outline(door.request(BEFORE, STRANGER, 0, 25)) == ([], True, True)
-
-
-def test_the_client_pays_for_each_block_and_trace(door: Door) -> None:
+def test_the_client_pays_for_each_block_and_trace(door: Door, cluster: MemoryCluster) -> None:
+    seal_calls(cluster, 2, is_old_release=True)
+    cluster.trace = True
     door.budget = Cost.SEARCH + 2 * (Cost.BLOCK + Cost.TRACE) - 1
     assert door.refusal(BEFORE, STRANGER, 0, 25)["message"] == "too many requests"
 

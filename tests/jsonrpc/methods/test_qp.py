@@ -6,6 +6,7 @@ import pytest
 
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.blocks import BlockId
 from quarkparsec.types import Address, Nonce, Recipient, ShardKey, Wei, home_key
 from tests.jsonrpc.cluster import BOB, TOKEN, Door, MemoryCluster, sign
@@ -203,3 +204,10 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
 def test_a_recipient_is_refused_where_it_would_not_count(door: Door, choice: str) -> None:
     error = door.refusal("qp_chooseKey", choice, "0x" + BOB.hex())
     assert error["message"] == f'invalid argument 1: "{choice}" takes no recipient'
+
+
+def test_the_status_of_the_index_is_that_of_the_slowest_shard(door, cluster):
+    shown = {"enabled": True, "complete": False, "percent": hex(70), "untracedBlocks": hex(6)}
+    assert door.request("qp_getIndexStatus") == shown
+    cluster.limits = Limits(is_index_disabled=True)
+    assert door.request("qp_getIndexStatus") == shown | {"enabled": False, "percent": "0x0"}

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.errors import Unavailable
-from quarkparsec.jsonrpc.limits import TRACED_BLOCKS_MAX
+from quarkparsec.jsonrpc.limits import SEARCH_TIME_MS
 from quarkparsec.operator_limits import Limits
-from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
+from tests.jsonrpc.cluster import ALICE, BOB, TOKEN, Did, Door, MemoryCluster, sign
 
-ANN, BEN = "0x" + "a1" * 20, "0x" + "b2" * 20
+ANN, BEN = "0x" + "a1" * 20, "0x" + BOB.hex()
 CALLS = [{"action": {"from": ANN, "to": BEN}}, {"action": {"from": BEN, "to": BEN}}]
 
 
@@ -62,18 +62,48 @@ def test_a_search_ends_when_enough_is_found(door: Door, cluster: MemoryCluster) 
     assert len(cluster.traced) == 1
 
 
-def test_a_search_pays_for_each_block(door: Door) -> None:
+def test_a_search_pays_for_each_block_and_names_those_that_its_budget_covers(door: Door) -> None:
     door.budget = 1_200
-    assert door.refusal("trace_filter", {})["message"] == "too many requests"
+    assert door.refusal("trace_filter", {})["message"] == (
+        "too many requests. Try with this block range [0x0, 0x1]."
+    )
 
 
-def test_a_search_in_too_many_blocks_is_refused(door: Door, cluster: MemoryCluster) -> None:
-    for nonce in range(TRACED_BLOCKS_MAX):
+def test_a_search_may_cover_any_number_of_blocks(door: Door, cluster: MemoryCluster) -> None:
+    for nonce in range(200):
         cluster.seal({0: [Did(sign(nonce=100 + nonce))]})
-    assert door.refusal("trace_filter", {}) == {
-        "code": -32005,
-        "message": f"the range has more than {TRACED_BLOCKS_MAX} blocks with transactions",
-    }
+    assert door.request("trace_filter", {}) == 206 * CALLS
+
+
+def test_a_search_that_takes_too_long_names_a_range_that_works(door, cluster) -> None:
+    for nonce in range(20):
+        cluster.seal({0: [Did(sign(nonce=100 + nonce))]})
+    cluster.search_ms = SEARCH_TIME_MS // 8
+    works = door.refusal("trace_filter", {"fromBlock": "0x3"})["data"]
+    assert works == {"from": "0x3", "to": "0x5"}
+    assert door.request("trace_filter", {"fromBlock": "0x3", "toBlock": "0x5"}) == 3 * CALLS
+
+
+@pytest.mark.parametrize(
+    ("wanted", "transactions"),
+    [
+        ({"toAddress": [ANN]}, 1),
+        ({"fromAddress": [ANN], "toAddress": ["0x" + TOKEN.hex()]}, 0),
+        ({"fromAddress": [ANN], "toAddress": ["0x" + TOKEN.hex()], "mode": "union"}, 2),
+        ({"fromAddress": [ALICE.address]}, 8),
+    ],
+)
+def test_only_the_transactions_of_the_accounts_are_traced(door, cluster, wanted, transactions):
+    cluster.seal({0: [Did(sign(nonce=6)), Did(sign(nonce=7), callees=(b"\xa1" * 20,))]})
+    assert door.request("trace_filter", wanted) == transactions * CALLS
+
+
+def test_a_block_of_an_earlier_release_is_traced_whole_or_refused(door, cluster) -> None:
+    cluster.is_old_release = True
+    cluster.seal({0: [Did(sign(nonce=6)), Did(sign(nonce=7), 30_000)]})
+    assert door.request("trace_filter", {"toAddress": [ANN]}) == 2 * CALLS
+    cluster.oldest_state = 3
+    assert door.refusal("trace_filter", {"toAddress": [ANN]})["code"] == 4444
 
 
 def test_a_replay_shows_the_parts_that_are_asked_for(door, cluster) -> None:

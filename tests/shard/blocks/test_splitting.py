@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 from quarkparsec.chain.block import SWEEP_BEGINS
-from quarkparsec.chain.log import LogFilter
+from quarkparsec.index.log_search import find_logs
+from quarkparsec.index.steps import finish
 from quarkparsec.replication.applied_position import read_applied_position, read_replica
 from quarkparsec.replication.backup_replica import read_reached
 from quarkparsec.shard.blocks import rows
-from quarkparsec.shard.blocks.log_search import LogPlace, find_logs
 from quarkparsec.shard.blocks.splitting import child_batch, half_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.wire.queries import ReadLogs
 from quarkparsec.wire.replication import Reached, StreamId, encode_reached
 from tests.reshard.scenery import CONTRACTS, RICH, entries
 from tests.reshard.shards import Shards
@@ -36,8 +37,8 @@ def split() -> tuple[Shards, Hash32]:
 
 
 def logs(shards: Shards, shard_id: ShardId) -> int:
-    everything = LogFilter(frozenset(), ())
-    return len(find_logs(shards.stores[shard_id], LogPlace(Epoch(0)), Epoch(99), everything).logs)
+    query = ReadLogs(shard_id, 0, 0, 99, [], [])
+    return len(finish(find_logs(shards.stores[shard_id], query, lambda: False)).logs)
 
 
 def test_each_half_has_its_new_place_and_must_be_swept() -> None:

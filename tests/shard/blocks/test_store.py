@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.chain.log import LogFilter
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt
 from quarkparsec.limits import ROOT_HASHES_KEPT
-from quarkparsec.shard.blocks import log_search, rows
-from quarkparsec.shard.blocks.log_search import LogPlace, MatchingLog, find_logs
+from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.store import MemoryStore, Reader
+from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Fingerprint, Hash32, ShardKey
 from tests.shard.cluster_of_one import ALICE, BOB, CAROL, Driven, summary_of
 from tests.simulation.wallet import BLOCK_HASH_PROBE
@@ -74,50 +72,6 @@ def test_a_block_without_one_of_its_transactions_is_corrupt() -> None:
     driven.store.write({rows.entry_key(TransactionPlace(Epoch(1), 1)): None}, sync=False)
     with pytest.raises(Corrupt, match="the transaction count of block 1 is 1, not 2"):
         driven.machine.blocks.block(Epoch(1))
-
-
-EVERYTHING = LogFilter(frozenset(), ())
-
-
-def find(
-    store: Reader, first: int, last: int, wanted: LogFilter = EVERYTHING
-) -> list[MatchingLog]:
-    """The logs of some blocks. They fit on one page."""
-    page = find_logs(store, LogPlace(Epoch(first)), Epoch(last), wanted)
-    assert page.next is None
-    return page.logs
-
-
-def test_logs_are_found_in_order_with_their_indexes() -> None:
-    store = driven_over_three_blocks().store
-    found = find(store, 0, 9)
-    assert [(one.place.epoch, one.position) for one in found] == [(1, 0), (3, 0), (3, 1)]
-    assert found[0].transaction_hash == keccak(_probe_transaction(0).raw)
-    assert find(store, 2, 2) == []
-
-
-def test_logs_are_found_by_address() -> None:
-    store = driven_over_three_blocks().store
-    everything = find(store, 1, 3)
-    speaker = everything[1].log.recipient
-    assert find(store, 1, 3, LogFilter(frozenset({speaker}), ())) == [everything[1]]
-    assert find(store, 1, 3, LogFilter(frozenset({ALICE.recipient}), ())) == []
-
-
-@pytest.mark.parametrize(("page_bytes", "logs_in_pages"), [(1, [1, 1, 1]), (700, [2, 1])])
-def test_a_search_continues_after_a_full_page(
-    monkeypatch: pytest.MonkeyPatch, page_bytes: int, logs_in_pages: list[int]
-) -> None:
-    monkeypatch.setattr(log_search, "LOG_PAGE_BYTES", page_bytes)
-    store = driven_over_three_blocks().store
-    pages = []
-    place: LogPlace | None = LogPlace(Epoch(0))
-    while place is not None:
-        pages.append(find_logs(store, place, Epoch(9), EVERYTHING))
-        place = pages[-1].next
-    assert [len(page.logs) for page in pages] == logs_in_pages
-    monkeypatch.undo()
-    assert [log for page in pages for log in page.logs] == find(store, 0, 9)
 
 
 def follow_roots(store: MemoryStore, epochs: range, salt: bytes = b"") -> None:

@@ -8,7 +8,7 @@ import orjson
 from msgspec.structs import replace
 
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import PrunedHistory, Rejected, TooManyResults
+from quarkparsec.errors import PrunedHistory, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_text
@@ -27,6 +27,7 @@ from quarkparsec.jsonrpc.pubsub.filters import (
 from quarkparsec.jsonrpc.pubsub.kinds import new_id
 from quarkparsec.jsonrpc.pubsub.log_pages import removed_pages
 from quarkparsec.jsonrpc.pubsub.reports import incoming_views
+from quarkparsec.jsonrpc.rpc_error import RangeTooWide
 from quarkparsec.root.gaps import end_of_gap
 from quarkparsec.types import Epoch
 from quarkparsec.wire.connection_limiter import network_of
@@ -67,8 +68,6 @@ async def get_filter_changes(node: Node, client: Client, filter_id: str) -> list
         if node.filter_positions.ways_back != begun:  # it may have read blocks of two chains
             continue
         if after == before or await _write(node, client, filter_id, stored.version + 1, after):
-            if isinstance(changes, TooManyResults):
-                raise changes
             return changes
 
 
@@ -88,9 +87,7 @@ async def uninstall_filter(node: Node, client: Client, filter_id: str) -> bool:
     return await _remove(node, client, filter_id, stored)
 
 
-async def _changes(
-    node: Node, client: Client, before: Filter
-) -> tuple[Filter, list[Any] | TooManyResults]:
+async def _changes(node: Node, client: Client, before: Filter) -> tuple[Filter, list[Any]]:
     """The filter after this poll, and what it returns."""
     if isinstance(before, IncomingFilter):
         new = await node.arrivals(before.place)
@@ -106,12 +103,10 @@ async def _changes(
         blocks = await node.root_blocks([Epoch(each) for each in range(first, last + 1)])
         return replace(before, position=position), [data(block.hash) for block in blocks]
     reached, logs = await _new_logs(node, client, before.query, Epoch(first), last)
-    if isinstance(logs, TooManyResults) and removed:  # the error is for the next poll
-        reached, logs = known, []
     after = replace(
         before, position=position if reached == last else position._replace(epoch=reached)
     )
-    return after, logs if isinstance(logs, TooManyResults) else removed + logs
+    return after, removed + logs
 
 
 def _removed_logs(node: Node, before: LogsFilter) -> list[Any]:
@@ -137,21 +132,16 @@ async def _past_gap(node: Node, last: Epoch) -> Epoch:
 
 async def _new_logs(
     node: Node, client: Client, query: LogQuery, first: Epoch, last: Epoch
-) -> tuple[Epoch, list[Any] | TooManyResults]:
-    """The logs of as many blocks as fit in an answer, and the last of these blocks.
-
-    If a single block has too many, the client is told so, and the next poll goes on after it.
-    """
+) -> tuple[Epoch, list[Any]]:
+    """The logs of as many blocks as fit in an answer, and the last of these blocks."""
     if not (numbers := query.within(first, last)):
         return last, []
     try:
         return last, await find_logs(
             node, client, query.wanted, Epoch(numbers[0]), Epoch(numbers[-1])
         )
-    except TooManyResults as error:
-        if first == last:
-            return last, error
-        return await _new_logs(node, client, query, first, Epoch((first + last) // 2))
+    except RangeTooWide as refusal:
+        return await _new_logs(node, client, query, first, Epoch(refusal.works[-1]))
 
 
 async def _create(node: Node, client: Client, new: Filter) -> str:

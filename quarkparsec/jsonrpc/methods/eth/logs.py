@@ -7,44 +7,37 @@ from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.block_order import Offsets
-from quarkparsec.chain.log import LogFilter
+from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, check_kept, find_block
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
-from quarkparsec.jsonrpc.limits import LOG_RANGE_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
-from quarkparsec.jsonrpc.node import MinedLog, Node
-from quarkparsec.jsonrpc.quotas import LogResults
+from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import (
-    LIMIT_EXCEEDED,
     SERVER_ERROR,
     RpcError,
     invalid_params,
 )
+from quarkparsec.jsonrpc.searches.logs import FoundLog, search_logs
 from quarkparsec.jsonrpc.views.marks import BlockMark, mark
 from quarkparsec.jsonrpc.views.receipt import log_view
-from quarkparsec.types import Epoch
+from quarkparsec.types import Epoch, Hash32, Recipient
+from quarkparsec.wire.queries import LogRow
 
 
 async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str, Any]]:
     """The logs that match a filter."""
     first, last = await _range(node, query)
     check_kept(node, first)
-    if last - first >= LOG_RANGE_BLOCKS_MAX and not node.is_development:
-        raise RpcError(
-            LIMIT_EXCEEDED,
-            f"block range too wide: {last - first + 1} blocks, at most {LOG_RANGE_BLOCKS_MAX}",
-        )
     return await find_logs(node, client, query.wanted, Epoch(first), Epoch(last))
 
 
 async def find_logs(
     node: Node, client: Client, wanted: LogFilter, first: Epoch, last: Epoch
 ) -> list[dict[str, Any]]:
-    """The matching logs of the epochs first … last. Raises TooManyResults."""
-    results = LogResults(client.add_bytes, node.limits)
-    return await _views(node, await node.logs(wanted, first, last, results))
+    """The matching logs of the epochs first … last. Raises RangeTooWide."""
+    return await _views(node, await search_logs(node, client, wanted, first, last))
 
 
 async def _range(node: Node, query: LogQuery) -> tuple[int, int]:
@@ -67,27 +60,26 @@ def _number(height: Height, head: int) -> int:
     return head if isinstance(height, Tag) else height
 
 
-async def _views(node: Node, found: Sequence[MinedLog]) -> list[dict[str, Any]]:
-    epochs = sorted({each.block.epoch for each in found})
-    blocks = await node.root_blocks(epochs)
-    where = {block.number: (block, mark(block)) for block in blocks}
+async def _views(node: Node, found: Sequence[FoundLog]) -> list[dict[str, Any]]:
+    blocks = await node.root_blocks(sorted({Epoch(row.epoch) for _, row in found}))
 
     def views() -> list[dict[str, Any]]:
-        placed = [(_shift(each, where[each.block.epoch][0]), each) for each in found]
-        placed.sort(key=lambda pair: (pair[1].block.epoch, pair[0].logs + pair[1].log_index))
-        return [_view(each, where[each.block.epoch][1], shift) for shift, each in placed]
+        where: dict[int, RootBlock] = {block.number: block for block in blocks}
+        marks = {number: mark(block) for number, block in where.items()}
+        placed = [
+            (where[row.epoch].order.shift(shard_id, row.transaction_index), row)
+            for shard_id, row in found
+        ]
+        placed.sort(key=lambda pair: (pair[1].epoch, pair[0].logs + pair[1].log_index))
+        return [_view(row, marks[row.epoch], shift) for shift, row in placed]
 
     return await node.render_view(len(found), views)
 
 
-def _shift(found: MinedLog, block: RootBlock) -> Offsets:
-    return block.order.shift(found.block.shard_id, found.transaction_index)
-
-
-def _view(found: MinedLog, block: BlockMark, shift: Offsets) -> dict[str, Any]:
-    index = quantity(shift.transactions + found.transaction_index)
-    transaction_hash = data(found.transaction_hash)
-    return log_view(found.log, block, transaction_hash, index, shift.logs + found.log_index)
+def _view(row: LogRow, block: BlockMark, shift: Offsets) -> dict[str, Any]:
+    log = Log(Recipient(row.recipient), tuple(map(Hash32, row.topics)), row.data)
+    index = quantity(shift.transactions + row.transaction_index)
+    return log_view(log, block, data(row.transaction_hash), index, shift.logs + row.log_index)
 
 
 METHODS: Final = (

@@ -191,3 +191,21 @@ def test_the_transaction_that_has_starved_longest_is_named() -> None:
     assert problem.startswith(
         "Transactions starve in shards 0 and 1: 0xbb could run, but has waited for 2 min."
     )
+
+
+@pytest.mark.parametrize(
+    ("enabled", "percent", "untraced", "words"),
+    [
+        (True, 37, 5, "37 % of the blocks"),
+        (True, 100, 1_200, "internal calls of old blocks: 1,200 left to trace"),
+        (False, 0, 0, "switched off"),
+    ],
+)
+def test_an_index_that_is_not_complete_is_shown_and_is_no_problem(
+    enabled, percent, untraced, words
+):
+    index = {"enabled": enabled, "percent": hex(percent), "untracedBlocks": hex(untraced)}
+    shown = drawn(cluster(1) | {"index": index | {"complete": False}})
+    assert words in shown
+    assert "Everything works." in shown
+    assert "index" not in drawn(cluster(1) | {"index": index | {"complete": True}})

@@ -2,17 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 import pytest
 
-from quarkparsec.chain.log import LogFilter
-from quarkparsec.errors import TooManyResults
 from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
-from quarkparsec.jsonrpc.node import MinedLog
-from quarkparsec.jsonrpc.quotas import LogResults
 from quarkparsec.limits import FILTER_IDLE_MS
-from quarkparsec.types import Epoch
+from quarkparsec.operator_limits import Limits
 from tests.jsonrpc import execution_apis
 from tests.jsonrpc.cluster import TOKEN, Did, Door, MemoryCluster, sign, transfer_log
 
@@ -68,27 +62,15 @@ def test_all_logs_of_a_filter_are_those_of_its_range(door: Door, cluster: Memory
     assert door.refusal("eth_getFilterLogs", blocks) == NOT_FOUND
 
 
-def test_a_poll_returns_as_many_blocks_as_fit(
-    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    logs = cluster.logs
-
-    async def at_most_two(
-        wanted: LogFilter, first: Epoch, last: Epoch, results: LogResults
-    ) -> Sequence[MinedLog]:
-        found = await logs(wanted, first, last, results)
-        if len(found) > 2:
-            raise TooManyResults("query returned more than 2 results")
-        return found
-
-    monkeypatch.setattr(cluster, "logs", at_most_two)
+def test_a_poll_returns_as_many_blocks_as_fit_and_at_least_one(door, cluster) -> None:
+    cluster.limits = Limits(log_count=2)
     filter_id = door.request("eth_newFilter", {})
     seal_logs(cluster, 6)
     seal_logs(cluster, 7)
     seal_logs(cluster, 8, 9, 10)
     seal_logs(cluster, 11)
     assert amounts(door, filter_id) == [6, 7]
-    assert door.refusal("eth_getFilterChanges", filter_id)["code"] == -32005
+    assert amounts(door, filter_id) == [8, 9, 10]
     assert amounts(door, filter_id) == [11]
 
 

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.jsonrpc.limits import LOG_RANGE_BLOCKS_MAX
-from quarkparsec.operator_limits import DEFAULT_LIMITS
 from tests.jsonrpc import execution_apis
-from tests.jsonrpc.cluster import TOKEN, TRANSFER, Did, Door, MemoryCluster, sign, transfer_log
+from tests.jsonrpc.cluster import TOKEN, TRANSFER, Door, MemoryCluster
 
 TOPIC = "0x" + TRANSFER.hex()
 NOBODY = "0x" + "00" * 32
@@ -76,24 +74,10 @@ def test_a_range_beyond_the_head_is_refused(door: Door, first: str, last: str) -
     assert door.refusal("eth_getLogs", {"fromBlock": first, "toBlock": last}) == error
 
 
-def test_a_range_that_is_too_wide_is_refused(door: Door, cluster: MemoryCluster) -> None:
-    cluster.roots += [cluster.roots[-1]] * LOG_RANGE_BLOCKS_MAX
-    width = {"fromBlock": "0x0", "toBlock": hex(LOG_RANGE_BLOCKS_MAX)}
-    cluster.roots[-1] = cluster.seal({})
-    object.__setattr__(cluster.roots[-1].header, "number", LOG_RANGE_BLOCKS_MAX)
-    assert door.refusal("eth_getLogs", width)["code"] == -32005
-    assert len(door.request("eth_getLogs", width | {"fromBlock": "0x1"})) == 5
-
-
-def test_more_logs_than_one_answer_holds_are_refused(door: Door, cluster: MemoryCluster) -> None:
-    cluster.seal(
-        {1: [Did(sign(nonce=6), logs=(transfer_log(),) * (DEFAULT_LIMITS.log_count + 1))]}
-    )
-    error = {
-        "code": -32005,
-        "message": "query returned more than 10000 results; the node's --rpc.logcap is 10000",
-    }
-    assert door.refusal("eth_getLogs", {}) == error
+def test_a_range_may_have_any_width(door: Door, cluster: MemoryCluster) -> None:
+    cluster.roots += [cluster.roots[-1]] * 100_000
+    object.__setattr__(cluster.seal({}).header, "number", 100_003)
+    assert amounts(door, fromBlock="0x0") == [1, 2, 3, 4, 5]
 
 
 @execution_apis.needed

@@ -1,24 +1,17 @@
-"""Finds the transactions of an account, without an index of its own.
-
-The history of states lists the epochs that changed an account. Their blocks are searched for transactions that *name*
-it: as sender, target or new contract, or as the source of a log. If a block has none, a contract may have called or
-paid the account, and the block is traced. docs/getting-started/clients.md says what can't be found that way.
-"""
+"""Finds the transaction that has used a nonce, or has created a contract. The history of states gives its block."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Final, NamedTuple
+from typing import Final
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.chain_ids import split_chain_id
-from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import PrunedHistory, Rejected, TooManyResults
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
 from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.method import Client, Cost
@@ -27,30 +20,16 @@ from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
 from quarkparsec.queries.accounts import ReadCode
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
-from quarkparsec.queries.changes import CHANGES_MAX, FindNonce, ReadChanges
+from quarkparsec.queries.changes import FindNonce
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key
-from quarkparsec.wire.traces import CallFilter, Trace, TraceOptions
-
-SEARCHED_ITEMS_MAX: Final = 50_000
-"""A search begins no other block after so many transactions and logs, all of which the gateway has to decode."""
-
-SEARCH_TRACES_MAX: Final = 25
-"""Blocks that one search may run again. That is enough to fill one of Otterscan's pages."""
+from quarkparsec.wire.traces import Trace, TraceOptions
 
 _NONCE_MAX: Final = 2**64 - 1
 """No transaction has this nonce or a higher one (EIP-2681)."""
 
 _CREATIONS: Final = (2, 3)
 """CREATE and CREATE2 among the operations of `calls/tracers/otterscan.py`."""
-
-
-class AccountPage(NamedTuple):
-    """Transactions of an account, each with its block, the newest first."""
-
-    found: Sequence[tuple[RootBlock, MinedTransaction]]
-    is_complete: bool
-    """Whether the search has reached the end of its range."""
 
 
 class AccountSearch:
@@ -60,36 +39,6 @@ class AccountSearch:
         self._node: Final = node
         self._client: Final = client
         self._recipient: Final = recipient
-        self._items = 0
-        self._traced = 0
-
-    async def page(self, epochs: range, size: int, *, newest: bool) -> AccountPage:
-        """The oldest or newest `size` transactions in some epochs, and the others of their blocks.
-
-        At a limit, the page is shorter. If it would be empty, nobody could continue after it: raises TooManyResults.
-        """
-        changes = await self._changes(epochs, newest)
-        found: list[tuple[RootBlock, MinedTransaction]] = []
-        searched = 0
-        for epoch in changes:
-            searched += 1
-            try:
-                block, mined = await self._read(epoch)
-            except PrunedHistory:  # pruning has gone on since the search began
-                continue
-            own = await self._select(block, mined, self._is_named) or await self._callers(
-                block, mined
-            )
-            part = [(block, each) for each in reversed(own)]
-            found = found + part if newest else part + found
-            if len(found) >= max(size, 1) or self._is_spent:
-                break
-        is_complete = searched == len(changes) < CHANGES_MAX
-        if not found and not is_complete:
-            raise TooManyResults(
-                f"no transaction found yet, continue from block {changes[searched - 1]}"
-            )
-        return AccountPage(found, is_complete)
 
     async def sent(self, nonce: int) -> Hash32 | None:
         """The committed transaction that the account sent with a nonce. Raises PrunedHistory."""
@@ -120,7 +69,7 @@ class AccountSearch:
         block, mined = await self._read(epoch)
         for each in await self._select(block, mined, self._is_created):
             return keccak(each.entry.raw), each.entry.sender
-        traces = await self._trace(block, "otsOperations")
+        traces = await self._operations(block)
         return await self._node.render_view(_items_of(traces), lambda: self._factory(traces))
 
     # --- which blocks
@@ -131,34 +80,18 @@ class AccountSearch:
         _, key = split_chain_id(self._node.chain_id, self._node.cluster_id)
         return home_key(self._recipient) if key is None else key
 
-    @property
-    def _is_spent(self) -> bool:
-        return self._items >= SEARCHED_ITEMS_MAX or self._traced >= SEARCH_TRACES_MAX
-
     async def _epoch_of(self, nonce: int) -> Epoch | None:
         return await self._node.request(
             FindNonce(self._recipient, self._node.head().number, nonce)
         )
 
-    async def _changes(self, epochs: range, newest: bool) -> list[Epoch]:
-        """The epochs to search, in order. A contract's address may have been paid at home before the creation."""
-        if epochs.start >= epochs.stop:
-            return []
-        keys = {self._key, (await self._node.address(self._recipient)).shard_key}
-        first, last = Epoch(epochs[0]), Epoch(epochs[-1])
-        answers = await self._node.request_all(
-            [ReadChanges(self._recipient, key, first, last, newest) for key in sorted(keys)]
-        )
-        return sorted({epoch for each in answers for epoch in each}, reverse=newest)[:CHANGES_MAX]
-
     # --- which transactions
 
     async def _read(self, epoch: Epoch) -> tuple[RootBlock, list[MinedTransaction]]:
-        self._pay(Cost.BLOCK)
+        self._client.pay(Cost.BLOCK)
         (block,) = await self._node.root_blocks([epoch])
         entries = await read_entries(self._node, block)
         receipts = await read_receipts(self._node, block)
-        self._items += transaction_count(block) + log_count(block)
         return block, await self._node.render_view(
             transaction_count(block), lambda: list(_mined(block, entries, receipts))
         )
@@ -176,26 +109,6 @@ class AccountSearch:
     def _is_created(self, mined: MinedTransaction) -> bool:
         return mined.receipt.contract == self._recipient
 
-    def _is_named(self, mined: MinedTransaction) -> bool:
-        wanted, entry = bytes(self._recipient), mined.entry
-        return (
-            wanted in (entry.sender, mined.receipt.contract)
-            or any(log.recipient == wanted for log in mined.receipt.logs)
-            or (wanted in entry.raw and decode_transaction(entry.raw, entry.sender).to == wanted)
-        )
-
-    async def _callers(
-        self, block: RootBlock, mined: Sequence[MinedTransaction]
-    ) -> list[MinedTransaction]:
-        """The transactions in which a contract called, paid or created the account."""
-        if all(each.receipt.gas_used == TRANSACTION_GAS for each in mined):
-            return []
-        try:
-            traces = await self._trace(block, "otsHasCall")
-        except (PrunedHistory, Rejected):
-            return []  # otherwise, one stranger's huge transaction would hide all that came before it
-        return [each for each, trace in zip(mined, traces, strict=True) if trace.json == b"true"]
-
     def _factory(self, traces: Sequence[Trace]) -> tuple[Hash32, Recipient] | None:
         """The last creation counts: an earlier one was deleted by its own transaction (EIP-6780)."""
         shown = data(self._recipient)
@@ -205,15 +118,11 @@ class AccountSearch:
                     return Hash32(trace.transaction_hash), parse_recipient(operation["from"])
         return None
 
-    async def _trace(self, block: RootBlock, tracer: str) -> Sequence[Trace]:
-        self._pay(Cost.TRACE)
-        self._traced += 1
-        options = TraceOptions(tracer, calls=CallFilter(recipients=frozenset({self._recipient})))
+    async def _operations(self, block: RootBlock) -> Sequence[Trace]:
+        self._client.pay(Cost.TRACE)
+        options = TraceOptions("otsOperations")
         results = TraceResults(self._client.network_address, self._client.add_bytes)
         return await self._node.traces(block, None, options, results)
-
-    def _pay(self, cost: Cost) -> None:
-        self._client.pay(cost)
 
 
 def _mined(

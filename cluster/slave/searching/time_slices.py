@@ -1,0 +1,55 @@
+"""Time slicing: long work runs on the event loop for a moment at a time, and for a fixed share of the time.
+
+A thread would cost several times as much: LevelDB gives the interpreter away at every row, and gets it back only
+after another thread's turn. All work takes its slices in turn, so a short search never waits for a long one to end.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import closing
+from time import monotonic
+from typing import Final
+
+from quarkparsec.calls.remote_reader import DutyCycle
+from quarkparsec.index.steps import Result, Steps
+
+SLICE_S: Final = 0.002
+"""The messages of an epoch wait no longer than this, and one step."""
+
+SHARE_PERCENT: Final = 40
+"""What all searches and the indexing together get of a slave's time, once they have used what was saved up."""
+
+
+class TimeSlices:
+    """The slices of one event loop."""
+
+    def __init__(self) -> None:
+        self._turn: Final = asyncio.Lock()
+        self._duty: Final = DutyCycle(monotonic() * 1000, SHARE_PERCENT)
+        self._rested_s = 0.0
+        """When the next slice may begin."""
+
+    async def run(self, steps: Steps[Result]) -> Result:
+        """Do all steps, and return their result. Raises their errors."""
+        with closing(steps):
+            while True:
+                async with self._turn:
+                    await asyncio.sleep(self._rested_s - monotonic())
+                    try:
+                        self._run_slice(steps)
+                    except StopIteration as end:
+                        result: Result = end.value
+                        return result
+
+    def _run_slice(self, steps: Steps[Result]) -> None:
+        began_s = monotonic()
+        end_s = began_s + SLICE_S
+        try:
+            next(steps)
+            while monotonic() < end_s:
+                next(steps)
+        finally:
+            now_s = monotonic()
+            rest_ms = self._duty.rest_ms((now_s - began_s) * 1000, now_s * 1000)
+            self._rested_s = now_s + rest_ms / 1000

@@ -1,0 +1,51 @@
+"""Long work shares the event loop with everything else."""
+
+import asyncio
+from itertools import count
+
+import pytest
+
+from cluster.slave.searching import time_slices
+from cluster.slave.searching.time_slices import TimeSlices
+
+
+@pytest.fixture(autouse=True)
+def _each_step_fills_a_slice(monkeypatch):
+    monkeypatch.setattr(time_slices, "SLICE_S", -1)
+
+
+def work(name, steps, done):
+    for _ in range(steps):
+        done.append(name)
+        yield
+    return name
+
+
+def test_short_work_does_not_wait_for_long_work_to_end():
+    async def both():
+        slices = TimeSlices()
+        return await asyncio.gather(slices.run(work("L", 5, done)), slices.run(work("s", 2, done)))
+
+    done = []
+    assert asyncio.run(both()) == ["L", "s"]
+    assert "".join(done) == "LsLsLLL"
+
+
+def test_work_that_is_cancelled_is_closed_and_lets_other_work_go_on():
+    def endless():
+        try:
+            yield from (None for _ in count())
+        finally:
+            done.append("closed")
+
+    async def cancel():
+        slices = TimeSlices()
+        task = asyncio.create_task(slices.run(endless()))
+        await slices.run(work("a", 2, done))
+        task.cancel()
+        await asyncio.wait((task,))
+        await slices.run(work("b", 1, done))
+
+    done = []
+    asyncio.run(cancel())
+    assert done == ["a", "a", "closed", "b"]
