@@ -205,9 +205,9 @@ def _check_uncovered(block: RootBlock, parent: RootBlock) -> None:
     if (record := record_of(block.header)) and record.demand != block.demand:
         raise InvalidInput(f"block {block.number} has another demand than its header shows")
     try:
-        base_fee = block.header.base_fee
-        fits = (base_fee_after(replace(parent, demand=each)) == base_fee for each in Demand)
-        if base_fee_after(parent) != base_fee and any(fits):
+        base_fee, rules = block.header.base_fee, parent.next_rules or block.rules
+        fits = (base_fee_after(replace(parent, demand=each), rules) == base_fee for each in Demand)
+        if base_fee_after(parent, rules) != base_fee and any(fits):
             raise InvalidInput(
                 f"block {parent.number} has another demand than its successor shows"
             )
