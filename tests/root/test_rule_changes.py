@@ -1,11 +1,15 @@
 """When the master switches to true blocks, and how it records changes of rules."""
 
+from dataclasses import replace
+
 import pytest
 
 from quarkparsec.chain.load import FULL, record_of
 from quarkparsec.chain.rules import RuleChange, decode_rules
 from quarkparsec.errors import Rejected
+from quarkparsec.root.following.successor import check_successor
 from quarkparsec.root.genesis import open_root_chain
+from quarkparsec.root.rule_changes import outlook_of
 from quarkparsec.root.states import AllUpgraded, LinkDown
 from quarkparsec.root.store import term_batch
 from quarkparsec.store import MemoryStore
@@ -195,3 +199,19 @@ def test_only_the_shard_that_ran_out_of_time_counts_as_full():
         driven.give(driven.sealed(order))
     assert len(orders) == 2
     assert FULL // 2 <= record_of(driven.machine.head.header).load < FULL * 0.52
+    assert load_findings(driven.machine.head, first) == []
+    assert load_findings(replace(driven.machine.head, demand=Demand.MET), first) != []
+
+
+def load_findings(made, parent):
+    """What a follower says about a block's load."""
+    found = []
+    check_successor(made, parent, GENESIS, found.append)
+    return [each for each in found if "load" in each or "extra" in each]
+
+
+def test_a_chain_with_free_gas_gets_no_price():
+    head = block(joined())
+    free = replace(head, header=replace(head.header, base_fee=0))
+    with pytest.raises(Rejected, match="free gas for good"):
+        outlook_of(free, free.rules, RuleChange(0, min_base_fee=7))
