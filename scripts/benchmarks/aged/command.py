@@ -73,6 +73,9 @@ def _show_chains(
             "logs": lambda run: run[0].logs,
             "building it, CPU s": lambda run: run[0].build_cpu_s,
             "disk, MB": lambda run: run[1].disk_bytes / 10**6,
+            "the index's rows in that, MB": lambda run: f"{run[1].index_bytes / 10**6:,.1f}",
+            "a start until the index is built, s": lambda run: run[1].indexing.wall_ms / 1_000,
+            "the same, CPU s": lambda run: run[1].indexing.cpu_ms / 1_000,
         },
     )
 

@@ -1,12 +1,14 @@
-"""Times the start, the read methods and the page on one aged chain."""
+"""Times the index, the start, the read methods and the page on one aged chain."""
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Mapping, Sequence
+from collections.abc import Awaitable, Iterator, Mapping, Sequence
+from contextlib import closing
+from pathlib import Path
 from statistics import median
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from benchmarks.aged import accounts
 from benchmarks.aged.building import AgedChain
@@ -15,11 +17,16 @@ from benchmarks.cpu_time import cpu_meter, cpu_times_s
 from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.page.browser import open_tab
 from benchmarks.results import console
+from cluster.disk.binding import plyvel
 from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.index.segments import INDEX
+from quarkparsec.store import prefix_stop
 
 START: Final = "the start"
+INDEX_POLL_S: Final = 0.25
+INDEX_TIMEOUT_S: Final = 3_000
 
 
 class Timing(NamedTuple):
@@ -40,24 +47,69 @@ class Measured(NamedTuple):
     """The names of the reads that search the whole chain."""
     others: dict[str, Timing]
     """The start, and the views of the page."""
+    indexing: Timing
+    """A start without an index, until that is complete."""
     disk_bytes: int
+    index_bytes: int
+    """The keys and values of the index."""
 
 
 def measure(chain: AgedChain, *, with_page: bool) -> Measured:
     """Run the chain's cluster, and time everything. Raises Rejected, Unavailable."""
-    with running_cluster(None, data_dir=chain.data_dir):
-        pass  # the first start reads the logs that the builder has left
+    _delete_index(chain.data_dir)
     began = time.perf_counter()
     with running_cluster(None, data_dir=chain.data_dir, at_rest=False) as local:
-        cpu_s = sum(cpu_times_s({"launcher": local.pid}).values())
-        others = {START: Timing(1_000 * (time.perf_counter() - began), 1_000 * cpu_s)}
+        _wait_for_index(local)
+        indexing = _since_launch(local, began)
+    began = time.perf_counter()
+    with running_cluster(None, data_dir=chain.data_dir, at_rest=False) as local:
+        others = {START: _since_launch(local, began)}
         local.wait_until_at_rest()
         with console.status(f"reading {chain.blocks:,} blocks"):
             samples = local.run(find_samples, chain.blocks)
             reads = local.run(_time_reads, local.processes, samples)
             others |= asyncio.run(_time_page(local, samples)) if with_page else {}
+    index_bytes = _index_bytes(chain.data_dir)
     disk_bytes = sum(each.stat().st_size for each in chain.data_dir.rglob("*") if each.is_file())
-    return Measured(reads, list(searches(samples[0])), others, disk_bytes)
+    return Measured(reads, list(searches(samples[0])), others, indexing, disk_bytes, index_bytes)
+
+
+def _since_launch(local: LocalCluster, began: float) -> Timing:
+    (cpu_s,) = cpu_times_s({"launcher": local.pid}).values()
+    return Timing(1_000 * (time.perf_counter() - began), 1_000 * cpu_s)
+
+
+def _wait_for_index(local: LocalCluster) -> None:
+    deadline = time.monotonic() + INDEX_TIMEOUT_S
+    with console.status("") as shown:
+        while not (status := local.call("qp_getIndexStatus"))["complete"]:
+            if not status["enabled"] or time.monotonic() > deadline:
+                raise Unavailable(f"the index doesn't become complete: {status}")
+            shown.update(f"indexing: {int(status['percent'], 16)}%")
+            time.sleep(INDEX_POLL_S)
+
+
+def _shard_databases(data_dir: Path) -> Iterator[Any]:
+    """Open the shards of a stopped cluster in turn."""
+    for path in data_dir.glob("*/shard-*/CURRENT"):
+        with closing(plyvel.DB(str(path.parent), compression=None, bloom_filter_bits=10)) as each:
+            yield each
+
+
+def _delete_index(data_dir: Path) -> None:
+    """A kept chain has its index already, but building that is to be timed."""
+    for database in _shard_databases(data_dir):
+        for key in database.iterator(prefix=INDEX, include_value=False):
+            database.delete(key)
+        database.compact_range(start=INDEX, stop=prefix_stop(INDEX))
+
+
+def _index_bytes(data_dir: Path) -> int:
+    return sum(
+        len(key) + len(value)
+        for database in _shard_databases(data_dir)
+        for key, value in database.iterator(prefix=INDEX)
+    )
 
 
 async def _time_reads(

@@ -35,7 +35,7 @@ _WITHOUT_PARAMETERS: Final = """
     eth_chainId eth_blockNumber eth_syncing eth_accounts eth_coinbase eth_config eth_capabilities eth_newBlockFilter
     eth_newPendingTransactionFilter eth_gasPrice eth_maxPriorityFeePerGas eth_baseFee eth_blobBaseFee net_version
     net_listening net_peerCount web3_clientVersion qp_getCluster qp_getProducers qp_getTenure ots_getApiLevel
-    txpool_status txpool_content txpool_inspect rpc_modules rpc.discover page_getHistory"""
+    txpool_status txpool_content txpool_inspect rpc_modules rpc.discover qp_getIndexStatus page_getHistory"""
 _BY_NUMBER: Final = """
     eth_getBlockReceipts eth_getBlockTransactionCountByNumber eth_getUncleCountByBlockNumber qp_getRules
     qp_getSignedRoot debug_getRawHeader debug_getRawBlock debug_getRawReceipts trace_block ots_getBlockDetails
@@ -172,6 +172,7 @@ def _of_state(sample: Sample) -> Requests:
         "qp_getSpreading": [_TOKEN],
         "qp_getState": [block, sample.status["shardId"]],
         "debug_traceCall": [call, block, {"tracer": "callTracer"}],
+        "trace_call": [call, ["trace"], block],
         "debug_storageRangeAt": [sample.block_hash, 1, _TOKEN, "0x", 10],
         "ots_hasCode": [_TOKEN, block],
     }
