@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { test } from "node:test";
-import { ContractFactory, Wallet } from "ethers";
+import { ContractFactory, Wallet, id, toBeHex } from "ethers";
 import { livingIn, page, provider, sees, send, visit, wallet } from "./visitor.mjs";
 
 const HOSTILE = "<img src=x onerror=alert(1)>";
@@ -95,6 +95,15 @@ test("a contract is read, with arguments of any type", async () => {
   }
 });
 
+test("a proxy is read with the sources of its implementation", async () => {
+  const proxy = livingIn(2);
+  await provider.send("anvil_setCode", [proxy, `0x363d3d373d3d3d363d73${shop.target.slice(2)}5af43d82803e903d91602b57fd5bf3`]); // EIP-1167
+  await provider.send("anvil_setStorageAt", [proxy, toBeHex(BigInt(id("eip1967.proxy.implementation")) - 1n), toBeHex(shop.target, 32)]);
+  await visit(`address/${proxy}`);
+  await sees("#sheet dl", `Proxy for${shop.target.toLowerCase()}`);
+  await shows("Read", "sales0");
+});
+
 test("a contract in Lua is read and decoded by its own lines", async () => {
   const gold = await deploy(JSON.parse(process.env.LUA_TOKEN), wallet, 10n ** 18n);
   await visit(`address/${gold.target}`);
@@ -123,6 +132,18 @@ test("an account's transfers and holdings reach back to the first block, and a c
   assert.equal(await section("Transactions").locator(".warn").count(), 0);
 });
 
+test("an account with more transfers than a search returns has its newest ones, and all its holdings", async () => {
+  const [whale, other] = [livingIn(3), await deploy(built("Coin"), wallet)];
+  for (const count of [4_000, 4_000, 4_000]) await (await coin.flood(whale, count, { gasLimit: 12_000_000 })).wait();
+  await (await other.mint(whale, 999)).wait();
+  await visit(`address/${whale}`);
+  await shows("Token transfers", /ab03999 <b>.*?ab034,000 <b>.*?ab033,999 <b>/);
+  await shows("Tokens held", "have been searched");
+  await section("Tokens held").locator("button").click();
+  await shows("Tokens held", /3 <b>C<.b>.*999 <b>C/);
+  await section("Tokens held").locator("button").waitFor({ state: "detached" });
+});
+
 test("on a phone, the cells of a table stand under their headings, and nothing is wider than the screen", async () => {
   await page.setViewportSize({ width: 360, height: 700 });
   for (const [path, last] of [[`address/${buyer}`, "Token transfers"], [`tx/${sale.hash}`, "3 logs"], [`block/${sale.blockNumber}`, "1 transaction"]]) {
@@ -139,7 +160,7 @@ test("on a phone, the cells of a table stand under their headings, and nothing i
 });
 
 test("a node that indexes no internal calls gets a note", async () => {
-  tamper = (message) => message.replace(/"internalCalls":true,?/, "").replace('"txs":', '"internalCalls":false,"txs":');
+  tamper = (message) => message.replace('"internalCalls":true', '"internalCalls":false');
   await visit(`address/${coin.target}`);
   await shows("Transactions", "doesn't index internal calls");
 });

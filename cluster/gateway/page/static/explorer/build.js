@@ -1,7 +1,7 @@
 // Picks what the node needs from the files of a project: a contract's metadata, and the sources that this names.
 //
 // forge's default build-info has neither. Its artifacts have the metadata, and the sources are only in the project's
-// folders. With --build-info, and in hardhat, the build-info has both.
+// folders. With --build-info, the build-info has both. So has hardhat's, if its outputSelection names the metadata.
 
 const METADATA_HASH = /a[1-3]646970667358221220([\da-f]{64})/g; // solc's CBOR, up to the hash
 const SKIPPED = /(^|\/)(node_modules|lib|cache|broadcast|\.[^/]+)\//; // folders whose JSON is no build of this project
@@ -26,8 +26,10 @@ export async function textsFor(bytecode, files) {
 }
 
 function lack({ hasStub }) {
-  if (!hasStub) return "none of these files is a build of this contract";
-  return "none of these files is a build of this contract. forge's default build-info only lists paths, so choose the project's folder";
+  const advice = hasStub
+    ? "forge's default build-info only lists paths, so choose the project's folder, built as it was deployed"
+    : 'Build it as it was deployed; with hardhat, add "metadata" to its outputSelection';
+  return `none of these files has this contract's metadata. ${advice}`;
 }
 
 function readBuild(text, build) {
