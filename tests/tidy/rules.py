@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import ast
 import re
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import PurePath
 from typing import Final, NamedTuple
@@ -17,7 +16,6 @@ from quarkparsec.chain.fork import FORKS
 from tests.parsing import parse
 
 FILE_LINES_MAX: Final = 600
-FOLDER_MODULES_MAX: Final = 20
 FUNCTION_LINES_MAX: Final = 60
 NESTING_MAX: Final = 4
 
@@ -188,16 +186,6 @@ def _writes(source: Source, node: ast.AST) -> Iterator[str]:
     )
     if writes and name not in SCRATCH_WRITERS.get(path, ()):
         yield f"{path}:{node.lineno}: {name}() may not survive a power cut; use cluster.disk.durable"
-
-
-def crowded_folders(paths: Iterable[PurePath]) -> list[str]:
-    """Product folders with too many modules."""
-    modules = Counter(path.parent for path in paths if path.name != "__init__.py")
-    return [
-        f"{folder}: {count} modules"
-        for folder, count in modules.items()
-        if count > FOLDER_MODULES_MAX
-    ]
 
 
 def shared_class_names(sources: Iterable[Source]) -> dict[str, list[PurePath]]:

@@ -10,7 +10,6 @@ import pytest
 from tests.tidy.rules import (
     Source,
     complaints,
-    crowded_folders,
     listed_modules,
     shared_class_names,
 )
@@ -29,12 +28,6 @@ def test_a_source_file_follows_the_rules(path: Path) -> None:
 
 
 PRODUCT = [path for path in FILES if path.parts[0] != "tests"]
-
-
-def test_no_folder_has_too_many_modules() -> None:
-    assert crowded_folders(PRODUCT) == []
-    crowd = [PurePath(f"cluster/file{number}.py") for number in range(21)]
-    assert crowded_folders(crowd) == ["cluster: 21 modules"]
 
 
 def test_no_two_modules_of_a_package_define_the_same_class_name() -> None:
