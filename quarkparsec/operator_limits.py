@@ -255,6 +255,20 @@ class Limits(msgspec.Struct, frozen=True):
             True,
         ),
     ] = False
+    proof_window_ms: Annotated[
+        int,
+        Limit(
+            "history.proofs",
+            TIME,
+            "For how long eth_getProof can prove a block at least, however busy the chain is, if its state is kept. "
+            "0: 90m on an archive chain, and 5m on others.",
+            3_650 * TIME_UNLIMITED_MS,
+        ),
+    ] = 0
+
+    def proofs_ms(self, *, is_archive: bool) -> int:
+        """The window of proofs on a chain. An archive's covers a bridge that waits for an hour."""
+        return self.proof_window_ms or (90 if is_archive else 5) * 60_000
 
     @property
     def call_wait_ms(self) -> int:

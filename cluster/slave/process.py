@@ -31,7 +31,7 @@ from cluster.limits import REPORT_MS
 from cluster.slave.calls import Calls
 from cluster.slave.lane_links import LaneLinks
 from cluster.slave.leader_shard import LeaderShard
-from cluster.slave.maintenance.pruner import keep_pruning
+from cluster.slave.maintenance.pruner import keep_proof_window, keep_pruning
 from cluster.slave.maintenance.scrubber import Scrubber
 from cluster.slave.moves import SlaveMoves
 from cluster.slave.open_shard import OpenShard
@@ -99,6 +99,10 @@ class Slave:
 
         self._scrubber: Final = Scrubber(self.registry.replicated)
         self._pruner: Final = asyncio.create_task(keep_pruning(self.registry.open_shards))
+        proofs_ms = identity.config.limits_in_force.proofs_ms(is_archive=identity.genesis.archive)
+        self._proof_window: Final = asyncio.create_task(
+            keep_proof_window(self.registry.open_shards, proofs_ms)
+        )
         self._slices: Final = TimeSlices()
         self._searches: Final = Searches(self._slices)
         indexing = Indexing(
@@ -134,6 +138,7 @@ class Slave:
         """Stop all shards and close their databases."""
         self._scrubber.close()
         self._pruner.cancel()
+        self._proof_window.cancel()
         self._indexer.cancel()
         self.moves.close()
         self.lanes.close()

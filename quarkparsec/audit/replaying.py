@@ -109,7 +109,7 @@ class ShardReplay:
         self._chain: Final = chain
         self._blocks: Final = blocks
         self._store: Final = store
-        self.state: Final = open_shard(store, genesis, shard_id)
+        self.state: Final = open_shard(store, genesis, shard_id, saves_tries=False)
         self.balances = self.state.own_supply()
         """The sum of all own entries, as of the last root block that was followed."""
 

@@ -11,7 +11,7 @@ from quarkparsec.index.progress import IndexProgress, read_progress
 from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.pool import Pool
-from quarkparsec.state.history import changes_exceed
+from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import StateHead, read_oldest
 from quarkparsec.state.view import StateView
@@ -88,7 +88,7 @@ class Shard:
 
     def changes_exceed(self, epoch: Epoch, size_bytes: int) -> bool:
         """Whether the keys that have changed after an epoch take more than this."""
-        return changes_exceed(self._store, epoch, size_bytes)
+        return changes_bytes(self._store, epoch, None, size_bytes) > size_bytes
 
     def state_page(
         self, epoch: Epoch, shard_count: int, start: bytes

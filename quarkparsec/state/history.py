@@ -13,7 +13,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping
 from heapq import merge
-from itertools import accumulate, islice
+from itertools import islice
 from typing import Final
 
 from quarkparsec.codec import rlp
@@ -107,15 +107,25 @@ def changed_keys(reader: Reader, start: bytes, stop: bytes) -> Iterator[bytes]:
         _, position = diff_range(key, Epoch(0))
 
 
-def changes_exceed(reader: Reader, epoch: Epoch, size_bytes: int) -> bool:
-    """Whether the lists of the keys that later epochs have changed are larger than this. It reads no further."""
-    lists = reader.scan(changed_key(Epoch(epoch + 1)), prefix_stop(CHANGED))
-    sizes = accumulate(len(row) + len(encoded) for row, encoded in lists)
-    return any(size > size_bytes for size in sizes)
+def changed_lists(
+    reader: Reader, epoch: Epoch, last: Epoch | None
+) -> Iterator[tuple[bytes, bytes]]:
+    """The rows with the keys that have changed after an epoch: up to `last`, or up to the head."""
+    stop = prefix_stop(CHANGED) if last is None else changed_key(Epoch(last + 1))
+    return reader.scan(changed_key(Epoch(epoch + 1)), stop)
+
+
+def changes_bytes(reader: Reader, epoch: Epoch, last: Epoch | None, enough_bytes: int) -> int:
+    """The size of the `changed_lists`. It reads no further once that is more than enough."""
+    size_bytes = 0
+    for _, encoded in changed_lists(reader, epoch, last):
+        if (size_bytes := size_bytes + len(encoded)) > enough_bytes:
+            break
+    return size_bytes
 
 
 def _changed_after(reader: Reader, table: bytes, epoch: Epoch) -> set[bytes]:
-    lists = reader.scan(changed_key(Epoch(epoch + 1)), prefix_stop(CHANGED))
+    lists = changed_lists(reader, epoch, None)
     return {
         key for _, encoded in lists for key in decode_flat_keys(encoded) if key.startswith(table)
     }

@@ -2,23 +2,27 @@
 
 The values are read from the tries, not from the flat tables, so they can't differ from what the proofs show.
 
-Only the latest tries are stored. For an earlier state, the nodes that differ are computed again in memory.
+The latest tries are stored, and some earlier ones (`saved_tries`). For any other state, the nodes that differ from
+the next stored one are computed again in memory.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
+from itertools import takewhile
 from typing import Final, NamedTuple
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import PrunedHistory
+from quarkparsec.errors import Corrupt, Damaged, PrunedHistory
 from quarkparsec.state.account import Account
-from quarkparsec.state.history import changes_exceed
+from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.rewinding import NoWayBack, earlier_nodes
+from quarkparsec.state.saved_tries import SavedNodes, saved_roots
 from quarkparsec.state.stored import StateHead, decode_account, read_head, read_place
 from quarkparsec.state.tables import ACCOUNT_NODE, storage_node_prefix
-from quarkparsec.store import Reader, WriteBatch
+from quarkparsec.store import Reader
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import Hash32, Recipient, Slot
@@ -27,8 +31,8 @@ PROOF_CACHE_NODES_MAX: Final = 10_000
 """Trie nodes that one proof request caches: enough for all slots that it may ask for."""
 
 PROOF_CHANGES_BYTES_MAX: Final = 2**17
-"""The keys that later blocks have changed, for a proof of an earlier state: 6,000 accounts, or 2,400 slots. Undoing
-them takes up to half a second."""
+"""The changed keys that a proof of an earlier state may undo: 6,000 accounts, or 2,400 slots. That takes up to half a
+second. It is two periods of saved tries, because a replica may lack one."""
 
 
 class Proof(NamedTuple):
@@ -47,12 +51,44 @@ def prove(
 
     Raises Corrupt, PrunedHistory.
     """
-    cache = NodeCache(PROOF_CACHE_NODES_MAX)
     head, slots = read_head(snapshot), tuple(slots)
-    then = then or head
+    if then is None or then.root == head.root:
+        return _prove(snapshot, NodeCache(PROOF_CACHE_NODES_MAX), head, head, recipient, slots)
+    refusal = f"proofs for block {then.epoch} are no longer available"
+    for saved in takewhile(partial(_is_near, snapshot, then), saved_roots(snapshot, then.epoch)):
+        nodes = SavedNodes(snapshot, PROOF_CACHE_NODES_MAX)
+        try:
+            return _prove(snapshot, nodes, saved, then, recipient, slots)
+        except Damaged:
+            raise
+        except Corrupt:  # this replica lacks a node of that trie
+            continue
+    if not _is_near(snapshot, then, head):
+        raise PrunedHistory(f"{refusal}: too much has changed since")
+    try:
+        return _prove(snapshot, NodeCache(PROOF_CACHE_NODES_MAX), head, then, recipient, slots)
+    except NoWayBack as error:  # earlier releases left sweeps out of the history
+        raise PrunedHistory(f"{refusal}: {error}") from error
+
+
+def _is_near(snapshot: Reader, then: StateHead, start: StateHead) -> bool:
+    most = PROOF_CHANGES_BYTES_MAX
+    return changes_bytes(snapshot, then.epoch, start.epoch, most) <= most
+
+
+def _prove(
+    snapshot: Reader,
+    cache: NodeCache,
+    start: StateHead,
+    then: StateHead,
+    recipient: Recipient,
+    slots: tuple[Slot, ...],
+) -> Proof:
+    """Prove a state from the stored tries of that one, or of a later one."""
     # An account can be proved without its storage, which the sweep after a split may have deleted here.
     holder = recipient if slots else None
-    earlier = {} if then.root == head.root else _undo(snapshot, cache, head.root, then, holder)
+    is_stored = start.root == then.root
+    earlier = {} if is_stored else earlier_nodes(snapshot, cache, start, then, holder)
 
     def trie(prefix: bytes, root: Hash32) -> Trie:
         return Trie(
@@ -63,23 +99,12 @@ def prove(
     leaf = accounts.get(keccak(recipient))
     account = decode_account(leaf) if leaf else None
     storage_root = account.storage_root if account else EMPTY_TRIE_ROOT
-    if earlier and slots and account and not read_place(snapshot).owns(account.shard_key):
+    is_past = then.root != read_head(snapshot).root
+    if is_past and slots and account and not read_place(snapshot).owns(account.shard_key):
         raise PrunedHistory(f"the storage of 0x{recipient.hex()} is in another shard now")
     storage = trie(storage_node_prefix(recipient), storage_root)
     proven = [(_word(storage, slot), storage.prove(keccak(slot))) for slot in slots]
     return Proof(account, accounts.prove(keccak(recipient)), proven)
-
-
-def _undo(
-    snapshot: Reader, cache: NodeCache, now: Hash32, then: StateHead, recipient: Recipient | None
-) -> WriteBatch:
-    refusal = f"proofs for block {then.epoch} are no longer available"
-    if changes_exceed(snapshot, then.epoch, PROOF_CHANGES_BYTES_MAX):
-        raise PrunedHistory(f"{refusal}: too much has changed since")
-    try:
-        return earlier_nodes(snapshot, cache, now, then, recipient)
-    except NoWayBack as error:  # earlier releases left sweeps out of the history
-        raise PrunedHistory(f"{refusal}: {error}") from error
 
 
 def _word(storage: Trie, slot: Slot) -> int:

@@ -20,6 +20,8 @@ from collections.abc import Mapping
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, PrunedHistory
+from quarkparsec.state.history import changed_lists, value_as_of
+from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
 from quarkparsec.state.sealing import node_reader
 from quarkparsec.state.stored import StateHead, decode_account, decode_flat_keys, read_oldest
 from quarkparsec.state.tables import (
@@ -29,12 +31,11 @@ from quarkparsec.state.tables import (
     HEAD_KEY,
     STORAGE,
     account_key,
-    changed_key,
     decode_epoch,
     diff_keys,
     storage_node_prefix,
 )
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient
@@ -54,21 +55,29 @@ def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead)
     """
     batch, values = _forget_changes(reader, then.epoch)
     for recipient, leaves in _storage_leaves(values).items():
-        batch |= _rewind_storage(reader, nodes, recipient, leaves, values)
+        present = reader.get(account_key(recipient))
+        batch |= _rewind_storage(reader, nodes, recipient, present, leaves, values)
+    for later in copying_epochs(reader, then.epoch + 1):
+        batch |= forgetting_batch(*later)
     batch |= _rewind_accounts(reader, nodes, now, then, values)
     return batch | values | {HEAD_KEY: then.encode()}
 
 
 def earlier_nodes(
-    reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead, recipient: Recipient | None
+    reader: Reader,
+    nodes: NodeCache,
+    start: StateHead,
+    then: StateHead,
+    recipient: Recipient | None,
 ) -> WriteBatch:
-    """The rows of `rewind_state` that belong to the account trie, or to the storage trie of at most one account."""
-    _, values = _forget_changes(reader, then.epoch)
+    """The nodes that bring the tries of a later state back: the account trie, and at most one storage trie."""
+    _, values = _forget_changes(reader, then.epoch, start.epoch)
+    found = _rewind_accounts(reader, nodes, start.root, then, values)
     if recipient is None:
-        return _rewind_accounts(reader, nodes, now, then, values)
+        return found
+    later = value_as_of(reader, account_key(recipient), start.epoch)
     leaves = _storage_leaves(values).get(recipient, {})
-    storage = _rewind_storage(reader, nodes, recipient, leaves, values)
-    return storage | _rewind_accounts(reader, nodes, now, then, values)
+    return found | _rewind_storage(reader, nodes, recipient, later, leaves, values)
 
 
 def _rewind_accounts(
@@ -85,13 +94,15 @@ def _rewind_accounts(
     return {ACCOUNT_NODE + path: node for path, node in changed.items()}
 
 
-def _forget_changes(reader: Reader, epoch: Epoch) -> tuple[WriteBatch, dict[bytes, bytes | None]]:
-    """Delete what the history says of all later epochs. Returns the values that have changed since, as they were."""
+def _forget_changes(
+    reader: Reader, epoch: Epoch, last: Epoch | None = None
+) -> tuple[WriteBatch, dict[bytes, bytes | None]]:
+    """Delete the history of later epochs, up to `last`. Returns the changed values, as they were."""
     if epoch < read_oldest(reader):
         raise PrunedHistory(f"the state of block {epoch} is no longer kept")
     batch: WriteBatch = {}
     values: dict[bytes, bytes | None] = {}
-    for row, encoded in reader.scan(changed_key(Epoch(epoch + 1)), prefix_stop(CHANGED)):
+    for row, encoded in changed_lists(reader, epoch, last):
         keys = decode_flat_keys(encoded)
         batch[row] = None
         for key, diff in zip(
@@ -118,12 +129,13 @@ def _rewind_storage(
     reader: Reader,
     nodes: NodeCache,
     recipient: Recipient,
+    later: bytes | None,
     leaves: Mapping[bytes, bytes | None],
     values: Values,
 ) -> WriteBatch:
+    """`later`: the account with the storage trie from which to go back."""
     key, prefix = account_key(recipient), storage_node_prefix(recipient)
-    present = reader.get(key)
-    before, after = _storage_root(present), _storage_root(values.get(key, present))
+    before, after = _storage_root(later), _storage_root(values.get(key, later))
     root, changed = Trie(node_reader(reader, prefix), before, nodes).update(leaves)
     if root != after:
         raise NoWayBack(f"the history doesn't lead back to the storage of {recipient.hex()}")

@@ -23,6 +23,7 @@ from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.progress import Track, track_if_many
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import EntryChange, GenesisEntry
+from quarkparsec.state.saved_tries import OldNodes
 from quarkparsec.state.sweeping import Rewrite
 from quarkparsec.state.tables import (
     ACCOUNT_NODE,
@@ -36,6 +37,7 @@ from quarkparsec.state.tables import (
 from quarkparsec.store import MemoryStore, Overlay, Reader, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache, Read
 from quarkparsec.trie.trie import Trie
+from quarkparsec.trie.update import Replaced
 from quarkparsec.types import Hash32, Recipient, Slot
 
 _ACCOUNTS_AT_ONCE: Final = 5_000
@@ -49,6 +51,7 @@ class Sealing:
         self.batch: Final[WriteBatch] = {}
         self.before: Final[dict[bytes, bytes | None]] = {}
         """The old value of every flat key in the write batch."""
+        self.old_nodes: Final[OldNodes] = {}
         self._reader: Final = reader
         self._nodes: Final = nodes
 
@@ -118,9 +121,12 @@ class Sealing:
             self.batch[GARBAGE_STORAGE + recipient] = None
 
     def _update(self, prefix: bytes, root: Hash32, leaves: Mapping[bytes, bytes | None]) -> Hash32:
-        root, nodes = Trie(node_reader(self._reader, prefix), root, self._nodes).update(leaves)
-        for path, encoded in nodes.items():
-            self.batch[prefix + path] = encoded
+        replaced: dict[bytes, Replaced] = {}
+        trie = Trie(node_reader(self._reader, prefix), root, self._nodes)
+        root, nodes = trie.update(leaves, replaced)
+        keys = [prefix + path for path in nodes]
+        self.batch.update(zip(keys, nodes.values(), strict=True))
+        self.old_nodes.update(zip(keys, map(replaced.get, nodes), strict=True))
         return root
 
     def _put_word(self, key: bytes, word: int, before: int) -> None:

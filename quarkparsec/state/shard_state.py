@@ -32,6 +32,7 @@ from quarkparsec.state.entry import EntryChange, GenesisEntry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.rewinding import rewind_state
+from quarkparsec.state.saved_tries import Saving, TrieSaver
 from quarkparsec.state.sealing import Sealing, seal_first_state
 from quarkparsec.state.stored import (
     StateHead,
@@ -55,6 +56,7 @@ from quarkparsec.state.tables import (
     STORAGE,
     SWEEP_KEY,
     account_key,
+    changed_key,
     code_key,
     encode_epoch,
     storage_key,
@@ -101,6 +103,7 @@ class SealedState(NamedTuple):
     """All changed storage words after the epoch, by their keys in the database; 0 for deleted ones."""
     sweep: bytes
     """Where the next epoch's sweep starts; b"" if it is finished."""
+    saving: Saving | None = None
 
 
 class ShardState:
@@ -117,11 +120,12 @@ class ShardState:
         *,
         history: int,
         archive: bool,
+        saves_tries: bool = True,
     ) -> None:
         """Open a database that `create_state` wrote.
 
-        The states after the last `history` epochs stay readable; in an archive, all of them. Raises Corrupt if the
-        database belongs to another chain, release or shard.
+        The states after the last `history` epochs stay readable; in an archive, all of them. A database that nobody
+        asks for proofs needn't save its tries. Raises Corrupt if it belongs to another chain, release or shard.
         """
         self._store: Final = store
         self._history: Final = None if archive else history
@@ -142,6 +146,7 @@ class ShardState:
         self.sweep = read_sweep(store)
         """The recipient from which the sweep continues; b"" if it is finished."""
         self.head, self.root = read_head(store)
+        self._saver: Final = TrieSaver(store) if saves_tries else None
 
     @property
     def shard_count(self) -> int:
@@ -244,12 +249,19 @@ class ShardState:
             batch[SWEEP_KEY] = piece.cursor
         created = self._created(changes, codes)
         words = {key: decode_word(batch[key]) for key in sealing.before if key[:1] == STORAGE}
-        return SealedState(epoch, root, batch, created, accounts, words, piece.cursor)
+        saving = None
+        if self._saver is not None:
+            size_bytes = len(batch[changed_key(epoch)] or b"")
+            saving = self._saver.saving(self.root, epoch, size_bytes, sealing.old_nodes)
+            batch |= saving.batch
+        return SealedState(epoch, root, batch, created, accounts, words, piece.cursor, saving)
 
     def commit(self, sealed: SealedState) -> None:
         """Make a sealed epoch the head. Its write batch must have been applied."""
         invariant(sealed.epoch > self.head, "epochs only go up", epoch=sealed.epoch)
         self.head, self.root, self.sweep = sealed.epoch, sealed.root, sealed.sweep
+        if self._saver is not None and sealed.saving is not None:
+            self._saver.commit(sealed.saving)
         for recipient, account in sealed.accounts.items():
             if account is None:
                 self._accounts.pop(recipient)
@@ -270,6 +282,8 @@ class ShardState:
         """Adopt the earlier epoch as the head. Those rows must have been written."""
         self.head, self.root = read_head(self._store)
         self._forget()
+        if self._saver is not None:
+            self._saver.rewound()
         for code_hash in deleted_codes:
             self._codes.pop(code_hash)
 

@@ -26,7 +26,7 @@ from quarkparsec.trie.nodes import (
     is_hash_reference,
     nibbles,
 )
-from quarkparsec.trie.update import Update, Writes
+from quarkparsec.trie.update import Replaced, Update, Writes
 from quarkparsec.types import Hash32
 
 
@@ -57,15 +57,22 @@ class Trie:
             if is_hash_reference(reference)
         ]
 
-    def update(self, changes: Mapping[bytes, bytes | None]) -> tuple[Hash32, Writes]:
+    def update(
+        self, changes: Mapping[bytes, bytes | None], replaced: dict[bytes, Replaced] | None = None
+    ) -> tuple[Hash32, Writes]:
         """Set each key to its value, or delete it if that is None. Returns the new root and the changes to write.
 
-        No value may be empty. Raises Corrupt if the store doesn't hold the trie of this root.
+        No value may be empty. `replaced` gets the nodes that these changes overwrite or delete, by path. Raises
+        Corrupt if the store doesn't hold the trie of this root.
         """
         if not changes:
             return self.root, {}
         items = sorted((nibbles(key), value) for key, value in changes.items())
-        return Update(self._nodes).run(self._top(), items)
+        update = Update(self._nodes)
+        result = update.run(self._top(), items)
+        if replaced is not None:
+            replaced |= update.replaced
+        return result
 
     def _walk(self, path: bytes) -> Iterator[tuple[int, Reference, Node]]:
         """The nodes towards a key, each with the number of nibbles above it and the reference to it."""

@@ -61,6 +61,9 @@ Child = Union[Reference, Node]
 Writes = dict[bytes, Union[bytes, None]]
 """path → the encoding to write there, or None to delete what is there."""
 
+Replaced = tuple[Reference, bytes]
+"""A stored node that an update overwrites or deletes: the reference to it, and its encoding."""
+
 
 class Update:
     """One pass over one trie. `depth` is always the number of nibbles that lead to the current node."""
@@ -68,6 +71,8 @@ class Update:
     def __init__(self, nodes: NodeSource) -> None:
         self._nodes: Final = nodes
         self._writes: Final[Writes] = {}
+        self.replaced: Final[dict[bytes, Replaced]] = {}
+        """By path, the stored nodes that the pass has opened."""
 
     def run(self, top: Reference, items: Sequence[Change]) -> tuple[Hash32, Writes]:
         """Apply sorted changes. Returns the new root and the changes to write."""
@@ -220,7 +225,9 @@ class Update:
         if not is_hash_reference(reference):
             return reference
         self._writes[path] = None
-        return self._nodes.take(reference, path)
+        encoded = self._nodes.take(reference, path)
+        self.replaced[path] = reference, encoded
+        return encoded
 
     def _settle(self, node: Node, path: bytes) -> Reference:
         return self._store(encode(node), path)

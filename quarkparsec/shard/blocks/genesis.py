@@ -14,12 +14,19 @@ from quarkparsec.store import MemoryStore, Store
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId
 
 
-def open_shard(store: Store, genesis: Genesis, shard_id: ShardId) -> ShardState:
+def open_shard(
+    store: Store, genesis: Genesis, shard_id: ShardId, *, saves_tries: bool = True
+) -> ShardState:
     """Open the state of a shard. An empty store is filled from the genesis file. Raises Corrupt."""
     if not is_created(store):
         _create(store, genesis, shard_id)
     state = ShardState(
-        store, shard_id, genesis.hash, history=genesis.history, archive=genesis.archive
+        store,
+        shard_id,
+        genesis.hash,
+        history=genesis.history,
+        archive=genesis.archive,
+        saves_tries=saves_tries,
     )
     if state.head == 0:  # also after a crash between the state and its block
         store.write(header_batch(_header(genesis, state.root)), sync=True)

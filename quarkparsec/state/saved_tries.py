@@ -1,0 +1,143 @@
+"""Saved tries: copy-on-write versions of a busy shard's tries, from which earlier states are proved.
+
+A proof of an earlier state undoes the changes since (`rewinding`), which is only quick for some thousand. So after
+each *period* of so many changes, the tries are *saved*: from then on, a node is copied before it is first
+overwritten. A proof begins at the next saved trie, and undoes at most one period. A shard that has changed little
+saves nothing.
+
+    SAVED_ROOT   epoch              → the state root that was saved after it
+    OLD_NODE     hash prefix, epoch → a node that this epoch has overwritten
+    OLD_NODES    epoch              → those hash prefixes
+
+Nothing commits to these rows, and replicas may have different ones. A node is found by its hash, and a proof must
+lead to its root. So a missing row can make a proof unavailable, but never wrong.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.state.history import changes_bytes
+from quarkparsec.state.stored import StateHead
+from quarkparsec.state.tables import (
+    EPOCH_BYTES,
+    OLD_NODE,
+    OLD_NODES,
+    SAVED_ROOT,
+    decode_epoch,
+    encode_epoch,
+)
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.trie.nodes import NodeCache, Reference, hash_reference
+from quarkparsec.trie.update import Replaced
+from quarkparsec.types import Epoch, Hash32
+
+PERIOD_BYTES: Final = 2**16
+"""The changed keys of one period: 3,000 accounts or 1,200 slots. A longer one copies fewer nodes near the roots, but
+makes proofs slower."""
+
+_PREFIX_BYTES: Final = 8
+_PREFIX: Final = slice(1, 1 + _PREFIX_BYTES)
+"""The beginning of the hash in a reference."""
+
+OldNodes = dict[bytes, Replaced | None]
+"""For the key of each node that an epoch writes or deletes: the node that was there, if any."""
+
+
+class Saving(NamedTuple):
+    """What one epoch adds to the saved tries."""
+
+    batch: WriteBatch
+    begins_period: bool
+    size_bytes: int
+    """The size of its changed keys."""
+    node_keys: set[bytes]
+    """The nodes that it writes or deletes, and that no earlier epoch of the period has."""
+
+
+class TrieSaver:
+    """The present period of one database. After a restart, some nodes are copied again."""
+
+    def __init__(self, reader: Reader) -> None:
+        self._reader: Final = reader
+        self._touched: set[bytes] = set()
+        """The keys of the nodes that are newer than the last saved trie."""
+        self._read()
+
+    def saving(self, root: Hash32, epoch: Epoch, size_bytes: int, nodes: OldNodes) -> Saving:
+        """The rows for an epoch that follows this root, and whose changed keys take so many bytes.
+
+        An epoch that doesn't fit begins the next period. So no proof has to undo it, however large it is.
+        """
+        begins_period = self._size_bytes + size_bytes > PERIOD_BYTES
+        if not (begins_period or self._has_saved):
+            return Saving({}, False, size_bytes, set())
+        new = nodes.keys() - (() if begins_period else self._touched)
+        old = [each for each in map(nodes.__getitem__, sorted(new)) if each is not None]
+        suffix = encode_epoch(epoch)
+        batch: WriteBatch = {OLD_NODE + each[_PREFIX] + suffix: node for each, node in old}
+        if old or begins_period:
+            batch[OLD_NODES + suffix] = b"".join([reference[_PREFIX] for reference, _ in old])
+        if begins_period:
+            batch[SAVED_ROOT + encode_epoch(epoch - 1)] = root
+        return Saving(batch, begins_period, size_bytes, new)
+
+    def commit(self, saving: Saving) -> None:
+        """The epoch has been written."""
+        if saving.begins_period:
+            self._has_saved, self._size_bytes, self._touched = True, 0, set()
+        self._size_bytes += saving.size_bytes
+        self._touched |= saving.node_keys
+
+    def rewound(self) -> None:
+        """The database has gone back. Without a saved trie, a period that seems too long does no harm."""
+        self._touched = set()
+        if self._has_saved:
+            self._read()
+
+    def _read(self) -> None:
+        last = max((each.epoch for each in saved_roots(self._reader, Epoch(0))), default=None)
+        self._has_saved = last is not None
+        self._size_bytes = changes_bytes(self._reader, last or Epoch(0), None, PERIOD_BYTES)
+
+
+class SavedNodes(NodeCache):
+    """A cache that also finds the nodes of saved tries."""
+
+    __slots__ = ("_reader",)
+
+    def __init__(self, reader: Reader, nodes_max: int) -> None:
+        super().__init__(nodes_max)
+        self._reader = reader
+
+    def get(self, key: Reference) -> bytes | None:
+        return super().get(key) or self._copied(key)
+
+    def pop(self, key: Reference) -> bytes | None:
+        return super().pop(key) or self._copied(key)
+
+    def _copied(self, reference: Reference) -> bytes | None:
+        prefix = OLD_NODE + reference[_PREFIX]
+        found = (node for _, node in self._reader.scan(prefix, prefix_stop(prefix)))
+        return next((each for each in found if hash_reference(keccak(each)) == reference), None)
+
+
+def saved_roots(reader: Reader, first: Epoch) -> Iterator[StateHead]:
+    """The saved tries of an epoch and all later ones, in order."""
+    for key, root in reader.scan(SAVED_ROOT + encode_epoch(first), prefix_stop(SAVED_ROOT)):
+        yield StateHead(decode_epoch(key[len(SAVED_ROOT) :]), Hash32(root))
+
+
+def copying_epochs(reader: Reader, first: int) -> Iterator[tuple[Epoch, bytes]]:
+    """The epochs from this one on that have copied nodes, each with the list of them."""
+    for key, listed in reader.scan(OLD_NODES + encode_epoch(first), prefix_stop(OLD_NODES)):
+        yield decode_epoch(key[-EPOCH_BYTES:]), listed
+
+
+def forgetting_batch(epoch: Epoch, listed: bytes) -> WriteBatch:
+    """Delete the nodes that an epoch has copied, and the root that it has saved."""
+    suffix, starts = encode_epoch(epoch), range(0, len(listed), _PREFIX_BYTES)
+    nodes = [OLD_NODE + listed[start : start + _PREFIX_BYTES] + suffix for start in starts]
+    return dict.fromkeys((*nodes, OLD_NODES + suffix, SAVED_ROOT + encode_epoch(epoch - 1)))
