@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Final
 
 from quarkparsec.development.databases import DevDatabases
-from quarkparsec.errors import QuarkparsecError, answer_of
+from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected, answer_of
 from quarkparsec.index.indexer import Indexer
 from quarkparsec.index.steps import finish
 from quarkparsec.index.tracing import callees_in, query_for, untraced_blocks
@@ -57,14 +57,12 @@ class DevIndexing:
         if batch := finish(indexer.next_batch(store)):
             store.write(batch, sync=False)
             return True
-        epochs = untraced_blocks(store, indexer.traced_until)
-        traced: dict[int, Callees] = {}
-        for epoch in epochs:
-            with suppress(QuarkparsecError):  # it stays untraced
+        tried: dict[int, Callees | None] = dict.fromkeys(untraced_blocks(store))
+        for epoch in tried:
+            with suppress(PrunedHistory, Rejected):
                 shard_count = self._databases.chain.require(Epoch(epoch - 1)).shard_count
                 answer = self._trace(query_for(store, epoch, shard_count))
-                traced[epoch] = callees_in(answer_of("the chain", answer, Traces))
-            indexer.traced_until = epoch
-        if traced:
-            store.write(finish(indexer.add_callees(store, traced)), sync=False)
-        return bool(epochs)
+                tried[epoch] = callees_in(answer_of("the chain", answer, Traces))
+        if tried:
+            store.write(finish(indexer.add_callees(store, tried)), sync=False)
+        return bool(tried)

@@ -22,6 +22,7 @@ from quarkparsec.index.segments import (
     BUCKETS,
     TERM_BITS,
     TRANSACTIONS_MAX,
+    TRIED,
     Segment,
     SegmentBlocks,
     anchor_of,
@@ -38,6 +39,7 @@ from quarkparsec.index.terms import ACCOUNT, LOG_ADDRESS, TOPIC
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.building import Callees
 from quarkparsec.state.stored import read_head
+from quarkparsec.state.tables import encode_epoch
 from quarkparsec.store import Reader, WriteBatch
 
 BATCH_POSTINGS_MIN: Final = 1_024
@@ -145,8 +147,6 @@ class Indexer:
         """An indexer that isn't enabled only drops all segments."""
         self.is_behind = False
         """Whether the last batch has left work to do."""
-        self.traced_until = 0
-        """The untraced blocks up to this one have been tried. Whoever traces them moves it on."""
         self._is_enabled: Final = is_enabled
         self._draft: _Draft | None = None
         self._seen: tuple[object, ...] = ()
@@ -162,7 +162,7 @@ class Indexer:
         draft, self._draft = self._draft, None  # whoever leaves the steps unfinished spoils it
         segments, self.is_behind = list(read_segments(reader)), True
         if (outdated := self._outdated(reader, segments, epochs)) is not None:
-            return dropping_batch(outdated)
+            return dropping_batch(outdated) | ({} if self._is_enabled else {TRIED: None})
         if self._is_enabled:
             if draft is None or draft.last < epochs.start or not _is_current(reader, draft):
                 draft = _Draft(reader, segments[-1] if segments else _empty(epochs.start))
@@ -172,12 +172,20 @@ class Indexer:
         self._seen = seen
         return {}
 
-    def add_callees(self, reader: Reader, traced: Mapping[int, Callees]) -> Steps[WriteBatch]:
-        """The rows for the callees of some blocks of one segment (`tracing`). Raises Corrupt."""
+    def add_callees(
+        self, reader: Reader, tried: Mapping[int, Callees | None]
+    ) -> Steps[WriteBatch]:
+        """The rows for the callees of the next untraced blocks (`tracing`). Raises Corrupt.
+
+        A block with None couldn't be traced, and isn't tried again.
+        """
+        batch: WriteBatch = {TRIED: encode_epoch(max(tried))}
+        traced = {epoch: callees for epoch, callees in tried.items() if callees is not None}
+        if not traced:
+            return batch
         self._draft, self._seen = None, ()
         segment = next(read_segments(reader, min(traced)))
         draft = _Draft(reader, segment)
-        batch: WriteBatch = {}
         for epoch, callees in traced.items():
             batch[rows.epoch_key(rows.CALLEES, epoch)] = row = rows.callees_row(callees)
             draft.add_callees(draft.blocks.start_of(epoch), row)

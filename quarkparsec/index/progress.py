@@ -8,8 +8,9 @@ from typing import NamedTuple
 from quarkparsec.index import indexer
 from quarkparsec.index.candidates import own_epochs, stretches
 from quarkparsec.index.segments import SegmentBlocks
+from quarkparsec.index.tracing import first_to_trace
 from quarkparsec.shard.blocks import rows
-from quarkparsec.state.stored import read_head, read_oldest
+from quarkparsec.state.stored import read_head
 from quarkparsec.store import Reader
 
 
@@ -26,7 +27,7 @@ def read_progress(reader: Reader) -> IndexProgress:
     """Raises Corrupt."""
     epochs = own_epochs(reader, 1, read_head(reader).epoch)
     segments = [segment for _, segment in stretches(reader, epochs) if segment is not None]
-    traceable = range(max(epochs.start, read_oldest(reader) + 1), epochs.stop)
+    traceable = range(first_to_trace(reader), epochs.stop)
     untraced = sum(
         len(SegmentBlocks.read(reader, each).untraced_in(traceable))
         for each in segments

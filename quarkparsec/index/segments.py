@@ -3,6 +3,7 @@
     SEGMENT  last block                   → its record
     BITMAPS  first block                  → its blocks
     BITMAPS  first block, bucket, part    → a roaring bitmap of postings
+    TRIED                                 → the last untraced block that the index has tried to trace
 
 A *posting* says that a transaction has a term. The term's lowest byte chooses the bucket. Its upper half and the
 transaction's number make the posting, so the transactions of a term are one container of the bitmap, and a lookup
@@ -34,6 +35,7 @@ INDEX: Final = b"i"
 """What all keys of the index begin with."""
 SEGMENT: Final = INDEX + b"s"
 BITMAPS: Final = INDEX + b"b"
+TRIED: Final = INDEX + b"t"
 
 BUCKETS: Final = 256
 TERM_BITS: Final = 0xFFFF_0000

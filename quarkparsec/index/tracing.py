@@ -7,9 +7,10 @@ from typing import Final
 
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.index.candidates import own_epochs
-from quarkparsec.index.segments import SegmentBlocks, anchor_of, is_valid, read_segments
+from quarkparsec.index.segments import TRIED, SegmentBlocks, anchor_of, is_valid, read_segments
 from quarkparsec.shard.blocks.building import Callees
 from quarkparsec.state.stored import read_oldest, read_place
+from quarkparsec.state.tables import decode_epoch
 from quarkparsec.store import Reader
 from quarkparsec.types import Recipient
 from quarkparsec.wire.traces import PastBlock, TraceOptions, Traces, TraceTransactions
@@ -21,9 +22,15 @@ CLIENT: Final = "index"
 """The index takes turns with the clients' calls, as one more client."""
 
 
-def untraced_blocks(reader: Reader, after: int) -> list[int]:
-    """The next untraced blocks after this one whose states are still kept, all of one segment. Raises Corrupt."""
-    first = own_epochs(reader, max(after, read_oldest(reader)) + 1, 0).start
+def first_to_trace(reader: Reader) -> int:
+    """The first block that hasn't been tried, and before which the state is still kept."""
+    tried = decode_epoch(reader.get(TRIED) or b"")
+    return own_epochs(reader, max(tried, read_oldest(reader)) + 1, 0).start
+
+
+def untraced_blocks(reader: Reader) -> list[int]:
+    """The next blocks to trace, all of one segment. Raises Corrupt."""
+    first = first_to_trace(reader)
     for segment in read_segments(reader, first):
         if segment.last_untraced >= first and is_valid(reader, segment):
             found = SegmentBlocks.read(reader, segment).untraced_in(range(first, segment.last + 1))

@@ -176,11 +176,14 @@ class History:
         for _ in zip(range(self.dice.randrange(40)), steps, strict=False):
             pass
 
-    def trace(self):
-        if numbers := untraced_blocks(self.store, 0)[: self.dice.randint(1, 5)]:
-            traced = {number: self.callees(number) for number in numbers}
-            self.write(finish(self.indexer.add_callees(self.store.snapshot(), traced)))
-            self.untraced -= set(numbers)
+    def trace(self, failures=0.2):
+        if numbers := untraced_blocks(self.store)[: self.dice.randint(1, 5)]:
+            traced = {
+                each: self.callees(each) for each in numbers if self.dice.random() >= failures
+            }
+            tried = dict.fromkeys(numbers) | traced
+            self.write(finish(self.indexer.add_callees(self.store.snapshot(), tried)))
+            self.untraced -= set(traced)
 
     # --- searches, and what they should find
 

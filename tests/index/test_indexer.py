@@ -69,8 +69,9 @@ def test_the_progress_counts_blocks_and_then_traces():
     assert 0 < read_progress(history.store).percent < 100
     history.index()
     assert read_progress(history.store) == (100, len(history.untraced))
-    while history.untraced:
+    for _ in range(len(history.untraced)):
         history.trace()
+    assert history.untraced, "blocks that can't be traced aren't waited for"
     assert read_progress(history.store) == (100, 0)
 
 

@@ -81,19 +81,13 @@ class Indexing:
 
     async def _trace(self, shard: OpenShard, indexer: Indexer) -> bool:
         with self._using(shard):
-            epochs = untraced_blocks(shard.store, indexer.traced_until)
-        traced: dict[int, Callees] = {}
-        for epoch in epochs:
+            tried: dict[int, Callees | None] = dict.fromkeys(untraced_blocks(shard.store))
+        for epoch in tried:
             try:
-                traced[epoch] = await self._callees(shard, epoch)
-            except PrunedHistory:
-                continue
-            except Rejected as refusal:
-                log.info("block %d of shard %d isn't traced: %s", epoch, shard.shard_id, refusal)
-        if traced:
-            await self._write(shard, partial(indexer.add_callees, traced=traced))
-        indexer.traced_until = max(epochs, default=indexer.traced_until)
-        return bool(epochs)
+                tried[epoch] = await self._callees(shard, epoch)
+            except (PrunedHistory, Rejected) as refusal:
+                log.debug("block %d of shard %d isn't traced: %s", epoch, shard.shard_id, refusal)
+        return bool(tried) and await self._write(shard, partial(indexer.add_callees, tried=tried))
 
     async def _callees(self, shard: OpenShard, epoch: int) -> Callees:
         """Raises Rejected, Unavailable."""
