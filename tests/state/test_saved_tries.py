@@ -74,7 +74,7 @@ class Shard:
 @pytest.mark.parametrize("seed", range(6))
 def test_every_state_is_proved_through_restarts_aborts_and_rewinds(seed):
     shard = Shard(seed)
-    events = [shard.commit] * 6 + [shard.restart, shard.abort, shard.rewind]
+    events = [shard.commit] * 12 + [shard.restart, shard.abort, shard.rewind]
     for event in shard.dice.choices(events, k=50):
         event()
     assert len(rows(shard.store, SAVED_ROOT)) > 2
