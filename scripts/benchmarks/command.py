@@ -21,6 +21,7 @@ COMMANDS: Final = {
     "gas": "gas.command:gas",
     "growth": "growth.command:growth",
     "hindered": "hindered:hindered",
+    "index": "index:index",
     "lua": "lua:lua",
     "network": "network:network",
     "page": "page.command:page",
