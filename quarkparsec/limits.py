@@ -190,11 +190,6 @@ is no hurry."""
 BLOCK_CANDIDATES_MAX: Final = 8_192
 """Transactions that one block may try. More would not fit in BLOCK_TIME_MS."""
 
-# --- moving shards
-
-LOAD_BLOCKS: Final = 256
-"""Recent root blocks from which a shard's load is computed: at least ten seconds, and a gateway has them cached."""
-
 # --- searches
 
 LOG_PAGE_BYTES: Final = 2**20

@@ -18,6 +18,7 @@ from cluster.driver import now_ms
 from cluster.following.forwarding import Forwarder
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
+from cluster.gateway.load import recent_transactions
 from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.range_server import RangeServer
 from cluster.gateway.read_cache import AccountCache, CallCache
@@ -53,7 +54,6 @@ from quarkparsec.jsonrpc.node import (
 )
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.pubsub.lost_arrivals import with_lost_arrivals
-from quarkparsec.limits import LOAD_BLOCKS
 from quarkparsec.queries.accounts import ReadPendingNonce
 from quarkparsec.queries.blocks import MinedTransaction, ReadSize
 from quarkparsec.queries.query import Query, Result
@@ -107,6 +107,7 @@ class ClusterNode:
         self.limits: Final = router.limits
         self.start: Final = router.start
         self.until_led: Final = router.root.until_led
+        self.block_hashes = router.root.hashes
         self._admission: Final = admission
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search, admission)
@@ -345,12 +346,7 @@ class ClusterNode:
 
     async def loads(self) -> Sequence[ShardLoad]:
         head = self.head()
-        first = max(1, self.first_kept, head.number - LOAD_BLOCKS + 1)
-        blocks = await self.root_blocks([Epoch(each) for each in range(first, head.number + 1)])
-        transactions = [0] * head.shard_count
-        for block in blocks:
-            for shard_id in block.participants:
-                transactions[shard_id] += block.summaries[shard_id].transaction_count
+        transactions = await recent_transactions(self, head)
         sizes = await asyncio.gather(
             *(self._size(ShardId(shard)) for shard in range(head.shard_count))
         )

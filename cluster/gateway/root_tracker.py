@@ -199,12 +199,20 @@ class RootTracker:
 
     async def hash_of(self, number: Epoch) -> Hash32:
         """The hash of a committed block, which may be pruned. Raises Unavailable."""
-        if (found := self._by_number.get(number)) is not None:
-            return found.hash
-        answer = await self.request(ReadRootHashes(number, number))
-        if not isinstance(answer, RootHashes) or not answer.hashes:
-            raise Unavailable(f"the hash of block {number} isn't available")
-        return Hash32(answer.hashes[0])
+        return (await self.hashes(number, number))[0]
+
+    async def hashes(self, first: Epoch, last: Epoch) -> list[Hash32]:
+        """The hashes of the committed blocks first … last. Raises Unavailable."""
+        hashes: list[Hash32] = []
+        while (number := first + len(hashes)) <= last:
+            if (found := self._by_number.get(number)) is not None:
+                hashes.append(found.hash)
+                continue
+            answer = await self.request(ReadRootHashes(number, last))
+            if not isinstance(answer, RootHashes) or not answer.hashes:
+                raise Unavailable(f"the hash of block {number} isn't available")
+            hashes += map(Hash32, answer.hashes)
+        return hashes
 
     async def request(self, query: Message) -> Message:
         """Ask the master something that changes nothing. If it ceases to lead meanwhile, ask the next one.

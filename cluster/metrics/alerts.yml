@@ -174,9 +174,11 @@ groups:
             is lost for good, add another one, and remove this one with `quarkparsec rebalance --remove`.
 
       # Replicas and standbys report once a second, and a follower that catches up imports hundreds of blocks meanwhile.
+      # Here and for standbys: 100 blocks behind, or on a slow chain, more than the last five minutes have made.
       - alert: ReplicaLags
         expr: >-
-          max without (instance) (quarkparsec_replica_lag_blocks) > 100
+          max without (instance) (quarkparsec_replica_lag_blocks)
+          > on (job) group_left () clamp(max by (job) (delta(quarkparsec_block_number[5m])), 1, 100)
           unless on (job) max by (job) (quarkparsec_follower_syncing) == 1
         for: 2m
         labels: {severity: warning}
@@ -187,7 +189,8 @@ groups:
 
       - alert: StandbyLags
         expr: >-
-          max without (instance) (quarkparsec_standby_lag_blocks) > 100
+          max without (instance) (quarkparsec_standby_lag_blocks)
+          > on (job) group_left () clamp(max by (job) (delta(quarkparsec_block_number[5m])), 1, 100)
           unless on (job) max by (job) (quarkparsec_follower_syncing) == 1
         for: 2m
         labels: {severity: warning}

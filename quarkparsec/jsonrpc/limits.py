@@ -10,8 +10,9 @@ SMALL_RESPONSE_BYTES_MAX: Final = 2**16
 MEMORY_BUDGET_BYTES: Final = 128 * 2**20
 """Memory for large answers that one port is making or sending."""
 
-FILTER_BLOCKS_MAX: Final = 1_024
-"""Blocks that one poll of a filter covers: almost a minute. The next poll goes on from there."""
+FILTER_BLOCKS_MAX: Final = 16_384
+"""Blocks that one poll of a filter covers. At 50 a second, that is longer than a filter lives without a poll, so even
+the rarest polls keep up. The next poll goes on from there."""
 
 REMOVED_LOG_BYTES_MAX: Final = 10_000_000
 """The logs of dropped blocks that a development chain's gateway keeps for filters. One poll returns them all."""

@@ -224,7 +224,7 @@ class ShardLoad(NamedTuple):
     """The load of a shard."""
 
     transactions: int
-    """The number of transactions in the last limits.LOAD_BLOCKS blocks."""
+    """The number of transactions in the last ten minutes."""
     size_bytes: int
     """The approximate size of its database; 0 while that is unknown."""
 
@@ -370,6 +370,9 @@ class Node(Protocol):
 
     async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
         """The root blocks of some epochs, none after the head."""
+
+    async def block_hashes(self, first: Epoch, last: Epoch) -> Sequence[Hash32]:
+        """The hashes of the kept blocks first … last. That costs much less than reading the blocks."""
 
     async def last_kept_block(self, epoch: Epoch) -> RootBlock:
         """The root block of an epoch or, if that is pruned, an earlier one with the same rules."""

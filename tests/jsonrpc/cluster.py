@@ -327,6 +327,9 @@ class MemoryCluster:
             raise PrunedHistory("that block is no longer kept")
         return [self.roots[epoch] for epoch in epochs]
 
+    async def block_hashes(self, first: Epoch, last: Epoch) -> Sequence[Hash32]:
+        return [block.hash for block in self.roots[first : last + 1]]
+
     async def last_kept_block(self, epoch: Epoch) -> RootBlock:
         return self.roots[epoch]
 

@@ -27,7 +27,6 @@ from quarkparsec.jsonrpc.node import Operator
 from quarkparsec.jsonrpc.views.cluster import clock_view, cluster_view, moves_view
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
-from quarkparsec.limits import LOAD_BLOCKS
 from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.network import Appoint, HandOverTo, Resume
 from quarkparsec.wire.operations import (
@@ -40,6 +39,9 @@ from quarkparsec.wire.operations import (
     RulesChanged,
 )
 from quarkparsec.wire.queries import Encoded
+
+LISTED_BLOCKS_MAX: Final = 256
+"""Blocks in an answer of admin_getBlocks: five seconds at full speed. The launcher asks four times a second."""
 
 
 async def status(operator: Operator) -> dict[str, Any]:
@@ -130,7 +132,7 @@ async def clear_txpool(operator: Operator, sender: Recipient | None) -> str:
 async def get_blocks(operator: Operator, after: int) -> list[dict[str, str | bool]]:
     """The sizes of the blocks after a block number, at most the last 256."""
     head = operator.last_seen_head().number
-    first = max(after + 1, operator.first_kept, head - LOAD_BLOCKS + 1)
+    first = max(after + 1, operator.first_kept, head - LISTED_BLOCKS_MAX + 1)
     blocks = await operator.root_blocks([Epoch(each) for each in range(first, head + 1)])
     is_quiet = operator.is_development and not (await operator.settings()).is_logging
     return [

@@ -15,8 +15,8 @@ from quarkparsec.jsonrpc.arguments.block import (
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_hash, parse_uint64
 from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
 from quarkparsec.jsonrpc.method import Client, Cost, Method
+from quarkparsec.jsonrpc.methods.eth.revert_reasons import block_revert_reasons
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.revert_reasons import block_revert_reasons
 from quarkparsec.jsonrpc.views.block import block_view
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
 from quarkparsec.jsonrpc.views.receipt import block_receipts_view

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.block import check_kept
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_text
 from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
@@ -100,8 +101,9 @@ async def _changes(node: Node, client: Client, before: Filter) -> tuple[Filter, 
         after = replace(before, position=position._replace(epoch=known))
         return after if removed else before, removed
     if isinstance(before, BlockFilter):
-        blocks = await node.root_blocks([Epoch(each) for each in range(first, last + 1)])
-        return replace(before, position=position), [data(block.hash) for block in blocks]
+        check_kept(node, first)
+        hashes = await node.block_hashes(Epoch(first), last)
+        return replace(before, position=position), list(map(data, hashes))
     reached, logs = await _new_logs(node, client, before.query, Epoch(first), last)
     after = replace(
         before, position=position if reached == last else position._replace(epoch=reached)

@@ -19,8 +19,8 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 )
 from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS, SYNC_WAIT_MS, SYNC_WAIT_MS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
+from quarkparsec.jsonrpc.methods.eth.revert_reasons import revert_reasons
 from quarkparsec.jsonrpc.node import Node, TransactionStatus
-from quarkparsec.jsonrpc.revert_reasons import revert_reasons
 from quarkparsec.jsonrpc.rpc_error import NOT_READY, TIMED_OUT, RpcError
 from quarkparsec.jsonrpc.views.marks import index_of, mark
 from quarkparsec.jsonrpc.views.receipt import mined_receipt_view, with_reason

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
+from quarkparsec.jsonrpc.methods.eth import filters
 from quarkparsec.limits import FILTER_IDLE_MS
 from quarkparsec.operator_limits import Limits
 from tests.jsonrpc import execution_apis
@@ -32,12 +33,19 @@ def test_a_block_filter_returns_each_new_block_once(door: Door, cluster: MemoryC
     assert door.request("eth_getFilterChanges", filter_id) == []
 
 
-def test_a_long_pause_is_caught_up_in_parts(door: Door, cluster: MemoryCluster) -> None:
+def test_the_rarest_polls_keep_up_with_fifty_blocks_a_second() -> None:
+    assert FILTER_BLOCKS_MAX > 50 * FILTER_IDLE_MS // 1_000
+
+
+def test_a_long_pause_is_caught_up_in_parts(
+    door: Door, cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(filters, "FILTER_BLOCKS_MAX", 10)
     filter_id = door.request("eth_newBlockFilter")
-    for _ in range(FILTER_BLOCKS_MAX + 1):
+    for _ in range(11):
         cluster.seal({0: []})
     parts = [len(door.request("eth_getFilterChanges", filter_id)) for _ in range(3)]
-    assert parts == [FILTER_BLOCKS_MAX, 1, 0]
+    assert parts == [10, 1, 0]
 
 
 def test_a_log_filter_returns_each_new_log_once(door: Door, cluster: MemoryCluster) -> None:
