@@ -95,7 +95,20 @@ def check(client, block):
     for sent, replay, before in zip(block["transactions"], replays, found, strict=True):
         change = replay["stateDiff"][sent["to"]]["balance"]
         was = int(change["*"]["from"], 16) if "*" in change else None
-        assert was == before.get(sent["to"], [None])[0]
+        assert sent["to"] == block["miner"] or was == before.get(sent["to"], [None])[0]
+    check_coinbase(client, block, replays)
+
+
+def check_coinbase(client, block, replays):
+    """Each difference begins where the one before has ended, and the last ends at the balance after the block."""
+    miner, number = block["miner"], int(block["number"], 16)
+    balance = client.request("eth_getBalance", miner, hex(number - 1))
+    for replay in replays:
+        change = replay["stateDiff"][miner]["balance"]
+        change = change.get("*") or {"from": "0x0", "to": change["+"]}
+        assert change["from"] == balance
+        balance = change["to"]
+    assert balance == client.request("eth_getBalance", miner, hex(number))
 
 
 @pytest.fixture(scope="module")

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
@@ -40,7 +41,18 @@ from quarkparsec.types import (
 from quarkparsec.wire.root_queries import ReadRootBlock
 from quarkparsec.wire.session import Role
 from tests.attacks.forging import typed
-from tests.cluster.one_loop import ALICE, BOB, CAROL, admit, make_identity, running, until_started
+from tests.cluster.one_loop import (
+    ALICE,
+    BOB,
+    CAROL,
+    PLACED,
+    admit,
+    contract,
+    make_identity,
+    running,
+    until_started,
+)
+from tests.runners.assembler import assemble
 
 WHO = recipient_of(ALICE)
 HOME = home_key(WHO)
@@ -187,5 +199,27 @@ def test_no_gateway_offers_cleared_transactions_again(tmp_path: Path) -> None:
             finally:
                 links.cancel()
                 entrance.close()
+
+    asyncio.run(scene())
+
+
+def test_the_limits_reach_the_slaves_and_the_gateway_waits_for_them(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    limits = {"rpc.gascap": 1_000_000, "rpc.evmtimeout": "1h", "txpool.globalqueue": 1}
+    identity = make_identity(tmp_path, {PLACED: contract(assemble("JUMPDEST 0 JUMP"))})
+    identity = identity._replace(config=replace(identity.config, limits=limits))
+
+    async def scene() -> None:
+        async with running(identity) as (router, admission):
+            _, refused = await admission.submit([typed(key=ALICE, nonce=each) for each in (5, 6)])
+            assert str(refused) == "txpool is full; the node's --txpool.globalqueue is 1"
+            monkeypatch.setattr("cluster.gateway.router.REQUEST_TIMEOUT_MS", 0)
+            node, endless = (
+                ClusterNode(identity, router, admission, "test"),
+                CallMessage(WHO, PLACED, Gas(0)),
+            )
+            with pytest.raises(Rejected, match=r"allowance \(1000000\); the node's --rpc.gascap"):
+                await node.estimate_gas(endless, START)
 
     asyncio.run(scene())
