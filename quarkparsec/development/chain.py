@@ -356,10 +356,8 @@ class DevChain:
         self._check_count(count)
         self._amend([self._placed(each) for each in order.changes])
         if count > 0:
-            waiting, self.pools = (
-                self.waiting(),
-                Pools(self.pools.of_shard[0].rules, self.head.shard_count, self.limits),
-            )
+            waiting = self.waiting()
+            self.pools = Pools(self.pools.of_shard[0].rules, self.head.shard_count, self.limits)
             time_ms = max(1_000 * order.timestamp, 1_000 * (self.head.header.timestamp + 1))
             self._record = self._record.at(
                 clock_ms + self.settings.ahead_ms, clock_ms, time_ms // 1_000
