@@ -1,12 +1,13 @@
 """Compares the databases of a shard's replicas, which may have stopped at different blocks."""
 
+from quarkparsec.index.segments import INDEX
 from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks import rows
-from quarkparsec.state.tables import ACCOUNT, STORAGE
+from quarkparsec.state.tables import ACCOUNT, OLD_NODE, OLD_NODES, SAVED_ROOT, STORAGE
 from tests.serializability.violation import require
 
-OWN_ROWS = b"p:"
-"""What each replica notes for itself."""
+OWN_ROWS = b"p:", INDEX, OLD_NODE, OLD_NODES, SAVED_ROOT
+"""What each replica notes for itself, or derives at its own pace."""
 
 
 def compare_replicas(replicas):
