@@ -89,6 +89,9 @@ FURTHER: Final = {
     "spread": Source("", {"spread": PagePart()}, picture=("spread.svg", "spread.svg")),
     "hindered": Source("--probes 40", {"hindered": PagePart()}),
     "growth": Source("", {"growth": PagePart()}),
+    "aged": Source(
+        "", {"aged": PagePart(("the chains", "searches", "the start", "what grows"))}, runs=1
+    ),
     "disk": Source("", {"disk": PagePart()}, picture=("pruning.svg", "pruning.svg")),
     "network": Source("--rounds 1", {"network": PagePart()}),
     "gas": Source("--rounds 3 --slowest 12", {"gas": PagePart(without=("", "error"))}, runs=1),
