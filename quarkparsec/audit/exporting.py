@@ -204,8 +204,9 @@ class Export:
             fields["deployers"] = list(map(data, sorted(rules.deployers)))
         if rules.denied_senders:
             fields["denied_senders"] = list(map(data, sorted(rules.denied_senders)))
-        if rules.base_fee_doubling_s:
-            fields["base_fee_doubling_s"] = rules.base_fee_doubling_s
+        # A development chain ignores the doubling time of its file, but the new chain is none.
+        if seconds := (self._genesis if self._genesis.development else rules).base_fee_doubling_s:
+            fields["base_fee_doubling_s"] = seconds
         for name in ("min_base_fee", "fixed_base_fee"):
             if wei := getattr(rules, name):
                 fields[name] = hex(wei)

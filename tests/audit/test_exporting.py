@@ -68,3 +68,14 @@ def test_ether_and_code_at_the_addresses_of_system_contracts_stay():
 def test_a_file_in_our_format_goes_on_from_its_block_and_needs_no_system_contracts():
     file, notes = exported(for_geth=False)
     assert (file["start_block"], file["alloc"], notes) == (3, {}, "")
+
+
+def test_a_file_keeps_the_fee_rules_and_the_deny_list_or_names_their_loss():
+    rules = {"base_fee_doubling_s": 72, "min_base_fee": "0x7", "denied_senders": [HISTORY]}
+    own, _ = exported(for_geth=False, **rules)
+    assert {name: own[name] for name in rules} == rules
+    notes = exported(**rules)[1]
+    assert "no deny-list" in notes
+    assert "no lowest base fee" in notes
+    foreign, _ = exported(fixed_base_fee="0x9")
+    assert (foreign["config"]["fixedBaseFee"], foreign["baseFeePerGas"]) == (True, "0x9")

@@ -250,7 +250,9 @@ def test_an_estimate_holds_in_this_second_and_the_next(tmp_path: Path, monkeypat
     monkeypatch.setattr(pending, "_clock_ms", lambda _: 0)  # the latest block is of this second
 
     async def scene() -> None:
-        identity = make_identity(tmp_path, {PLACED: contract(code)}, heartbeat_ms=0)
+        identity = make_identity(
+            tmp_path, {PLACED: contract(code)}, heartbeat_ms=0, confirmations=0
+        )
         async with running(identity) as (router, admission):
             await admit(admission, transfer(ALICE, CAROL))
             await until(lambda: router.root.head().number > 0)
