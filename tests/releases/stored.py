@@ -31,8 +31,8 @@ The archives, each with its data format and its contents:
     c8c384f           8   like `ef427d0`, with revision 2 of the rules: routed calls, and references to their code
     c8c384f-backup    8   a backup of that chain
     c8c384f-dev       8   like `ffb7593-dev`, with revision 2 of the rules
-    f803192           9   like `c8c384f`, with revision 3: a base fee that follows time, a lowest one, a deny-list, and
-                          a fixed base fee that is still to come
+    f803192           9   like `c8c384f`, with revision 3: a base fee that follows time, a lowest one, a deny-list,
+                          and a fixed base fee that is still to come
     f803192-backup    9   a backup of that chain
     f803192-dev       9   like `ffb7593-dev`, with revision 3 of the rules
 """
