@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 
 import pytest
+from benchmarks.aged import command
 from benchmarks.aged.building import RARE_CALLS, aged_chain
 from benchmarks.aged.command import grows
 from benchmarks.aged.measuring import Timing
@@ -40,8 +42,11 @@ def test_an_unfinished_chain_is_neither_used_nor_overwritten(tmp_path: Path) -> 
 
 @pytest.mark.processes
 def test_a_small_run_gets_every_answer_and_keeps_a_chain_that_passes_an_audit(
-    tmp_path: Path,
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    # One chain stands for both, which saves three starts of a cluster.
+    monkeypatch.setattr(command, "SHORTER_BY", 1)
+    monkeypatch.setattr(command, "measure", cache(command.measure))
     page = "--page" if CHROMIUM else "--no-page"
     long = results_of(f"aged --blocks 1250 --keep '{tmp_path}' {page}", tmp_path)["long"]
     timings = long["reads"] | long["others"]
