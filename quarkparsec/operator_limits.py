@@ -55,7 +55,9 @@ def _read_time_ms(text: str) -> int:
     try:
         return ceil(parse_duration_ms(text))
     except InvalidInput as error:
-        raise InvalidInput("expected a time with its unit, such as 500ms, 5s or 1h30m") from error
+        raise InvalidInput(
+            "expected a time with its unit, up to hours: 500ms, 5s or 1h30m"
+        ) from error
 
 
 def _read_bytes(text: str) -> int:

@@ -229,7 +229,10 @@ class ChainRules(NamedOnly, _RulesTuple):
         if max(self.min_base_fee, self.fixed_base_fee) > PRICE_MAX:
             return f"min_base_fee and fixed_base_fee must be at most {PRICE_MAX}"
         if 0 < self.fixed_base_fee < self.min_base_fee:
-            return "fixed_base_fee must not be below min_base_fee"
+            return (
+                f"fixed_base_fee must not be below min_base_fee: {self.fixed_base_fee} is less than "
+                f"the lowest base fee, {self.min_base_fee}"
+            )
         return ""
 
     def encode(self) -> bytes:

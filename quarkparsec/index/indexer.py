@@ -16,6 +16,7 @@ from zlib import crc32
 from msgspec.structs import replace
 from pyroaring import BitMap
 
+from quarkparsec.chain.log import TOPICS_MAX
 from quarkparsec.index.candidates import own_epochs, scan_blocks
 from quarkparsec.index.segments import (
     BLOCKS_MAX,
@@ -35,7 +36,7 @@ from quarkparsec.index.segments import (
 )
 from quarkparsec.index.skimming import skim, skim_logs, whole_rows
 from quarkparsec.index.steps import Steps
-from quarkparsec.index.terms import ACCOUNT, LOG_ADDRESS, TOPIC
+from quarkparsec.index.terms import ACCOUNT, EVENT, LATER_TOPIC, LOG_ADDRESS
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.building import Callees
 from quarkparsec.state.stored import read_head
@@ -53,6 +54,11 @@ SEGMENT_POSTINGS_MAX: Final = 2**18
 
 PARTS_MAX: Final = 16
 """A segment's parts are merged before it has more. Merging writes it all again, and a lookup reads every part."""
+
+_TOPIC_SEEDS: Final = [
+    (EVENT + count, *range(LATER_TOPIC, EVENT + 1))[:count] for count in range(TOPICS_MAX + 1)
+]
+"""By the number of a log's topics: the seed of each."""
 
 
 class _Draft:
@@ -135,7 +141,7 @@ def _with_logs(terms: list[int], row: bytes, at: int, *, is_untraced: bool) -> l
         terms.append(crc32(address, LOG_ADDRESS))
         if is_untraced:
             terms.append(crc32(address, ACCOUNT))
-        for seed, start in enumerate(topics, TOPIC):
+        for seed, start in zip(_TOPIC_SEEDS[len(topics)], topics, strict=True):
             terms.append(crc32(row[start : start + 32], seed))
     return list(set(terms))
 

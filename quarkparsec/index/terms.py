@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 from zlib import crc32
 
-from quarkparsec.chain.log import LogFilter
+from quarkparsec.chain.log import TOPICS_MAX, LogFilter
 
 ACCOUNT: Final = 1
 """The seed for an account that has sent the transaction, or that it has called, created or paid."""
@@ -18,8 +18,11 @@ ACCOUNT: Final = 1
 LOG_ADDRESS: Final = 2
 """The seed for a contract that has emitted one of its logs."""
 
-TOPIC: Final = 3
-"""The seed for a log's first topic. Each further position has the next one."""
+LATER_TOPIC: Final = 3
+"""The seed for a log's second topic. The third and the fourth have the next ones."""
+
+EVENT: Final = LATER_TOPIC + TOPICS_MAX - 2
+"""Plus the number of a log's topics: the seed for its first. Only that tells ERC-721's transfers from ERC-20's."""
 
 Clauses = Sequence[Sequence[int]]
 """A condition: a transaction must have some term of each clause."""
@@ -32,11 +35,18 @@ def account_clauses(accounts: Iterable[Iterable[bytes]]) -> Clauses:
 
 def log_clauses(wanted: LogFilter) -> Clauses:
     """The condition for a transaction that may have a matching log."""
-    return [[crc32(each, seed) for each in values] for seed, values in rarest_first(wanted)]
+    return [
+        [crc32(each, seed) for each in values for seed in seeds]
+        for seeds, values in rarest_first(wanted)
+    ]
 
 
-def rarest_first(wanted: LogFilter) -> list[tuple[int, frozenset[bytes]]]:
+def rarest_first(wanted: LogFilter) -> list[tuple[Sequence[int], frozenset[bytes]]]:
     """The parts of a filter with their seeds. A lookup ends at the first that nothing has, so events are last."""
-    topics = [(seed, values or frozenset()) for seed, values in enumerate(wanted.topics, TOPIC)]
-    parts = [*topics[:0:-1], (LOG_ADDRESS, wanted.recipients), *topics[:1]]
-    return [(seed, values) for seed, values in parts if values]
+    event, *later = wanted.topics or (None,)
+    parts: list[tuple[Sequence[int], frozenset[bytes] | None]] = [
+        *reversed([([seed], values) for seed, values in enumerate(later, LATER_TOPIC)]),
+        ([LOG_ADDRESS], wanted.recipients),
+        (range(EVENT + len(wanted.topics), EVENT + TOPICS_MAX + 1), event),
+    ]
+    return [(seeds, values) for seeds, values in parts if values]

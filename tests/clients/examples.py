@@ -172,6 +172,7 @@ def _cluster(scene: Scene) -> list[Example]:
     address, transaction_hash = scene.account + key, scene.last["transactionHash"]
     return [
         Example("qp_getCluster"),
+        Example("qp_getIndexStatus"),
         *_all("qp_getRules", (), ("earliest",), ("pending",)),
         *_all("qp_getAddress", (scene.token,), (scene.account,)),
         *_all("qp_getSpreading", (scene.token,)),

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.header import ZERO_HASH
 from quarkparsec.chain.legs import NO_LEGS
-from quarkparsec.chain.log import Log, LogFilter, bloom
+from quarkparsec.chain.log import TOPICS_MAX, Log, LogFilter, bloom
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
@@ -55,7 +55,7 @@ def random_transaction(dice):
     logs = tuple(
         Log(
             dice.choice([target, *sorted(callees)]),
-            tuple(skewed(dice, TOPICS) for _ in range(dice.randrange(5))),
+            tuple(skewed(dice, TOPICS) for _ in range(dice.randint(0, TOPICS_MAX))),
             dice.choice((b"", b"\x05", dice.choice(TOPICS), dice.randbytes(300))),
         )
         for _ in range(dice.choice((0, 1, 2, 6)) * runs_code)
@@ -207,7 +207,7 @@ class History:
     def check_logs(self):
         dice, (first, last) = self.dice, self.random_range()
         recipients = dice.sample(ACCOUNTS, dice.choice((0, 1, 1, 20)))
-        topics = [dice.sample(TOPICS, dice.choice((0, 1, 4))) for _ in range(dice.randrange(4))]
+        topics = [dice.sample(TOPICS, dice.choice((0, 1, 4))) for _ in range(dice.randrange(5))]
         wanted = LogFilter(
             frozenset(recipients), tuple(frozenset(each) or None for each in topics)
         )

@@ -105,3 +105,14 @@ def test_a_search_reads_its_results_and_a_few_rows_of_each_segment(query, monkey
     history.store = Counting(history.store)
     history.page(query)
     assert history.store.rows < 40
+
+
+def test_an_event_with_four_topics_is_found_without_reading_those_with_three(monkeypatch):
+    monkeypatch.undo()
+    monkeypatch.setattr("tests.index.history.TOPICS_MAX", 3)
+    history = History(0)
+    history.grow(1_000)
+    history.index()
+    history.store = Counting(history.store)
+    assert history.page(ReadLogs(0, 0, 0, 10**6, [], [TOPICS[:1], [], [], []])).logs == []
+    assert history.store.rows < 40

@@ -170,7 +170,8 @@ def _index(view: View) -> Iterator[tuple[str, str]]:
     if not index["enabled"]:
         yield "index", "switched off"
     elif percent < 100:
-        yield "index", f"{percent} % of the blocks"
+        later = ", and then the internal calls of old ones" if untraced else ""
+        yield "index", f"{percent} % of the blocks{later}"
     else:
         yield "index", f"internal calls of old blocks: {untraced:,} left to trace"
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from time import monotonic
 from typing import Final
 
@@ -28,10 +29,11 @@ class Searches:
         await shard.reached(query.last)
         if self._count >= SEARCHES_MAX:
             raise Unavailable("too many searches are waiting, try again in a moment")
-        end_s = monotonic() + SEARCH_PAGE_MS / 1000
+        # The time begins after the first lookup, which every page repeats. With many terms, that may take all of it.
+        end_s = cache(lambda: monotonic() + SEARCH_PAGE_MS / 1000)
         self._count += 1
         try:
-            steps = search(shard.store.snapshot(), query, lambda: monotonic() > end_s)
+            steps = search(shard.store.snapshot(), query, lambda: end_s() < monotonic())
             return await self._slices.run(steps)
         finally:
             self._count -= 1

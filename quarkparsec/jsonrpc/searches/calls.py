@@ -32,12 +32,14 @@ async def search_calls(
     results = TraceResults(client.network_address, client.add_bytes)
     stop = None if wanted.count_max is None else wanted.after + wanted.count_max
     calls: list[bytes] = []
-    deadline, reached = Deadline(node, first), first - 1
+    deadline, reached, cause = Deadline(node, first), first - 1, ""
     while stop is None or len(calls) < stop:
         if (found := await search.advance()) is None:
             reached = last
             break
-        deadline.check(found.epoch)
+        if any(each.is_untraced for each in found.shards.values()):
+            cause = " until the index has traced the blocks of earlier releases"
+        deadline.check(found.epoch, cause)
         try:
             calls += await _calls_in(node, client, found, options, results)
         except (TooManyResults, RpcError) as refusal:

@@ -17,7 +17,7 @@ class Deadline:
         self._began_ms: Final = node.clock_ms()
         self._works = range(first, first + 1)
 
-    def check(self, next_block: int) -> None:
+    def check(self, next_block: int, cause: str = "") -> None:
         """Raise RangeTooWide if the search may not go on with this block. The first one is always finished."""
         first, taken_ms = self._works.start, self._node.clock_ms() - self._began_ms
         if next_block <= first:
@@ -26,5 +26,5 @@ class Deadline:
             self._works = range(first, next_block)
         elif taken_ms > SEARCH_TIME_MS:
             raise RangeTooWide(
-                f"the search takes more than {SEARCH_TIME_MS // 1000} s", self._works
+                f"the search takes more than {SEARCH_TIME_MS // 1000} s{cause}", self._works
             )

@@ -10,9 +10,10 @@ from typing import Final
 
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.errors import Unavailable
+from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.rpc_error import RangeTooWide
+from quarkparsec.jsonrpc.rpc_error import RESPONSE_TOO_LARGE, RangeTooWide, RpcError
 from quarkparsec.jsonrpc.searches.deadline import Deadline
 from quarkparsec.operator_limits import Limits
 from quarkparsec.types import ShardId
@@ -20,6 +21,9 @@ from quarkparsec.wire.queries import LogRow, LogsResponse, ReadLogs
 
 PAGE_LOGS_MIN: Final = 256
 """The shards share the limit on results, but smaller pages would take too many rounds."""
+
+_JSON_BYTES_MARGIN: Final = 100
+"""A log's JSON is at most so much smaller than its estimate."""
 
 FoundLog = tuple[ShardId, LogRow]
 
@@ -71,6 +75,12 @@ class _Results:
             self._size_bytes += page.size_bytes
         if self._first < self.last and self._excess(len(self.found), self._size_bytes):
             self._cut()
+        if self._size_bytes - _JSON_BYTES_MARGIN * len(self.found) > RPC_RESPONSE_BYTES_MAX:
+            raise RpcError(
+                RESPONSE_TOO_LARGE,
+                f"response too large: these logs take more than {RPC_RESPONSE_BYTES_MAX} bytes; "
+                "ask for fewer addresses or topics, or for each transaction's receipt",
+            )
         # What one block has beyond the limit is paid for with the answer, as its receipts are.
         missing_bytes = min(self._size_bytes, self._limits.log_bytes) - self._held_bytes
         if missing_bytes > 0 and not self._client.add_bytes(missing_bytes):
@@ -85,7 +95,8 @@ class _Results:
             if reason := self._excess(count, size_bytes):
                 self.last = max(self._first, row.epoch - 1)
                 works = range(self._first, self.last + 1)
-                self.refusal = RangeTooWide(reason, works, self._limits.log_count)
+                limit = count - 1 if count > self._limits.log_count else None
+                self.refusal = RangeTooWide(reason, works, limit)
                 break
         if self.refusal is not None and self.last == self._first:
             raise self.refusal

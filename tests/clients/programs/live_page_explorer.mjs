@@ -159,8 +159,8 @@ test("on a phone, the cells of a table stand under their headings, and nothing i
   }
 });
 
-test("a node that indexes no internal calls gets a note", async () => {
+test("a history that may lack internal calls gets a note", async () => {
   tamper = (message) => message.replace('"internalCalls":true', '"internalCalls":false');
   await visit(`address/${coin.target}`);
-  await shows("Transactions", "doesn't index internal calls");
+  await shows("Transactions", "internal calls of some old blocks aren't indexed");
 });

@@ -98,6 +98,14 @@ def test_only_the_transactions_of_the_accounts_are_traced(door, cluster, wanted,
     assert door.request("trace_filter", wanted) == transactions * CALLS
 
 
+def test_a_search_that_is_slow_for_untraced_blocks_says_that_this_will_pass(door, cluster):
+    cluster.is_old_release, cluster.search_ms = True, SEARCH_TIME_MS // 8
+    for nonce in range(20):
+        cluster.seal({0: [Did(sign(nonce=100 + nonce), 30_000)]})
+    refusal = door.refusal("trace_filter", {"toAddress": [ANN]})
+    assert "until the index has traced" in refusal["message"]
+
+
 def test_a_block_of_an_earlier_release_is_traced_whole_or_refused(door, cluster) -> None:
     cluster.is_old_release = True
     cluster.seal({0: [Did(sign(nonce=6)), Did(sign(nonce=7), 30_000)]})

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.errors import PrunedHistory
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
     BLOCK,
@@ -21,7 +22,12 @@ from quarkparsec.jsonrpc.limits import STORAGE_VALUES_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.proofs import prove_at, prove_latest, prove_parts
-from quarkparsec.jsonrpc.rpc_error import CLIENT_LIMIT_EXCEEDED, RpcError, invalid_params
+from quarkparsec.jsonrpc.rpc_error import (
+    CLIENT_LIMIT_EXCEEDED,
+    PRUNED_HISTORY,
+    RpcError,
+    invalid_params,
+)
 from quarkparsec.jsonrpc.views.proof import proof_view
 from quarkparsec.queries.accounts import (
     Lend,
@@ -121,7 +127,16 @@ async def get_proof(
         proven = await prove_latest(node, recipient, slots)
     else:
         (found,) = await node.root_blocks([await resolve_epoch(node, block)])
-        proven = await prove_at(node, found, recipient, slots)
+        try:
+            proven = await prove_at(node, found, recipient, slots)
+        except PrunedHistory as error:
+            # Without the state, no option would help. This raises the usual refusal then.
+            await node.request(ReadCode(recipient, found.number))
+            raise RpcError(
+                PRUNED_HISTORY,
+                "pruned history unavailable: this block is too old for a proof; "
+                "the node's --history.proofs says how long later ones can be proved",
+            ) from error
     parts = await prove_parts(node, proven, recipient, slots)
     return await node.render_view(len(keys), lambda: proof_view(recipient, keys, proven, parts))
 

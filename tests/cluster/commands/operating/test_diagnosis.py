@@ -196,7 +196,8 @@ def test_the_transaction_that_has_starved_longest_is_named() -> None:
 @pytest.mark.parametrize(
     ("enabled", "percent", "untraced", "words"),
     [
-        (True, 37, 5, "37 % of the blocks"),
+        (True, 37, 0, "37 % of the blocks"),
+        (True, 37, 5, "37 % of the blocks, and then the internal calls of old ones"),
         (True, 100, 1_200, "internal calls of old blocks: 1,200 left to trace"),
         (False, 0, 0, "switched off"),
     ],

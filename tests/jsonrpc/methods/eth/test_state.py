@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from unittest.mock import AsyncMock
+
 import pytest
 
+from quarkparsec.errors import PrunedHistory
 from tests.jsonrpc.cluster import ALICE, TOKEN, Door, MemoryCluster, sign
 
 CONTRACT = "0x" + TOKEN.hex()
@@ -51,7 +54,15 @@ def test_proofs_exist_as_far_back_as_the_shard_can_go(door: Door, cluster: Memor
     assert door.request("eth_getProof", CONTRACT, [], "0x1")["address"] == CONTRACT
     cluster.oldest_state = 2
     assert door.request("eth_getProof", CONTRACT, [], "0x2")["address"] == CONTRACT
-    assert door.refusal("eth_getProof", CONTRACT, [], "0x1")["code"] == 4444
+    refusal = door.refusal("eth_getProof", CONTRACT, [], "0x1")
+    assert refusal["code"] == 4444
+    assert "--history.proofs" in refusal["message"]
+
+
+def test_a_proof_without_its_state_names_no_option(door, cluster, monkeypatch):
+    monkeypatch.setattr(cluster, "request", AsyncMock(side_effect=PrunedHistory("no state")))
+    refusal = door.refusal("eth_getProof", CONTRACT, [], "0x1")
+    assert (refusal["code"], refusal["message"]) == (4444, "pruned history unavailable")
 
 
 def test_the_latest_state_is_proven_even_if_the_shard_is_ahead_for_good(

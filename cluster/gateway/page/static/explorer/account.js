@@ -58,7 +58,7 @@ async function history(address, latest) {
   const [page, oldest] = await Promise.all([latest, oldestBlock()]);
   return [
     oldest > 0 && paragraph(pruned(oldest)),
-    page.internalCalls === false && element("p.warn", {}, "This node doesn't index internal calls. Transactions that reach this account only through a contract may be missing."),
+    page.internalCalls === false && element("p.warn", {}, "The internal calls of some old blocks aren't indexed, or not yet. Transactions that reach this account only through a contract may be missing."),
     await transactions(address, page),
   ];
 }
