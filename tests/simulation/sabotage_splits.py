@@ -6,7 +6,6 @@ from dataclasses import replace
 from typing import Any, Final
 
 from quarkparsec.chain.block import SWEPT, RootBlock
-from quarkparsec.root import machine as root_machine
 from quarkparsec.root import states as root_states
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import build_root_block
@@ -203,7 +202,7 @@ SPLIT_PATCHES: Final[dict[str, Patch]] = {
     "loses its own entries": Patch(shard_state, "seen_in", _mistakes_its_own_for_foreign),
     "shows foreign money": Patch(shard_state, "seen_in", _shows_foreign_money),
     "owns both halves": Patch(Place, "owns", _owns_both_halves),
-    "burns twice": Patch(root_machine, "build_root_block", _burns_twice),
+    "burns twice": Patch(root_states, "build_root_block", _burns_twice),
     "shows everything": Patch(BlockStore, "_shows", _shows_everything),
     "shows all blocks": Patch(halves, "half_batch", _shows_all_blocks),
     "starts as swept": Patch(halves, "half_batch", _begins_swept),

@@ -31,7 +31,7 @@ def test_the_runs_switch_to_true_blocks_and_change_rules_around_splits_and_crash
         facts = {
             "switch": roots[1].rules is None and roots[-1].rules is not None,
             "rise": [each.rules and each.rules.revision for each in (roots[1], roots[-1])]
-            == [0, 2],
+            == [0, 3],
             "fork": roots[-1].rules.fork == "osaka",
             "coinbase": roots[-1].header.coinbase != roots[0].header.coinbase,
             "split": any(a.upcoming and a.shard_count < roots[-1].shard_count for a in roots),
