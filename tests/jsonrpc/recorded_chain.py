@@ -20,6 +20,7 @@ from quarkparsec.chain.header import Header
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.gateway.placement import Placement
 from quarkparsec.jsonrpc.node import Accesses, Simulation
+from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.blocks.rows import ROOT, epoch_key
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Wei, home_key
@@ -74,6 +75,7 @@ class _Router:
 
     shard_count = SHARD_COUNT
     trouble = TroubleChanged("", {})
+    limits = DEFAULT_LIMITS
 
     def __init__(self, blocks: Sequence[RootBlock], genesis: Genesis) -> None:
         self.root = self.slaves = self

@@ -136,12 +136,21 @@ def test_a_replica_that_missed_the_whole_window_is_copied_anew(tmp_path):
     def everything_works():
         return Operator(cluster).run_script("status")[0] == 0
 
+    def replicas_have_the_head():
+        shards = cluster.rpc("qp_getCluster")["shards"]
+        return all(
+            each["state"] in ("leading", "following") and each["lag"] == "0x0"
+            for shard in shards
+            for each in shard["replicas"]
+        )
+
     slave = tmp_path / "data" / "slave-2"
     with RunningCluster(
         tmp_path / "data", "--replicas", "3", *with_heartbeat(tmp_path, 0)
     ) as cluster:
         leader(cluster)
         contract = send(cluster.web3(), ALICE, data=deploying(LOGS), **FEES)["contractAddress"]
+        wait_for(replicas_have_the_head, "a replica has no block yet")
         with cluster.launcher_paused():
             os.kill(cluster.pid("slave-2"), signal.SIGKILL)
             call(cluster, contract, 50)

@@ -23,6 +23,7 @@ from tests.processes.payers import FEES
 from tests.processes.running_cluster import ROOT, RunningCluster
 from tests.processes.wallet import rich
 from tests.releases.stored import ENTRY_POINT, FOLDER, MULTICALL, PERMIT2, recorded, unpack
+from tests.releases.tips import add_tips
 
 pytestmark = pytest.mark.processes
 
@@ -52,6 +53,9 @@ MUST_DIFFER = {
     ],
 }
 """The recorded answers that can't stay, in their order: the method, whom it asks about, and today's result."""
+
+DIFFS_WITHOUT_TIPS = {"cecdfec", "cecdfec-backup", "cecdfec-pruned", "edd686b", "edd686b-backup"}
+"""The chains with a recorded state diff in which the coinbase is the sender."""
 
 
 def script(name, *arguments):
@@ -156,6 +160,8 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
         backup = tmp_path / "chain.qpbackup"
         script("restore", backup, "--data-dir", data_dir, "--rpc-port", cluster.port)
     with cluster:
+        if name in DIFFS_WITHOUT_TIPS:
+            add_tips(cluster, then["calls"])
         found = differing(cluster, then["calls"])
         assert holds(list(map(list, MUST_DIFFER.get(name, []))), found), found
         check_histories(cluster)
