@@ -92,6 +92,7 @@ FURTHER: Final = {
     "aged": Source(
         "", {"aged": PagePart(("the chains", "searches", "the start", "what grows"))}, runs=1
     ),
+    "index": Source("--transactions 10000", {"index": PagePart()}, runs=1),
     "disk": Source("", {"disk": PagePart()}, picture=("pruning.svg", "pruning.svg")),
     "network": Source("--rounds 1", {"network": PagePart()}),
     "gas": Source("--rounds 3 --slowest 12", {"gas": PagePart(without=("", "error"))}, runs=1),
