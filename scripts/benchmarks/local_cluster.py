@@ -177,7 +177,7 @@ def running_cluster(
         ]
         command += ["--rpc-port", port, "--admin-port", port + 1, *flags]
         command += ["--slaves", slaves] if slaves else []
-        command += ["--genesis", write_genesis(folder, shards, accounts)] if shards else []
+        command += ["--genesis", write_genesis(folder, shards, accounts, code)] if shards else []
         payers = funders(shards) if shards else funded_wallets()
         with running("the cluster", command) as (pid, wait_until):
             local = LocalCluster(url or f"http://{HOST}:{port}", pid, payers, data_dir)
@@ -264,10 +264,14 @@ def funders(shards: int) -> list[Wallet]:
     return [wallet for (wallet,) in settle(wallets(b"funders"), wanted, shards).values()]
 
 
-def write_genesis(folder: Path, shards: int, accounts: int = 0) -> Path:
-    """Write the development chain's genesis file, with the funders and so many more accounts at random places."""
+def write_genesis(folder: Path, shards: int, accounts: int = 0, code: Path | None = None) -> Path:
+    """Write the development chain's genesis file, with the funders and so many more accounts at random places.
+
+    With `code`, it is that of another commit, whose node would refuse newer fields.
+    """
+    devnet = code / "genesis" / DEVNET.name if code else DEVNET
     chance = random.Random(1)  # noqa: S311 - whose accounts they are is no secret
-    genesis = orjson.loads(DEVNET.read_bytes()) | {"shard_count": shards}
+    genesis = orjson.loads(devnet.read_bytes()) | {"shard_count": shards}
     rich, poor = {"balance": hex(10**9 * ETHER)}, {"balance": hex(ETHER)}
     genesis["alloc"] |= {data(each.recipient): rich for each in funders(shards)}
     genesis["alloc"] |= {data(chance.randbytes(RECIPIENT_BYTES)): poor for _ in range(accounts)}

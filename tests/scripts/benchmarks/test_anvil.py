@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import sys
 from pathlib import Path
@@ -75,9 +76,12 @@ def test_an_unknown_baseline_is_refused() -> None:
 
 @needs_git
 @pytest.mark.processes
-def test_a_baseline_runs_the_code_of_its_commit() -> None:
+def test_a_baseline_runs_the_code_and_the_devnet_of_its_commit() -> None:
     with checked_out("HEAD") as code:
         with (code / "quarkparsec" / "versions.py").open("a") as file:
             file.write('RELEASE = "9.8.7"\n')
+        devnet = code / "genesis" / "devnet.json"
+        devnet.write_text(json.dumps(json.loads(devnet.read_text()) | {"chain_id": 987}))
         with running_cluster(2, 1, code=code, at_rest=False) as local:
+            assert local.call("eth_chainId") == hex(987)
             assert "9.8.7" in local.call("web3_clientVersion")
