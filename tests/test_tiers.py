@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from tests.processes.running_cluster import ROOT
 from tests.settings import amount, setting
+from tests.system.processes.running_cluster import ROOT
 from tests.tiers import CHOSEN, COMPUTING, PROMISES, SLOW, has_quick_tests, is_quick, part_of
 
 
@@ -30,10 +30,10 @@ def test_the_tier_touches_every_promise_of_the_readme():
 def test_a_slow_test_is_quick_only_if_it_is_chosen():
     assert is_quick("tests/trie/test_trie.py::test_a", starts_processes=False)
     assert not is_quick("tests/trie/test_trie.py::test_a", starts_processes=True)
-    assert is_quick("tests/faults/test_kill.py::test_a", starts_processes=True)
-    assert not is_quick("tests/faults/test_kill_split.py::test_a", starts_processes=False)
-    assert has_quick_tests("tests/faults")
-    assert not has_quick_tests("tests/hosts")
+    assert is_quick("tests/system/faults/test_kill.py::test_a", starts_processes=True)
+    assert not is_quick("tests/system/faults/test_kill_split.py::test_a", starts_processes=False)
+    assert has_quick_tests("tests/system/faults")
+    assert not has_quick_tests("tests/system/hosts")
 
 
 def test_a_file_is_in_the_computing_part_only_if_it_lies_in_such_a_place():

@@ -7,11 +7,11 @@ Each tier has two parts, which `scripts/test` runs side by side: the tests in a 
 """
 
 SLOW = (
-    "tests/attacks",
+    "tests/system/attacks",
     "tests/audit/test_auditor.py",
     "tests/audit/test_importing.py",
     "tests/audit/test_restoring.py",
-    "tests/clients",
+    "tests/system/clients",
     "tests/cluster/bus/test_connection_cuts.py",
     "tests/cluster/commands/backups",
     "tests/cluster/commands/test_entry.py",
@@ -29,11 +29,11 @@ SLOW = (
     "tests/cluster/slave/test_sandbox.py",
     "tests/cluster/test_lifeline.py",
     "tests/conformance",
-    "tests/faults",
-    "tests/followers",
-    "tests/hosts",
-    "tests/platforms",
-    "tests/processes",
+    "tests/system/faults",
+    "tests/system/followers",
+    "tests/system/hosts",
+    "tests/system/platforms",
+    "tests/system/processes",
     "tests/releases",
     "tests/replication/test_leader_group.py",
     "tests/reshard",
@@ -46,24 +46,24 @@ SLOW = (
 
 PROMISES = {
     "a receipt is final": (
-        "tests/faults/test_kill.py",
+        "tests/system/faults/test_kill.py",
         "tests/simulation/test_simulation.py::test_the_promises_hold_despite_crashes_and_lost_messages",
     ),
     "all shards commit a block, or none does": (
-        "tests/processes/test_between_shards.py",
+        "tests/system/processes/test_between_shards.py",
         "tests/simulation/test_invariants.py",
     ),
     "Ethereum's rules hold": (
         "tests/conformance/test_random_programs.py",
-        "tests/processes/test_wallets.py",
+        "tests/system/processes/test_wallets.py",
     ),
     "shards double while the cluster runs": (
-        "tests/processes/test_reshard.py::test_waiting_transactions_move_to_their_half_of_the_shard",
+        "tests/system/processes/test_reshard.py::test_waiting_transactions_move_to_their_half_of_the_shard",
         "tests/reshard/test_equivalence.py",
     ),
-    "a client can't stop the node": ("tests/attacks/test_bodies.py",),
+    "a client can't stop the node": ("tests/system/attacks/test_bodies.py",),
     "no single machine can stop it": (
-        "tests/processes/test_masters.py::test_receipts_stay_when_the_leading_master_is_killed",
+        "tests/system/processes/test_masters.py::test_receipts_stay_when_the_leading_master_is_killed",
         "tests/simulation/test_replicas.py::test_the_promises_hold",
     ),
     "anybody can check it": (

@@ -20,7 +20,7 @@ from quarkparsec.state.stored import decode_account, read_code, read_place
 from quarkparsec.state.tables import ACCOUNT, CHANGED, DIFF, STORAGE
 from quarkparsec.store import MemoryStore
 from tests.audit.books import alter, put, rows
-from tests.audit.test_restoring import BOOKS, restore
+from tests.audit.restored_books import BOOKS, restore
 from tests.chain.genesis_text import fields
 from tests.root.idle_chain import prune
 

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from functools import cache
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import pytest
 
@@ -14,48 +13,15 @@ from quarkparsec.chain.block import SWEEP_BEGINS, RootBlock
 from quarkparsec.root.blocks import divide
 from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.shard.blocks import rows as block_rows
-from quarkparsec.shard.events import SplitDatabase
 from quarkparsec.state.stored import decode_account, read_place
 from quarkparsec.state.tables import ACCOUNT, PLACE_KEY, SWEEP_KEY, encode_epoch
 from quarkparsec.types import Epoch, ShardId, Wei
 from tests.audit.books import Books, alter, books_of, put, rows
-from tests.simulation.faults import Faults
-from tests.simulation.process import Process
-from tests.simulation.split_work import SEED, SHARD_COUNT, work
-from tests.simulation.world import Machines, World
+from tests.audit.split_books import _run, books, books_before_the_split
+from tests.simulation.split_work import SHARD_COUNT
 
 HALF = ShardId(SHARD_COUNT)
 """The first shard that was split off."""
-
-
-class Watched(World):
-    """Saves the databases just before the first shard divides."""
-
-    divided: Books | None = None
-
-    def announced(self, process: Process, effect: Any) -> None:
-        if isinstance(effect, SplitDatabase) and self.divided is None:
-            self.divided = books_of(self)
-        super().announced(process, effect)
-
-
-@cache
-def _run() -> Watched:
-    world = Watched(SEED, Machines(), Faults(), work())
-    world.run()
-    return world
-
-
-def books() -> Books:
-    """A new copy of the databases after the split and the sweep."""
-    return books_of(_run())
-
-
-def books_before_the_split() -> Books:
-    """A new copy of the databases just before the first shard divided."""
-    divided = _run().divided
-    assert divided is not None
-    return divided.copy()
 
 
 def split_of(made: Books) -> RootBlock:

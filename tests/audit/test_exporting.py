@@ -14,7 +14,7 @@ from quarkparsec.root.topology import SlavePlace
 from quarkparsec.state.history_contract import HISTORY_CODE
 from quarkparsec.wire.development import Mine
 from tests.chain.genesis_text import fields, text
-from tests.development.test_databases import Disks
+from tests.development.disks import Disks
 
 BEACON_ROOTS = "0x000f3df6d732807ef1319fb7b8bb8522d0beac02"
 HISTORY = "0x0000f90827f1c53a10cb7a02335b175320002935"

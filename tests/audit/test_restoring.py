@@ -2,37 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-
 import pytest
 
-from quarkparsec.audit.restoring import Restoration
 from quarkparsec.errors import Corrupt
-from quarkparsec.progress import untracked
-from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import ENTRY, HEADER
 from quarkparsec.state.tables import ACCOUNT
-from quarkparsec.store import MemoryStore, Reader
 from quarkparsec.types import ShardId
-from tests.audit import test_auditor_splits
-from tests.audit.books import Books, alter, books, put, rows
-from tests.simulation.halves import small_pieces
-
-BOOKS: dict[str, Callable[[], Books]] = {"as ever": books, "split": test_auditor_splits.books}
-
-
-def restore(made: Books, shard_id: ShardId, base: MemoryStore | None = None) -> MemoryStore:
-    """Restore a shard from an earlier copy or from genesis. Any of the databases may provide blocks."""
-    store = MemoryStore() if base is None else base
-
-    def sources(of: ShardId) -> Sequence[Reader]:
-        return (made.shards[of],)
-
-    chain = RootStore(made.master)
-    with small_pieces(made.piece):
-        restoration = Restoration(made.genesis, chain, shard_id, store, sources)
-        assert restoration.run(untracked) == made.head
-    return store
+from tests.audit import split_books
+from tests.audit.books import alter, books, put, rows
+from tests.audit.restored_books import BOOKS, restore
 
 
 @pytest.mark.parametrize("name", BOOKS)
@@ -46,7 +24,7 @@ def test_a_shard_restored_from_genesis_passes_the_audit(name: str) -> None:
 
 
 def test_a_shard_restored_from_a_copy_before_a_split_passes_the_audit() -> None:
-    made, early = test_auditor_splits.books(), test_auditor_splits.books_before_the_split()
+    made, early = split_books.books(), split_books.books_before_the_split()
     for shard_id in list(made.shards):
         copy = early.copy().shards[ShardId(shard_id % len(early.shards))]
         made.shards[shard_id] = restore(made, shard_id, copy)

@@ -1,4 +1,4 @@
-"""A cluster that has gone back is like one that never had the later blocks. tests/followers has the command."""
+"""A cluster that has gone back is like one that never had the later blocks."""
 
 from functools import cache
 

@@ -32,7 +32,7 @@ from quarkparsec.wire.queries import (
     Response,
     UnsignedCall,
 )
-from tests.cluster.local.test_layout import DEVNET
+from tests.cluster.devnet import DEVNET
 
 GAS: Final = 3_000_000
 

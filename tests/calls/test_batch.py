@@ -34,8 +34,8 @@ from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Slot
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.queries import BlockEnvironment, ReadOnlyCall, SimpleCall
 from tests.calls.cluster_in_memory import first_stores, genesis_with, message
-from tests.calls.test_scouting import spy
 from tests.runners.assembler import assemble, returning
+from tests.spies import spy
 
 TOKEN = Recipient(b"t" * 20)
 HOLDERS = range(1, 21)

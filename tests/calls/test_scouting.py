@@ -33,6 +33,7 @@ from quarkparsec.wire.queries import (
 from quarkparsec.wire.traces import TraceCall, TraceOptions
 from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with, message
 from tests.runners.assembler import assemble, returning
+from tests.spies import spy
 
 SENDER: Final = Recipient(b"\x55" * 16 + bytes(4))
 FAR: Final = Recipient(b"\x77" * 16 + b"\0\0\0\x01")
@@ -83,14 +84,6 @@ class Cluster(ClusterInMemory):
         assert isinstance(asked, QueryRequest)
         self.refuse(asked.shard_id, decode_query(asked.query))
         return super()._answer_query(asked)
-
-
-def spy(monkeypatch: pytest.MonkeyPatch, module: object, name: str) -> list[object]:
-    """Gets an item for each call of a function."""
-    calls: list[object] = []
-    real = getattr(module, name)
-    monkeypatch.setattr(module, name, lambda *given: (calls.append(given), real(*given))[1])
-    return calls
 
 
 @pytest.mark.parametrize("kind", [ReadOnlyCall, EstimateGas, ListAccesses, TraceCall])

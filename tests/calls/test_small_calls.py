@@ -13,8 +13,8 @@ from quarkparsec.runners.evm import call
 from quarkparsec.state.tables import HEAD_KEY, OLDEST_KEY, diff_keys, encode_epoch, storage_key
 from quarkparsec.wire.queries import BlockEnvironment, QueryRequest, ReadOnlyCall
 from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with, message
-from tests.calls.test_scouting import spy
 from tests.runners.assembler import assemble, returning
+from tests.spies import spy
 
 SENDER = b"\x55" * 16 + b"\0\0\0\x01"
 """An account of shard 1. The contracts are in shard 0."""

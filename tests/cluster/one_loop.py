@@ -23,10 +23,10 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.types import Recipient, ShardKey
 from quarkparsec.wire.session import Role
-from tests.attacks.forging import typed
+from tests.cluster.devnet import DEVNET, ORDINARY
 from tests.cluster.free_port import free_port
-from tests.cluster.local.test_layout import DEVNET, ORDINARY
 from tests.patience import PATIENCE_S
+from tests.system.attacks.forging import typed
 
 KEYS = derive_keys(TEST_MNEMONIC, 10)
 ALICE, CAROL, BOB = KEYS[0], KEYS[1], KEYS[3]

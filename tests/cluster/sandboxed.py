@@ -13,7 +13,7 @@ from quarkparsec.store import MemoryStore
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import BlockEnvironment, QueryRequest, ReadOnlyCall, UnsignedCall
-from tests.cluster.local.test_layout import DEVNET
+from tests.cluster.devnet import DEVNET
 from tests.runners.assembler import assemble, returning
 
 GENESIS = parse_genesis(DEVNET.read_bytes())

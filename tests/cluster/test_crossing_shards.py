@@ -16,7 +16,6 @@ from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadStorage
 from quarkparsec.queries.blocks import MinedTransaction
 from quarkparsec.types import Recipient, Slot
-from tests.attacks.forging import typed
 from tests.cluster.one_loop import (
     ALICE,
     CAROL,
@@ -30,6 +29,7 @@ from tests.cluster.one_loop import (
 )
 from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble, deploying
+from tests.system.attacks.forging import typed
 
 ALICE_AT, CAROL_AT = recipient_of(ALICE), recipient_of(CAROL)
 """On shards 2 and 0."""

@@ -1,4 +1,4 @@
-"""The files in cluster/deploy agree with the node. tests/platforms/test_deployments.py runs them."""
+"""The files in cluster/deploy agree with the node. tests/system/platforms/test_deployments.py runs them."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from cluster import ROOT, engine
 from cluster.engine import CACHED_MAX, cache_folder, cached, wanted_engine
 from quarkparsec import limits
 from quarkparsec.errors import InvalidInput
-from tests.crypto.test_secp256k1 import BINDING
+from tests.crypto.binding import BINDING
 
 
 @pytest.fixture

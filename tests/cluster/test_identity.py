@@ -10,7 +10,7 @@ from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from quarkparsec.errors import InvalidInput
 from quarkparsec.wire.session import Peer, Role
-from tests.cluster.local.test_layout import ORDINARY
+from tests.cluster.devnet import ORDINARY
 
 
 @pytest.fixture

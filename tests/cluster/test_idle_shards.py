@@ -10,8 +10,7 @@ from cluster.slave import transaction_lookup
 from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.root import schedule
-from tests.cluster.gateway.test_block_waits import ENDLESS_MS, HOME, send
-from tests.cluster.gateway.test_cluster_node import ask
+from tests.cluster.gateway.node_scenes import ENDLESS_MS, HOME, ask, send
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
 from tests.patience import PATIENCE_S

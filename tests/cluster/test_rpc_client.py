@@ -16,7 +16,7 @@ from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, UNAVAILABLE
 from tests.cluster.free_port import free_port
-from tests.hosts.network import Network, address
+from tests.system.hosts.network import Network, address
 
 ERRORS = {"refuse": SERVER_ERROR, "wait": UNAVAILABLE}
 

@@ -14,11 +14,11 @@ from py_ecc import optimized_bls12_381, optimized_bn128
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.evm.precompiles.bls12_381 import FIELD_MODULUS
 from tests.conformance.random_blocks import Wallet
-from tests.runners.evm.precompiles import test_alt_bn128 as bn128
-from tests.runners.evm.precompiles import test_bls12_381 as bls
-from tests.runners.evm.precompiles import test_kzg as kzg
-from tests.runners.evm.precompiles import test_p256verify as p256
-from tests.runners.evm.precompiles.test_modexp import encode
+from tests.runners.evm.precompiles import alt_bn128_points as bn128
+from tests.runners.evm.precompiles import bls12_381_points as bls
+from tests.runners.evm.precompiles import kzg_inputs as kzg
+from tests.runners.evm.precompiles import p256_inputs as p256
+from tests.runners.evm.precompiles.modexp_inputs import encode
 
 Draw = Callable[[random.Random], bytes]
 

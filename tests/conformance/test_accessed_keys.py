@@ -13,7 +13,7 @@ from collections.abc import Mapping
 import pytest
 
 from quarkparsec.types import Slot
-from tests.conformance.test_random_programs import TRANSACTIONS, anything, batches, seeds, world
+from tests.conformance.random_worlds import TRANSACTIONS, anything, batches, seeds, world
 from tests.conformance.worlds import SENDER, Ours, PyEvm, Sending
 from tests.runners.scene import COINBASE
 

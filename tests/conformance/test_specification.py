@@ -22,8 +22,8 @@ from tests.conformance.random_blocks import SYSTEM_CONTRACTS, RandomBlock, Walle
 from tests.conformance.specification import PYTHON, Specification, needed
 from tests.conformance.spread import rounds
 from tests.runners.assembler import assemble
-from tests.runners.evm.precompiles.test_modexp import encode
-from tests.runners.evm.precompiles.test_p256verify import INVALID, VALID
+from tests.runners.evm.precompiles.modexp_inputs import encode
+from tests.runners.evm.precompiles.p256_inputs import INVALID, VALID
 from tests.runners.scene import CHAIN_ID, ETHER
 
 pytestmark = needed

@@ -13,7 +13,6 @@ from eth_keys.backends.native import ecdsa
 from quarkparsec.crypto import secp256k1
 from quarkparsec.crypto.signatures import CURVE_ORDER
 
-BINDING = "coincurve" if sys.version_info < (3, 14) else "btclib_secp256k1"
 EDGES = [
     each.to_bytes(32)
     for each in (0, 1, 2, 5, CURVE_ORDER // 2 + 1, CURVE_ORDER - 1, CURVE_ORDER, 2**256 - 1)

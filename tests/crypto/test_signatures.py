@@ -17,7 +17,7 @@ from quarkparsec.crypto.signatures import (
     sign,
 )
 from quarkparsec.errors import InvalidInput
-from tests.crypto.test_secp256k1 import BINDING
+from tests.crypto.binding import BINDING
 
 MESSAGE = keccak(b"message")
 KEY = keys.PrivateKey(b"\x01" * 32)

@@ -1,4 +1,4 @@
-"""Values that hardhat's node gives. tests/clients/test_against_hardhat.py compares with that node itself."""
+"""Values that hardhat's node gives. tests/system/clients/test_against_hardhat.py compares with that node itself."""
 
 from __future__ import annotations
 

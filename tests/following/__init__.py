@@ -1,1 +1,1 @@
-"""The pure core of following other clusters. tests/followers/ has clusters of real processes."""
+"""The pure core of following other clusters. tests/system/followers/ has clusters of real processes."""

@@ -8,7 +8,7 @@ from quarkparsec.index.log_search import find_logs
 from quarkparsec.index.steps import finish
 from quarkparsec.shard.blocks.rows import kept_batch
 from quarkparsec.wire.queries import ReadLogs
-from tests.shard.blocks.test_store import driven_over_three_blocks
+from tests.shard.blocks.three_blocks import driven_over_three_blocks
 from tests.shard.cluster_of_one import ALICE
 
 

@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from tests.processes.running_cluster import ROOT
+from tests.system.processes.running_cluster import ROOT
 
 LAST, OLD = "0.4.0", "0.3.0"
 """The last release, and the last one that knows only revision 0 of the rules."""

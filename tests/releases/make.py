@@ -16,13 +16,13 @@ from pathlib import Path
 
 from tests.conformance.blocks.load import HISTORY, Load
 from tests.conformance.blocks.shown import Shown
-from tests.processes.json_rpc import JsonRpc
-from tests.processes.operator import Operator
-from tests.processes.payers import pay, sign
-from tests.processes.running_cluster import ROOT, RunningCluster
-from tests.processes.wallet import rich, somebody
+from tests.releases.old_answers import script
 from tests.releases.stored import FOLDER
-from tests.releases.test_reopen import script
+from tests.system.processes.json_rpc import JsonRpc
+from tests.system.processes.operator import Operator
+from tests.system.processes.payers import pay, sign
+from tests.system.processes.running_cluster import ROOT, RunningCluster
+from tests.system.processes.wallet import rich, somebody
 
 PORT = 19_460
 """The ports between the processes follow from it, and are stored."""

@@ -2,7 +2,10 @@
 
 import pytest
 
-from tests.followers.clusters import (
+from tests.patience import wait_for
+from tests.releases.last_release import LAST, OLD, REVISIONS
+from tests.releases.stored import unpack
+from tests.system.followers.clusters import (
     catch_up,
     cluster_in,
     devnet_with,
@@ -15,12 +18,9 @@ from tests.followers.clusters import (
     run_script,
     succeeds,
 )
-from tests.patience import wait_for
-from tests.processes.operator import Operator
-from tests.processes.running_cluster import RunningCluster
-from tests.processes.test_pruning import first_kept
-from tests.releases.last_release import LAST, OLD, REVISIONS
-from tests.releases.stored import unpack
+from tests.system.processes.history import first_kept
+from tests.system.processes.operator import Operator
+from tests.system.processes.running_cluster import RunningCluster
 
 pytestmark = pytest.mark.processes
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.processes.running_cluster import ROOT
 from tests.releases.make_interface import LISTS, interface_of
+from tests.system.processes.running_cluster import ROOT
 
 pytestmark = pytest.mark.processes
 

@@ -1,34 +1,26 @@
 """A migrated chain has everything that its users had."""
 
 import pytest
-from eth_abi import decode, encode
-from eth_account import Account
-from eth_utils import keccak, to_checksum_address
+from eth_abi import decode
 
-from cluster.local.banner import known_keys
-from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
-from tests.processes.running_cluster import RunningCluster
-from tests.releases.stored import ENTRY_POINT, MULTICALL, PERMIT2, unpack
-from tests.releases.test_reopen import differing
+from tests.releases.counters import (
+    COUNTERS,
+    FIRST_BLOCK,
+    USERS,
+    count_everywhere,
+    data_of,
+)
+from tests.releases.old_answers import differing
+from tests.releases.stored import ENTRY_POINT, PERMIT2, unpack
+from tests.system.processes.running_cluster import RunningCluster
 
 pytestmark = pytest.mark.processes
 
-FIRST_BLOCK = 57
-KEYS = list(known_keys())
-USERS = ["0x" + recipient_of(key).hex() for key in KEYS]
 USER = USERS[1]
 """Has used the well-known contracts under its home key, and then under another one."""
 SPENDER, TOKEN = "0x" + "b0" * 20, "0x" + "70" * 20
 REGISTRY = "0x000000000000000000000000000000007e915702"
 """A well-known contract of this genesis file alone. It stores what it is told."""
-COUNTERS = (
-    "0x663f3ad617193148711d28f5334ee4ed07016602",
-    "0x057ef64e23666f000b34ae31332854acbd1c8544",
-    "0xbded0d2bf404bdcba897a74e6657f1f12e5c6fb6",
-    "0x0000000000000000000000000000c0de00000000",
-)
-"""Contracts of several keys that live away from home. A call counts, and returns the count."""
 WITHOUT_CODE = (
     "0x8438ad1c834623cff278ab6829a248e37c2d7e3f",
     "0x261d8c5e9742e6f7f1076fa1f560894524e19cad",
@@ -44,44 +36,9 @@ def cluster(tmp_path_factory):
         yield running
 
 
-def data_of(name, kinds, *arguments):
-    selector = keccak(text=f"{name}({','.join(kinds)})")[:4]
-    return "0x" + (selector + encode(kinds, arguments)).hex()
-
-
 def words(cluster, to, data, block=f"{FIRST_BLOCK:#x}"):
     output = bytes.fromhex(cluster.rpc("eth_call", {"to": to, "data": data}, block)[2:])
     return decode(["uint256"] * (len(output) // 32), output)
-
-
-def send(cluster, key, to, data="0x", value=0):
-    account = Account.from_key(key)
-    fields = {
-        "chainId": 4712,
-        "nonce": int(cluster.rpc("eth_getTransactionCount", account.address, "pending"), 16),
-        "to": to_checksum_address(to),
-        "data": data,
-        "value": value,
-        "gas": 1_000_000,
-        "gasPrice": 10**10,
-    }
-    raw = account.sign_transaction(fields).raw_transaction.to_0x_hex()
-    receipt = cluster.rpc("eth_sendRawTransactionSync", raw, SYNC_WAIT_MS_MAX)
-    assert receipt["status"] == "0x1"
-    return receipt
-
-
-def count_everywhere(cluster):
-    """One transaction calls contracts of all keys, which the old rules forbade."""
-
-    def counts():
-        return [int(cluster.rpc("eth_getStorageAt", one, "0x0", "latest"), 16) for one in COUNTERS]
-
-    before, calls = counts(), [(one, b"") for one in COUNTERS]
-    data = data_of("aggregate", ["(address,bytes)[]"], calls)
-    receipt = send(cluster, KEYS[3], MULTICALL, data)
-    assert counts() == [count + 1 for count in before]
-    return receipt
 
 
 def test_deposits_and_stakes_are_added_up_and_nonces_stay_used(cluster):

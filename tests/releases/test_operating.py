@@ -11,10 +11,10 @@ import pytest
 from eth_abi import decode
 
 from tests.patience import wait_for
-from tests.processes.running_cluster import ROOT, RunningCluster
+from tests.releases.counters import FIRST_BLOCK, USERS, count_everywhere, data_of
+from tests.releases.old_answers import MUST_DIFFER, differing, holds, pay, script
 from tests.releases.stored import MULTICALL, recorded, unpack
-from tests.releases.test_migrated import FIRST_BLOCK, USERS, count_everywhere, data_of
-from tests.releases.test_reopen import MUST_DIFFER, differing, holds, pay, script
+from tests.system.processes.running_cluster import ROOT, RunningCluster
 
 pytestmark = pytest.mark.processes
 

@@ -20,16 +20,16 @@ from quarkparsec.versions import RELEASE
 from tests.conformance.blocks import readers
 from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.shown import Shown
-from tests.faults.test_kill import check_books
 from tests.patience import PATIENCE_S, wait_for
-from tests.processes.json_rpc import JsonRpc
-from tests.processes.mixed_cluster import MixedCluster, rows
-from tests.processes.operator import Operator
-from tests.processes.payers import ask
-from tests.processes.running_cluster import ROOT, RunningCluster
 from tests.releases.last_release import LAST, LAUNCH, OLD, REVISIONS
-from tests.releases.test_reopen import holds
+from tests.releases.old_answers import holds
 from tests.settings import amount
+from tests.system.faults.killing import check_books
+from tests.system.processes.json_rpc import JsonRpc
+from tests.system.processes.mixed_cluster import MixedCluster, rows
+from tests.system.processes.operator import Operator
+from tests.system.processes.payers import ask
+from tests.system.processes.running_cluster import ROOT, RunningCluster
 
 pytestmark = pytest.mark.processes
 

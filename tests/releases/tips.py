@@ -1,6 +1,6 @@
 """Corrects the recorded state diffs of releases before 0.7.0, which left the coinbase without its tips."""
 
-from tests.processes.json_rpc import JsonRpc
+from tests.system.processes.json_rpc import JsonRpc
 
 
 def add_tips(cluster, calls):

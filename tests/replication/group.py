@@ -281,3 +281,6 @@ class Group:
                 self.feed(receiver, ReplicaSaid(sender, message))
         elif isinstance(machine, BackupReplica):
             self.feed(receiver, message)
+
+
+STORE = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})

@@ -9,14 +9,10 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.leader import MAJORITY_TIMEOUT_MS, Leader, ReplicaSaid
 from quarkparsec.shard.blocks.rows import SEALED
-from quarkparsec.state.place import Place
-from quarkparsec.state.tables import PLACE_KEY
-from quarkparsec.store import MemoryStore
 from quarkparsec.wire.replication import Reached, StreamId, StreamReport
-from tests.replication.group import NAMES, SHARD
+from tests.replication.group import NAMES, SHARD, STORE
 from tests.replication.scribe import Scribe
 
-STORE = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
 REPORT = StreamReport(SHARD, Reached(None, 0), read_applied_position(STORE))
 POLL_MS = 100
 

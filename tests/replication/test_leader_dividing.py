@@ -11,8 +11,7 @@ from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.replication import Reached, StreamId, StreamReport
-from tests.replication.group import NAMES, SHARD
-from tests.replication.test_leader_alone import STORE
+from tests.replication.group import NAMES, SHARD, STORE
 
 STREAM, CHILD = StreamId(1, 1), ShardId(SHARD + 1)
 DIVISION = 1

@@ -13,7 +13,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.types import ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
-from tests.root.test_rule_changes import of_an_older_release
+from tests.root.changing_rules import of_an_older_release
 from tests.root.two_shards import HOME, OTHER, Driven, lane_of
 
 TWO = (HOME, OTHER)

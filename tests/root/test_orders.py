@@ -6,7 +6,7 @@ from quarkparsec.effects import Tick
 from quarkparsec.limits import DORMANT_BLOCKS_MAX, RESEND_MS, RESPONSE_TIMEOUT_MS
 from quarkparsec.root.states import LinkDown, LinkUp
 from quarkparsec.wire import epoch as wire
-from tests.root.test_rule_changes import MORE_GAS, block, change, joined, of_an_older_release
+from tests.root.changing_rules import MORE_GAS, block, change, joined, of_an_older_release
 from tests.root.two_shards import HOME, OTHER
 
 

@@ -8,56 +8,23 @@ from quarkparsec.chain.load import FULL, record_of
 from quarkparsec.chain.rules import RuleChange, decode_rules
 from quarkparsec.errors import Rejected
 from quarkparsec.root.following.successor import check_successor
-from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.rule_changes import outlook_of
 from quarkparsec.root.states import AllUpgraded, LinkDown
-from quarkparsec.root.store import term_batch
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Demand
 from quarkparsec.versions import FORMAT_ROW
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount, to_amount
-from tests.root.two_shards import GENESIS, HOME, OTHER, OUTLINE, SLAVES, Driven
+from tests.root.changing_rules import (
+    MORE_GAS,
+    block,
+    change,
+    joined,
+    of_an_older_release,
+    open_orders,
+)
+from tests.root.two_shards import GENESIS, HOME, OTHER, OUTLINE
 
 PAYEE = b"\xc1" * 19 + b"\x01"
-MORE_GAS = RuleChange(0, gas_limit=2 * GENESIS.gas_limit)
-
-
-def joined(store=None):
-    driven = Driven(store)
-    driven.join_all()
-    return driven
-
-
-def of_an_older_release(mark=b"5"):
-    store = MemoryStore()
-    open_root_chain(store, GENESIS, SLAVES)
-    store.write(term_batch(1) | {FORMAT_ROW: mark}, sync=True)
-    return joined(store)
-
-
-def open_orders(driven):
-    """The orders of the epoch that is open, or of a new one."""
-    if driven.state_name() == "Between":
-        driven.work(HOME, after_ms=1_000)
-    now = driven.machine.state.plan.round
-    return [each for each in driven.said if isinstance(each, wire.Open) and each.round == now]
-
-
-def block(driven):
-    """Make the next block."""
-    orders = open_orders(driven)
-    for order in orders:
-        driven.lane_ended(order)
-    for order in orders:
-        driven.give(driven.sealed(order))
-    for shard_id in (HOME, OTHER):
-        driven.catch_up(shard_id)
-    return driven.machine.head
-
-
-def change(driven, wanted):
-    driven.carry_out(driven.machine.change_rules(driven.now_ms, wanted))
 
 
 def test_a_new_chain_begins_with_true_blocks_of_the_latest_revision():

@@ -171,3 +171,9 @@ class Driven:
 def summary_of(sealed: Said) -> ShardSummary:
     assert isinstance(sealed, wire.Sealed)
     return ShardSummary.from_item(rlp.decode_list(sealed.summary))
+
+
+def joined() -> Driven:
+    driven = Driven()
+    driven.welcome()
+    return driven

@@ -5,7 +5,7 @@ import pytest
 from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import Commit, HeadAdvanced
-from tests.shard.test_machine import joined
+from tests.shard.cluster_of_one import joined
 
 
 def hash_of(epoch):

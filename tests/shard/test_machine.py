@@ -18,7 +18,17 @@ from quarkparsec.types import Epoch, ShardId, ShardKey
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount, to_amount
 from quarkparsec.wire.lanes import LaneMessages
-from tests.shard.cluster_of_one import ALICE, BOB, CAROL, GENESIS, ROOT_0, TERM, Driven, summary_of
+from tests.shard.cluster_of_one import (
+    ALICE,
+    BOB,
+    CAROL,
+    GENESIS,
+    ROOT_0,
+    TERM,
+    Driven,
+    joined,
+    summary_of,
+)
 
 STATES = {
     states.Absent,
@@ -47,12 +57,6 @@ ACTS_IN: dict[type, str] = {
     wire.Commit: "Replaying Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
     wire.Abort: "Idle Executing AtBarrier Crossing Building Storing InDoubt Committing",
 }
-
-
-def joined() -> Driven:
-    driven = Driven()
-    driven.welcome()
-    return driven
 
 
 def test_the_table_of_moves_is_total() -> None:

@@ -17,20 +17,15 @@ from quarkparsec.wire.amounts import from_amount, to_amount
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.broker.lock_keys import read, write
 from tests.shard.cluster_of_one import TERM, Driven, Said, summary_of
-from tests.simulation.scenery import genesis_of
+from tests.shard.one_of_two import BOB, GENESIS, HERE, TAKEN, THERE, hear
 from tests.simulation.wallet import GWEI, wallets
 
-GENESIS = genesis_of(2, 0, 0)
 ALICE = wallets(2, 3)[ShardId(0)][0]
-BOB = wallets(2, 3)[ShardId(1)][0].recipient
-"""A user whose home is shard 1."""
 ROUND = wire.Round(Epoch(1), TERM, 0)
-HERE, THERE = ShardId(0), ShardId(1)
 NEW = Recipient(b"\xcc" * 16 + bytes(4))
 """An unused address whose home is this shard."""
 LOCK = lanes.TryLock(7, 1, write(NEW))
 LOCKED = lanes.Locked(7, 1, (EntryCopy(NEW, b""),))
-TAKEN = lanes.CreditsResponse(1, ())
 
 
 def opened(*candidates: Candidate) -> Driven:
@@ -48,12 +43,6 @@ def transfer(nonce: int = 0, value: int = 5) -> Candidate:
 
 def call(nonce: int = 0) -> Candidate:
     return Candidate(ALICE.sign(nonce, BOB, 5, gas_limit=50_000), home_key(BOB), runs_code=True)
-
-
-def hear(driven: Driven, *items: lanes.LaneItem, lane: int = 2, attempt: int = 0) -> list[Said]:
-    """Receive messages from shard 1."""
-    said_in = wire.Round(Epoch(1), TERM, attempt)
-    return driven.give(lanes.LaneMessages(THERE, HERE, said_in, lane, items))
 
 
 def said_to_shard(said: list[Said]) -> list[lanes.LaneItem]:

@@ -29,7 +29,7 @@ from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy, Need
 from quarkparsec.wire.queries import FoundStatus, TransactionAck
 from tests.shard.cluster_of_one import Driven, summary_of
-from tests.shard.test_machine_crossing import BOB, GENESIS, HERE, TAKEN, hear
+from tests.shard.one_of_two import BOB, GENESIS, HERE, TAKEN, hear
 from tests.simulation.scenery import ledger_of
 from tests.simulation.wallet import GWEI, Wallet, wallets
 

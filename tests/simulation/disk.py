@@ -1,7 +1,8 @@
 """A disk that can lose unsynced writes.
 
 A write is readable at once and survives if the process is killed. A power cut may lose the latest unsynced writes,
-as whole batches. `tests/faults/test_power_of_a_store.py` checks that LevelDB on ext4 ends in one of these `outcomes`.
+as whole batches. `tests/system/faults/test_power_of_a_store.py`
+checks that LevelDB on ext4 ends in one of these `outcomes`.
 """
 
 from __future__ import annotations

@@ -5,12 +5,16 @@ from __future__ import annotations
 from functools import cache
 from typing import Final
 
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.legs import Call, Legs, WriteSet
 from quarkparsec.types import ShardId, home_key, shard_of
+from tests.serializability.audit import committed_block
 from tests.simulation.contracts import NEWBORN, words
 from tests.simulation.scenery import WALLETS_PER_SHARD, ledger_of
 from tests.simulation.traffic import CALL_GAS, CREATION_GAS, Traffic
 from tests.simulation.wallet import Wallet, wallets
+from tests.simulation.world import World
 
 SHARD_COUNT: Final = 4
 SEED: Final = 1
@@ -38,3 +42,25 @@ def work() -> Traffic:
 
 def _home_of_first_contract(wallet: Wallet) -> ShardId:
     return shard_of(home_key(create_address(wallet.recipient, 0)), SHARD_COUNT)
+
+
+def has_everything(world: World, root: RootBlock) -> bool:
+    legs = legs_of(world, root)
+    return (
+        ticket_legs(world, root) == {Call, WriteSet}
+        and any(each.transfer_count for each in legs)
+        and any(each.credits for each in legs)
+    )
+
+
+def ticket_legs(world: World, root: RootBlock) -> set[type]:
+    """The kinds of legs in lane 2."""
+    return {type(leg) for legs in legs_of(world, root) for leg in legs.tickets}
+
+
+def legs_of(world: World, root: RootBlock) -> list[Legs]:
+    """The legs of all participants."""
+    return [
+        committed_block(world.shards[shard_id].disk, root, shard_id).legs
+        for shard_id in root.participants
+    ]

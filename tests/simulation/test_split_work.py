@@ -5,8 +5,8 @@ from __future__ import annotations
 from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.chain.legs import Call, WriteSet
 from tests.simulation.faults import Faults
+from tests.simulation.small_work import has_everything, ticket_legs
 from tests.simulation.split_work import GROUPS, SEED, work
-from tests.simulation.test_small_work import has_everything, ticket_legs
 from tests.simulation.world import Machines, World
 
 

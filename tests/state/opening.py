@@ -5,12 +5,15 @@ from __future__ import annotations
 from hypothesis import strategies as st
 
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.state.shard_state import ShardState, create_state
+from quarkparsec.state.journal import Journal
+from quarkparsec.state.shard_state import SealedState, ShardState, create_state
 from quarkparsec.store import MemoryStore, Store, prefix_stop
 from quarkparsec.types import (
+    Epoch,
     Recipient,
 )
 from tests.state.words import (
+    FRAME_KEY,
     GENESIS_HASH,
     PLACE,
     SHARD_ID,
@@ -40,3 +43,19 @@ def new_state(accounts: dict[Recipient, GenesisEntry] | None = None) -> ShardSta
 
 def rows(store: MemoryStore, table: bytes) -> list[tuple[bytes, bytes]]:
     return list(store.scan(table, prefix_stop(table)))
+
+
+def transact(state: ShardState, balances: dict[Recipient, int]) -> Journal:
+    journal = state.journal()
+    journal.begin_transaction(FRAME_KEY)
+    for recipient, balance in balances.items():
+        journal.set_balance(recipient, balance)
+    journal.end_transaction()
+    return journal
+
+
+def commit(store: Store, state: ShardState, journal: Journal, epoch: int) -> SealedState:
+    sealed = state.seal(journal, Epoch(epoch))
+    store.write(sealed.batch, sync=False)
+    state.commit(sealed)
+    return sealed

@@ -1,73 +1,19 @@
 """However much changes, every earlier state has the proofs that it had then."""
 
-import random
-
 import pytest
 
 from quarkparsec.errors import PrunedHistory
 from quarkparsec.state import saved_tries
-from quarkparsec.state.proof import prove
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import OLD_NODE, OLD_NODES, SAVED_ROOT
-from tests.state.model import ModelEntry, fresh_store
-from tests.state.opening import open_state, rows
-from tests.state.words import CODES, OTHER_KEY, at_home, slot
-
-TWINS = at_home(1), at_home(2)
-"""Two contracts that begin with the same storage, and so with the same nodes."""
-SLOTS = [slot(each) for each in range(1, 6)]
-WORDS = {slot(number): 2**200 + number for number in range(1, 30)}
+from tests.state.opening import rows
+from tests.state.random_shard import Shard
 
 
 @pytest.fixture
 def short_periods(monkeypatch):
     monkeypatch.setattr(saved_tries, "PERIOD_BYTES", 1_000)
     monkeypatch.setattr("quarkparsec.state.proof.PROOF_CHANGES_BYTES_MAX", 1_000)
-
-
-class Shard:
-    def __init__(self, seed):
-        self.dice = random.Random(seed)
-        self.store = fresh_store(
-            {each: ModelEntry(OTHER_KEY, 1, 0, CODES[0], WORDS) for each in TWINS}
-        )
-        self.proofs = {}
-        self.restart()
-
-    def restart(self):
-        self.state = open_state(self.store, archive=True)
-
-    def proofs_at(self, then):
-        return [prove(self.store, each, SLOTS, then) for each in (*TWINS, at_home(3), at_home(40))]
-
-    def sealed(self, changes):
-        dice, journal = self.dice, self.state.journal()
-        journal.begin_transaction(OTHER_KEY)
-        for _ in range(changes):
-            journal.add_balance(at_home(dice.randrange(3, 60)), 1)
-            word = dice.choice((0, 7, 2**200 + 1))
-            journal.set_storage(dice.choice(TWINS), slot(dice.randrange(1, 40)), word)
-        journal.end_transaction()
-        return self.state.seal(journal, self.state.head + dice.choice((1, 1, 5)))
-
-    def commit(self, changes=None):
-        sealed = self.sealed(changes or self.dice.choice((1, 1, 3, 8, 40)))
-        before = read_head(self.store)
-        self.proofs[before] = self.proofs[before._replace(epoch=sealed.epoch - 1)] = (
-            self.proofs_at(None)
-        )
-        self.store.write(sealed.batch, sync=False)
-        self.state.commit(sealed)
-
-    def abort(self):
-        self.sealed(40)
-
-    def rewind(self):
-        if self.proofs:
-            then = self.dice.choice(sorted(self.proofs)[-8:])
-            self.store.write(self.state.rewind(then), sync=False)
-            self.state.rewound()
-            self.proofs = {each: known for each, known in self.proofs.items() if each < then}
 
 
 @pytest.mark.usefixtures("short_periods")

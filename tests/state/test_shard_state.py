@@ -17,7 +17,6 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import (
     WORD_CACHE_MAX,
-    SealedState,
     ShardState,
     create_state,
     is_created,
@@ -28,7 +27,6 @@ from quarkparsec.store import MemoryStore, Store
 from quarkparsec.types import (
     Epoch,
     Hash32,
-    Recipient,
     ShardId,
     ShardKey,
     home_key,
@@ -38,9 +36,11 @@ from quarkparsec.versions import FORMAT_ROW
 from tests.state.model import ModelEntry, fresh_store, reference_root
 from tests.state.opening import (
     HISTORY,
+    commit,
     new_state,
     open_state,
     rows,
+    transact,
 )
 from tests.state.words import (
     CODES,
@@ -54,23 +54,6 @@ from tests.state.words import (
     away,
     slot,
 )
-
-
-def transact(state: ShardState, balances: dict[Recipient, int]) -> Journal:
-    journal = state.journal()
-    journal.begin_transaction(FRAME_KEY)
-    for recipient, balance in balances.items():
-        journal.set_balance(recipient, balance)
-    journal.end_transaction()
-    return journal
-
-
-def commit(store: Store, state: ShardState, journal: Journal, epoch: int) -> SealedState:
-    sealed = state.seal(journal, Epoch(epoch))
-    store.write(sealed.batch, sync=False)
-    state.commit(sealed)
-    return sealed
-
 
 ALICE, BOB = at_home(1), at_home(2)
 

@@ -54,6 +54,7 @@ WRITING_FUNCTIONS: Final = {
     "shutil": {"copy", "copy2", "copyfile", "copytree", "move"},
 }
 WRITING_MODE: Final = re.compile(r"'[rbt]*[wax+][bt+]*'|.*O_(CREAT|WRONLY|RDWR).*")
+TEST_MODULE: Final = re.compile(r"tests(\.\w+)*\.test_")
 LEANING: Final = re.compile(
     r"(The same|Those|These|That|Of|Its?|They|Their|And|But|Or|So|Then|Such|Also|Likewise|Otherwise)\b"
 )
@@ -82,6 +83,7 @@ def complaints(source: Source) -> Iterator[str]:
     yield from _sizes(source, tree)
     for node in _walk_statements(tree):
         yield from _docstrings(source, node)
+        yield from _imports_of_tests(source, node)
     if source.is_product:
         for node in ast.walk(tree):
             yield from _calls(source, node)
@@ -103,6 +105,13 @@ def _docstrings(source: Source, node: ast.AST) -> Iterator[str]:
     match node:
         case ast.Expr(value=ast.Constant(value=str(text))) if found := LEANING.match(text):
             yield f"{source.path}:{node.lineno}: `{found[0]}` needs a neighbour; say what the thing is"
+
+
+def _imports_of_tests(source: Source, node: ast.AST) -> Iterator[str]:
+    if isinstance(node, ast.Import | ast.ImportFrom):
+        package = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+        if any(TEST_MODULE.match(package + each.name) for each in node.names):
+            yield f"{source.path}:{node.lineno}: imports from a file of tests; give the tool a module"
 
 
 def _forks(source: Source, node: ast.AST) -> Iterator[str]:

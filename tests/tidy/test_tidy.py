@@ -77,6 +77,9 @@ def test_the_modules_that_a_package_lists_exist() -> None:
         ("cluster/local/layout.py", "path.write_bytes(a)", "power cut"),
         ("cluster/x.py", "a = fork in ('prague', 'osaka')", "feature"),
         ("tests/x.py", 'a = 1\n"""Those of a block."""', "neighbour"),
+        ("tests/x.py", "from tests.trie.test_proof import KEYS", "file of tests"),
+        ("tests/x.py", "from tests.trie import test_proof", "file of tests"),
+        ("tests/x.py", "import tests.trie.test_proof", "file of tests"),
         ("quarkparsec/x.py", "a = 1", "prose"),
     ],
 )

@@ -11,7 +11,7 @@ from rlp.exceptions import RLPException
 from trie import HexaryTrie
 from trie.exceptions import BadTrieProof, ValidationError
 
-from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 from quarkparsec.trie.update import Writes
@@ -104,3 +104,10 @@ def update_lists() -> st.SearchStrategy[list[Changes]]:
         return st.lists(changes, max_size=8)
 
     return key_sets().flatmap(of)
+
+
+# Keys that share long beginnings, and values on both sides of an inline node's length.
+KEYS = st.integers(0, 300).map(
+    lambda number: keccak(bytes((number % 7,)))[:30] + number.to_bytes(2)
+)
+LEAVES = st.dictionaries(KEYS, st.binary(min_size=1, max_size=40), max_size=40)

@@ -3,18 +3,12 @@
 from __future__ import annotations
 
 from hypothesis import given
-from hypothesis import strategies as st
 
-from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.trie.building import rebuild
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
-
-# Keys that share long beginnings, and values on both sides of an inline node's length.
-KEYS = st.integers(0, 300).map(
-    lambda number: keccak(bytes((number % 7,)))[:30] + number.to_bytes(2)
-)
-LEAVES = st.dictionaries(KEYS, st.binary(min_size=1, max_size=40), max_size=40)
+from tests.trie.stored_trie import LEAVES
 
 
 @given(LEAVES)

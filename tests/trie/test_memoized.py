@@ -4,7 +4,7 @@ from hypothesis import given
 
 from quarkparsec.trie.building import rebuild
 from quarkparsec.trie.memoized import memoized_root
-from tests.trie.test_building import LEAVES
+from tests.trie.stored_trie import LEAVES
 
 
 @given(LEAVES, LEAVES)

@@ -12,8 +12,8 @@ import requests
 
 from tests.calls.tracers.scenes import FEE_CAP, RECORDED, SENDER, TRACERS, WEALTH
 from tests.cluster.free_port import free_port
-from tests.processes.json_rpc import JsonRpc
 from tests.runners.assembler import assemble, deploying
+from tests.system.processes.json_rpc import JsonRpc
 
 ONE, TWO, THREE = (f"0x{digit * 40}" for digit in "abc")
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Any, Final
+from typing import Any
 
 import pytest
 from msgspec import defstruct
@@ -18,64 +18,20 @@ from quarkparsec.types import Hash32
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Encoded, FindTransaction, Nothing
 from quarkparsec.wire.root_queries import Follow
-from quarkparsec.wire.session import HandshakeRefused, Peer, Role
+from quarkparsec.wire.session import HandshakeRefused
+from tests.cluster.bus.peers import (
+    ELSEWHERE,
+    LOOPBACK,
+    MASTER,
+    SLAVE,
+    Recorder,
+    credentials,
+    echo,
+    listening,
+    read_until_cut,
+)
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
-
-LOOPBACK = "127.0.0.1"
-SECRET = b"s" * 32
-GENESIS = Hash32(b"g" * 32)
-MASTER = Peer(Role.MASTER, "master")
-SLAVE = Peer(Role.SLAVE, "slave-0")
-
-Response = Callable[[Message], Awaitable[Message]]
-
-
-class Recorder:
-    """A handler with prepared answers. It records connections and notices."""
-
-    def __init__(self, answer: Response | None = None) -> None:
-        self.connections: Final[list[Connection]] = []
-        self.heard: Final[list[Message]] = []
-        self.gone: Final[list[Connection]] = []
-        self.refusal: QuarkparsecError | None = None
-        self._changed: Final = asyncio.Event()
-        self._answer: Final = answer or echo
-
-    async def opened(self, connection: Connection) -> None:
-        self.connections.append(connection)
-        self._changed.set()
-        if self.refusal is not None:
-            raise self.refusal
-
-    async def handle(self, connection: Connection, message: Message) -> Message:
-        return await self._answer(message)
-
-    def notice(self, connection: Connection, message: Message) -> None:
-        self.heard.append(message)
-        self._changed.set()
-
-    def closed(self, connection: Connection) -> None:
-        self.gone.append(connection)
-        self._changed.set()
-
-    async def met(self, peers: int = 1) -> None:
-        """Wait until this many peers have connected."""
-        await self._until(lambda: len(self.connections) == peers)
-
-    async def noticed(self, messages: int) -> None:
-        """Wait until this many notices have arrived."""
-        await self._until(lambda: len(self.heard) == messages)
-
-    async def _until(self, condition: Callable[[], bool]) -> None:
-        async with asyncio.timeout(PATIENCE_S):
-            while not condition():
-                self._changed.clear()
-                await self._changed.wait()
-
-
-async def echo(message: Message) -> Message:
-    return message
 
 
 async def never(message: Message) -> Message:
@@ -83,27 +39,16 @@ async def never(message: Message) -> Message:
     return message
 
 
-def credentials(me: Peer, secret: bytes = SECRET, genesis: Hash32 = GENESIS) -> Credentials:
-    return Credentials(me, secret, genesis)
+WITH_AND_WITHOUT_TLS = pytest.mark.parametrize("host", [ELSEWHERE, LOOPBACK], ids=["TLS", "plain"])
 
 
 @asynccontextmanager
-async def listening(service: Recorder, me: Peer = MASTER, at_once=None) -> AsyncIterator[int]:
-    """A port on loopback that `service` handles."""
-    server = await listen(LOOPBACK, 0, credentials(me), service, at_once)
-    try:
-        yield server.port
-    finally:
-        server.close()
-        for connection in service.connections:
-            connection.close()
-
-
-@asynccontextmanager
-async def connected(service: Recorder, at_once=None) -> AsyncIterator[Connection]:
+async def connected(
+    service: Recorder, at_once=None, host: str = LOOPBACK
+) -> AsyncIterator[Connection]:
     """A connection to `service`."""
-    async with listening(service, at_once=at_once) as port:
-        connection = await connect(LOOPBACK, port, credentials(SLAVE), Recorder())
+    async with listening(service, at_once=at_once, host=host) as port:
+        connection = await connect(host, port, credentials(SLAVE), Recorder())
         try:
             yield connection
         finally:
@@ -306,12 +251,15 @@ def test_requests_over_the_limit_are_refused_at_once(monkeypatch: pytest.MonkeyP
     run_steadily(scene())
 
 
-def test_a_peer_that_does_not_read_is_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:
+@WITH_AND_WITHOUT_TLS
+def test_a_peer_that_does_not_read_is_disconnected(
+    monkeypatch: pytest.MonkeyPatch, host: str
+) -> None:
     monkeypatch.setattr(bus, "CONNECTION_BUFFER_BYTES_MAX", 2**20)
 
     async def scene() -> None:
         service = Recorder()
-        async with connected(service) as connection:
+        async with connected(service, host=host) as connection:
             await service.met()
             for _ in range(64):  # the peer can't read, because it shares this event loop
                 connection.notify(Encoded(bytes(2**18)))
@@ -373,12 +321,15 @@ def test_a_peer_is_disconnected_once_nothing_arrives_from_it(
     run_steadily(scene())
 
 
-def test_a_peer_that_never_proves_itself_is_disconnected(monkeypatch: pytest.MonkeyPatch) -> None:
+@WITH_AND_WITHOUT_TLS
+def test_a_peer_that_never_proves_itself_is_disconnected(
+    monkeypatch: pytest.MonkeyPatch, host: str
+) -> None:
     monkeypatch.setattr(bus, "HANDSHAKE_TIMEOUT_MS", 30)
 
     async def scene() -> None:
-        async with listening(Recorder()) as port:
-            reader, writer = await asyncio.open_connection(LOOPBACK, port)
+        async with listening(Recorder(), host=host) as port:
+            reader, writer = await asyncio.open_connection(host, port)
             async with asyncio.timeout(PATIENCE_S):
                 await read_until_cut(reader)
             writer.close()
@@ -410,14 +361,15 @@ def test_a_new_peer_displaces_the_oldest_unauthenticated_one_and_no_authenticate
     run_steadily(scene())
 
 
-def test_answers_that_exceed_the_buffer_are_sent_as_fast_as_the_peer_reads() -> None:
+@WITH_AND_WITHOUT_TLS
+def test_answers_that_exceed_the_buffer_are_sent_as_fast_as_the_peer_reads(host: str) -> None:
     megabyte = Encoded(b"x" * 2**20)
 
     async def large(message: Message) -> Message:
         return megabyte
 
     async def scene() -> None:
-        async with connected(Recorder(large)) as connection:
+        async with connected(Recorder(large), host=host) as connection:
             queries = 2 * CONNECTION_BUFFER_BYTES_MAX // 2**20
             answers = await asyncio.gather(
                 *(connection.request(Nothing()) for _ in range(queries))
@@ -478,15 +430,6 @@ def test_an_impossible_host_name_is_unavailable() -> None:
             await connect("f" * 64, 1, credentials(SLAVE), Recorder())
 
     run_steadily(scene())
-
-
-async def read_until_cut(reader: asyncio.StreamReader) -> None:
-    """Read until the peer disconnects."""
-    try:
-        while await reader.read(1024):
-            pass
-    except ConnectionResetError:
-        pass
 
 
 def test_a_request_is_answered_at_once_unless_that_fails_or_an_earlier_one_is_open() -> None:

@@ -7,9 +7,9 @@ import asyncio
 import pytest
 
 from cluster.bus.connection import Credentials, listen, stay_connected
-from tests.cluster.bus.test_connection import GENESIS, MASTER, SECRET, SLAVE, Recorder
-from tests.hosts.network import CLIENT, Network, address
+from tests.cluster.bus.peers import GENESIS, MASTER, SECRET, SLAVE, Recorder
 from tests.patience import PATIENCE_S
+from tests.system.hosts.network import CLIENT, Network, address
 
 PORT = 18_545
 

@@ -13,7 +13,7 @@ from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import Follow
 from quarkparsec.wire.session import Peer, Role
-from tests.cluster.bus.test_connection import LOOPBACK, Recorder, credentials, listening
+from tests.cluster.bus.peers import LOOPBACK, Recorder, credentials, listening
 from tests.patience import PATIENCE_S
 
 GATEWAY = Peer(Role.GATEWAY, "gateway")

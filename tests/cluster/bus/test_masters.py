@@ -14,7 +14,7 @@ from quarkparsec.wire.operations import MakeReady
 from quarkparsec.wire.queries import Encoded, Nothing
 from quarkparsec.wire.root_queries import Leading
 from quarkparsec.wire.session import Peer, Role
-from tests.cluster.bus.test_connection import SLAVE, credentials
+from tests.cluster.bus.peers import SLAVE, credentials
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S
 

@@ -23,8 +23,8 @@ from cluster.bus.tls import Tunnel, tls_context
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.wire.queries import Encoded, Nothing
 from quarkparsec.wire.session import MAGIC, HandshakeRefused
-from tests.cluster.bus import test_connection
-from tests.cluster.bus.test_connection import (
+from tests.cluster.bus.peers import (
+    ELSEWHERE,
     GENESIS,
     LOOPBACK,
     MASTER,
@@ -36,8 +36,6 @@ from tests.cluster.bus.test_connection import (
 )
 from tests.cluster.steady_loop import run_steadily
 
-ELSEWHERE = "127.1"
-"""This machine, under a name that the bus takes for another host."""
 OTHER_SECRET = b"x" * 32
 PAYMENT = b"Alice pays Bob"
 
@@ -195,13 +193,6 @@ def test_unfinished_handshakes_make_room_for_a_real_peer(monkeypatch: pytest.Mon
                 writer.close()
 
     run_steadily(scene())
-
-
-def test_the_limits_on_time_and_on_unsent_bytes_hold(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(test_connection, "LOOPBACK", ELSEWHERE)
-    test_connection.test_answers_that_exceed_the_buffer_are_sent_as_fast_as_the_peer_reads()
-    test_connection.test_a_peer_that_does_not_read_is_disconnected(monkeypatch)
-    test_connection.test_a_peer_that_never_proves_itself_is_disconnected(monkeypatch)
 
 
 def test_the_certificate_is_the_one_that_earlier_releases_trust() -> None:

@@ -25,7 +25,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.runners.lua import deployable
 from quarkparsec.versions import RELEASE
 from tests.patience import PATIENCE_S, wait_for
-from tests.processes.running_cluster import RunningCluster
+from tests.system.processes.running_cluster import RunningCluster
 from tests.wheel import build_wheel
 
 PACKAGES: Final = ("cluster", "quarkparsec")

@@ -21,13 +21,13 @@ from cluster.disk.checkpoint import is_database
 from cluster.local import launcher
 from cluster.local.layout import DataDirectory
 from quarkparsec.errors import Unavailable
+from tests.cluster.devnet import DEVNET, ORDINARY
 from tests.cluster.free_port import free_cluster_port, free_port
-from tests.cluster.local.test_layout import DEVNET, ORDINARY
 from tests.patience import wait_for
-from tests.processes.failover import leader
-from tests.processes.operator import Operator
-from tests.processes.running_cluster import RunningCluster
 from tests.releases.stored import files_of, rows_of, unpack
+from tests.system.processes.failover import leader
+from tests.system.processes.operator import Operator
+from tests.system.processes.running_cluster import RunningCluster
 
 BOB = "0x70997970C51812dc3A010C7d01b50e0d17dc79C8"
 NEW_GENESIS = f"new-genesis --chain-id 5000 --faucet --fund {BOB}=1"

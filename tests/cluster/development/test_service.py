@@ -27,7 +27,7 @@ from quarkparsec.wire.development import (
     TakeSnapshot,
 )
 from quarkparsec.wire.queries import Admit, Submission
-from tests.cluster.local.test_layout import ORDINARY
+from tests.cluster.devnet import ORDINARY
 from tests.cluster.one_loop import ALICE, BOB, transfer
 
 CHANGE = ChangeAccount(AccountChange(Recipient(bytes(20)), ShardKey(0), balance=b"\1"))

@@ -23,7 +23,7 @@ from cluster.disk.cursor import SEEK_DELAY_US_MAX, SEEK_REST_FACTOR, SEEK_US, Cu
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Damaged
 from tests.patience import PATIENCE_S, wait_for
-from tests.processes.running_cluster import ROOT
+from tests.system.processes.running_cluster import ROOT
 
 KEYS: Final = [number.to_bytes(2) for number in range(2_000)]
 FEW_KEYS: Final = [b"1", b"11", b"12", b"2", b"3"]

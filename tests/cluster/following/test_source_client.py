@@ -12,7 +12,7 @@ from cluster.following.source_client import SourceClient
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
 from tests.cluster.free_port import free_port
-from tests.followers.sources import serving
+from tests.system.followers.sources import serving
 
 ANSWER = {"id": 0, "result": 7}
 

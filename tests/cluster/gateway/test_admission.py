@@ -16,7 +16,6 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.types import Stage, home_key, shard_of
 from quarkparsec.wire.session import Role
-from tests.attacks.forging import typed
 from tests.cluster.one_loop import (
     ALICE,
     BOB,
@@ -28,6 +27,7 @@ from tests.cluster.one_loop import (
     transfer,
 )
 from tests.patience import PATIENCE_S
+from tests.system.attacks.forging import typed
 
 
 def test_each_transaction_of_a_batch_gets_its_own_result(tmp_path: Path) -> None:

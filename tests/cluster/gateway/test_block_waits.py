@@ -17,20 +17,10 @@ from quarkparsec.types import Hash32
 from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.root_queries import RootCommitted
 from tests.chain.blocks import root_block, summary
-from tests.cluster.gateway.test_cluster_node import ask
+from tests.cluster.gateway.node_scenes import ENDLESS_MS, HOME, OTHER, ask, send
 from tests.cluster.moving_cluster import until
-from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
+from tests.cluster.one_loop import make_identity, running
 from tests.patience import PATIENCE_S
-
-HOME, OTHER = "192.0.2.1", "192.0.2.2"
-ENDLESS_MS = 10**9
-
-
-async def send(node: ClusterNode, nonce: int = 0) -> Hash32:
-    """Send a payment of Alice's, and return its hash."""
-    (sent,) = await node.submit([transfer(ALICE, BOB, nonce)])
-    assert not isinstance(sent, Exception)
-    return sent.transaction_hash
 
 
 def test_a_request_waits_until_the_block_of_its_transaction_is_the_head(tmp_path: Path) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import pytest
@@ -40,7 +39,7 @@ from quarkparsec.types import (
 )
 from quarkparsec.wire.root_queries import ReadRootBlock
 from quarkparsec.wire.session import Role
-from tests.attacks.forging import typed
+from tests.cluster.gateway.node_scenes import ask
 from tests.cluster.one_loop import (
     ALICE,
     BOB,
@@ -53,6 +52,7 @@ from tests.cluster.one_loop import (
     until_started,
 )
 from tests.runners.assembler import assemble
+from tests.system.attacks.forging import typed
 
 WHO = recipient_of(ALICE)
 HOME = home_key(WHO)
@@ -61,17 +61,6 @@ AWAY = ShardKey(HOME ^ 4)
 ELSEWHERE = ShardKey(HOME ^ 1)
 START = Epoch(0)
 MULTICALL = Recipient(bytes.fromhex("ca11bde05977b3631167028862be2a173976ca11"))
-
-
-def ask(folder: Path, scene: Callable[[ClusterNode], Awaitable[None]]) -> None:
-    """Run a scene with the node of a new cluster."""
-
-    async def run() -> None:
-        identity = make_identity(folder)
-        async with running(identity) as (router, admission):
-            await scene(ClusterNode(identity, router, admission, "test"))
-
-    asyncio.run(run())
 
 
 def request(to: bytes, key: ShardKey | None, value: int = 0) -> CallMessage:

@@ -25,7 +25,6 @@ from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm import call as evm_call
 from quarkparsec.types import Gas, Recipient
 from quarkparsec.wire.queries import BatchCalls, Outputs, SimpleCall
-from tests.calls.test_scouting import spy
 from tests.cluster.one_loop import (
     ALICE,
     CAROL,
@@ -39,6 +38,7 @@ from tests.cluster.one_loop import (
 )
 from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble, returning
+from tests.spies import spy
 
 CODES = [
     f"0 SLOAD 1 ADD DUP1 0 SSTORE GAS {returning(2)}",  # shows what an earlier call has left behind

@@ -27,7 +27,6 @@ from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import Epoch, Gas, Recipient, ShardKey, Wei, home_key
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride, BlockOverrides, Overrides
-from tests.attacks.forging import GWEI
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import (
     ALICE,
@@ -42,6 +41,7 @@ from tests.cluster.one_loop import (
 )
 from tests.runners.assembler import assemble, returning
 from tests.simulation.contracts import labelled
+from tests.system.attacks.forging import GWEI
 
 Response = TypeVar("Response")
 

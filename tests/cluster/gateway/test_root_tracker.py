@@ -19,7 +19,7 @@ from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import Follow, Leading, Lease, ReadLease, RootCommitted
 from quarkparsec.wire.session import Peer, Role
 from tests.chain.blocks import root_block, summary
-from tests.cluster.bus.test_connection import credentials
+from tests.cluster.bus.peers import credentials
 from tests.cluster.free_port import free_port
 from tests.cluster.steady_loop import run_steadily
 

@@ -26,7 +26,6 @@ from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.queries import Admitted, Nothing, QueryRequest, Response
 from quarkparsec.wire.root_queries import Location
 from quarkparsec.wire.session import Role
-from tests.attacks.forging import typed
 from tests.cluster.one_loop import (
     ALICE,
     BOB,
@@ -40,6 +39,7 @@ from tests.cluster.one_loop import (
     running,
     transfer,
 )
+from tests.system.attacks.forging import typed
 
 IDENTITY_PRECOMPILE = Recipient(bytes(19) + b"\x04")
 NOBODY = Recipient(b"\x77" * 20)

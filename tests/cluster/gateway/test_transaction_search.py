@@ -31,7 +31,7 @@ from quarkparsec.wire.queries import (
     TransactionResponse,
 )
 from quarkparsec.wire.session import Role
-from tests.cluster.bus.test_connection import Recorder
+from tests.cluster.bus.peers import Recorder
 from tests.cluster.one_loop import ALICE, CAROL, make_identity, settled, transfer, until_connected
 
 Found = TypeVar("Found")

@@ -4,7 +4,7 @@ import pytest
 
 from cluster.local import banner
 from cluster.local.layout import DataDirectory
-from tests.cluster.local.test_layout import ORDINARY
+from tests.cluster.devnet import ORDINARY
 
 STATUS = {"shardCount": "0x1", "chainId": "0x1", "epoch": "0x0", "slaves": [], "shards": []}
 

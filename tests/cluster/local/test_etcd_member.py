@@ -11,7 +11,7 @@ from cluster.local.etcd_member import check_installed, member_names, run_member
 from cluster.local.ports import PortReservations
 from cluster.local.shape import RpcPorts, new_config
 from quarkparsec.errors import InvalidInput, Unavailable
-from tests.cluster.local.test_shape import GENESIS
+from tests.cluster.devnet import GENESIS
 
 
 def test_the_error_for_a_missing_etcd_says_how_to_install_it(

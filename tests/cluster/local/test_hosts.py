@@ -14,8 +14,8 @@ from cluster.local.rollback import Rollback
 from cluster.local.shape import RpcPorts
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput
-from tests.cluster.local.test_layout import DEVNET, ORDINARY
-from tests.hosts.network import Network
+from tests.cluster.devnet import DEVNET, ORDINARY
+from tests.system.hosts.network import Network
 
 HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"]
 RPC_PORTS = RpcPorts(8545, 8546)

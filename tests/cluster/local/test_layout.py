@@ -16,14 +16,12 @@ from cluster.config import SlaveConfig, load_config, load_secret, save_config
 from cluster.data_lock import DataLock, slave_lock
 from cluster.genesis_file import load_genesis
 from cluster.identity import load_identity
-from cluster.local.layout import DataDirectory, Options
+from cluster.local.layout import DataDirectory
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput, Rejected
 from tests.chain.genesis_text import BESU
+from tests.cluster.devnet import DEVNET, ORDINARY
 from tests.releases.stored import unpack
-
-DEVNET = Path(__file__).parents[3] / "genesis" / "devnet.json"
-ORDINARY = Options(DEVNET, None, 2, 8545, 8546, None)
 
 
 def test_the_first_start_creates_everything_a_process_needs(tmp_path: Path) -> None:

@@ -13,8 +13,8 @@ from cluster.config import ClusterConfig
 from cluster.local.layout import DataDirectory
 from cluster.local.ports import BUS_PORTS, PortReservations, reserve_ports
 from quarkparsec.errors import InvalidInput, Rejected
+from tests.cluster.devnet import ORDINARY
 from tests.cluster.free_port import free_port
-from tests.cluster.local.test_layout import ORDINARY
 
 HOST = "127.0.0.1"
 

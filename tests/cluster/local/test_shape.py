@@ -6,7 +6,6 @@ import msgspec
 import pytest
 
 from cluster.config import ClusterConfig
-from cluster.genesis_file import read_genesis
 from cluster.local.etcd_member import member_names
 from cluster.local.ports import PortReservations, reserve_ports
 from cluster.local.shape import (
@@ -17,12 +16,9 @@ from cluster.local.shape import (
     with_replicas,
     with_rpc_ports,
 )
-from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import InvalidInput
+from tests.cluster.devnet import GENESIS
 from tests.cluster.free_port import free_port
-from tests.cluster.local.test_layout import DEVNET
-
-GENESIS = parse_genesis(read_genesis(DEVNET))
 
 
 def rpc_ports() -> RpcPorts:

@@ -20,8 +20,8 @@ from cluster.local.layout import DataDirectory
 from cluster.master.addresses import SlaveAddresses
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.wire.session import Role
+from tests.cluster.devnet import ORDINARY
 from tests.cluster.free_port import free_port
-from tests.cluster.local.test_layout import ORDINARY
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, running, settled, transfer
 from tests.patience import PATIENCE_S
 

@@ -16,7 +16,7 @@ from quarkparsec.wire.member_status import (
     StandbyReport,
 )
 from quarkparsec.wire.session import Role
-from tests.cluster.bus.test_connection import Recorder
+from tests.cluster.bus.peers import Recorder
 from tests.cluster.moving_cluster import running, until
 from tests.cluster.one_loop import make_identity
 

@@ -25,7 +25,7 @@ from quarkparsec.wire import session
 from quarkparsec.wire.moves import CopyCaughtUp, MoveStage
 from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave, Reshard
 from quarkparsec.wire.session import Peer, Role
-from tests.cluster.bus.test_connection import Recorder
+from tests.cluster.bus.peers import Recorder
 from tests.cluster.free_port import free_port
 from tests.cluster.moving_cluster import MovingCluster, running, until
 from tests.cluster.one_loop import make_identity

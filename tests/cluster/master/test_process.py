@@ -27,7 +27,7 @@ from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSl
 from quarkparsec.wire.root_queries import Follow, ReadRootBlock
 from quarkparsec.wire.session import Role
 from tests.cluster import one_loop
-from tests.cluster.bus.test_connection import Recorder
+from tests.cluster.bus.peers import Recorder
 from tests.cluster.moving_cluster import running, until
 from tests.cluster.one_loop import ALICE, CAROL, admit, make_identity, transfer
 from tests.patience import PATIENCE_S

@@ -18,8 +18,8 @@ from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, Rejected
 from quarkparsec.migration.transition import MigrationBlock
 from quarkparsec.progress import untracked
 from quarkparsec.state.tables import FIRST_STATE
-from tests.processes.running_cluster import ROOT
 from tests.releases.stored import files_of, unpack
+from tests.system.processes.running_cluster import ROOT
 
 FIRST_HASH = "0fa6b135f30c17566dcbed3783a4d20822eba8d598f6952ed9e955348b09fc5c"
 """Hosts may migrate copies of one chain with different releases, so the block must never change."""

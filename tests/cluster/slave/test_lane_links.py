@@ -20,7 +20,7 @@ from quarkparsec.types import Epoch, Recipient, ShardId, ShardKey
 from quarkparsec.wire.epoch import Round
 from quarkparsec.wire.lanes import LaneMessages, Prepare, Submit, Submitted
 from quarkparsec.wire.session import Role
-from tests.cluster.bus.test_connection import Recorder
+from tests.cluster.bus.peers import Recorder
 from tests.cluster.one_loop import make_identity
 from tests.patience import PATIENCE_S
 

@@ -3,83 +3,25 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
-from contextlib import nullcontext
 from pathlib import Path
 
 import msgspec
 import pytest
 
-from cluster.disk.leveldb import LevelDBStore
 from cluster.metrics.catalogue import Metric
-from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave import open_shard
-from cluster.slave.leader_shard import LeaderShard
-from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt, ExecutionFault, Unavailable
-from quarkparsec.replication.stream import ToReplica
-from quarkparsec.root.topology import alone
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import HandOver, RoundFailed, RunsUndone
-from quarkparsec.shard.head_log import HeadLog
+from quarkparsec.shard.events import RoundFailed, RunsUndone
 from quarkparsec.state.journal import Fault
-from quarkparsec.types import ShardId, home_key
-from quarkparsec.wire.epoch import FromShard, Join
-from quarkparsec.wire.lanes import LaneMessages
-from tests.attacks.forging import typed
-from tests.cluster.local.test_layout import DEVNET
+from quarkparsec.types import home_key
 from tests.cluster.one_loop import ALICE, BOB, transfer
-from tests.patience import PATIENCE_S
+from tests.cluster.slave.lone_leader import GENESIS, SHARD, join_of, open_leader_shard
+from tests.system.attacks.forging import typed
 
-GENESIS = parse_genesis(DEVNET.read_bytes())
-SHARD = ShardId(2)
 HOME = home_key(recipient_of(BOB))
-
-
-class Alone:
-    """A slave with one shard that isn't split."""
-
-    head_log = HeadLog()
-
-    def awaiting(self, shard: LeaderShard) -> nullcontext[None]:
-        return nullcontext()
-
-    def note_activity(self, shard_id: ShardId) -> None:
-        pass
-
-    def is_elsewhere(self, shard_id: ShardId) -> bool:
-        raise AssertionError(shard_id)
-
-    def half_created(self, shard_id: ShardId) -> None:
-        raise AssertionError(shard_id)
-
-    def hand_over(self, effect: HandOver) -> None:
-        raise AssertionError(effect)
-
-    def tell_replica(self, order: ToReplica) -> None:
-        raise AssertionError(order)
-
-
-def open_leader_shard(
-    path: Path, genesis: Genesis = GENESIS
-) -> tuple[LeaderShard, list[FromShard | LaneMessages]]:
-    """An open shard, and its messages to the master and to other shards."""
-    said: list[FromShard | LaneMessages] = []
-    (group,) = alone(("slave",))
-    store, meter = LevelDBStore(path), SlaveMeter(path)
-    return LeaderShard(genesis, SHARD, store, group, said.append, Alone(), meter), said
-
-
-async def join_of(shard: LeaderShard, said: Sequence[object]) -> Join:
-    """Start a shard, and return its request to join."""
-    shard.driver.start()
-    async with asyncio.timeout(PATIENCE_S):
-        while not said:  # noqa: ASYNC110 - a list sends no events
-            await asyncio.sleep(0.005)
-    assert isinstance(said[0], Join)
-    return said[0]
 
 
 def test_a_new_shard_has_the_genesis_balances(tmp_path: Path) -> None:

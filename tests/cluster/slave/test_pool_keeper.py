@@ -24,10 +24,10 @@ from quarkparsec.wire.operations import Cleared, ClearPools
 from quarkparsec.wire.queries import Admit, Submission
 from quarkparsec.wire.replication import PoolPassedOn
 from quarkparsec.wire.session import Peer, Role
-from tests.attacks.forging import typed
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, make_identity
-from tests.cluster.slave.test_process import GATEWAY, Asker
+from tests.cluster.slave.first_slave import GATEWAY, Asker
+from tests.system.attacks.forging import typed
 
 SHARD = ShardId(2)
 """Alice's. The first slave leads it."""

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.identity import Identity
 from cluster.slave import open_shard
 from cluster.slave.process import Slave
 from quarkparsec.crypto.keccak import keccak
@@ -38,26 +37,13 @@ from quarkparsec.wire.queries import (
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, CAROL, make_identity, transfer
+from tests.cluster.slave.first_slave import GATEWAY, Asker, open_slave
 
 NOWHERE = bytes(32)
 
 
-class Asker(NamedTuple):
-    """The part of a connection that a slave uses."""
-
-    peer: Peer
-
-
-GATEWAY: Any = Asker(Peer(Role.GATEWAY, "gateway"))
 FELLOW: Any = Asker(Peer(Role.SLAVE, "slave-1"))
 STRANGER: Any = Asker(Peer(Role.SLAVE, "slave-7"))
-
-
-def open_slave(identity: Identity) -> Slave:
-    """The first slave of a new chain, after it has received the topology."""
-    slave = Slave(identity, "slave-0")
-    slave.follow(first_topology(identity.config.places(), identity.genesis.shard_count))
-    return slave
 
 
 async def search(slave: Slave, transaction_hash: bytes, epoch: int) -> Message:

@@ -12,9 +12,9 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.slave.backup_shard import BackupShard
 from cluster.slave.maintenance.scrubber import SCRUB_ROWS, Scrubber, read_on
 from quarkparsec.errors import Corrupt
-from tests.cluster.slave.test_leader_shard import GENESIS, SHARD
-from tests.faults.test_damage import flip
+from tests.cluster.slave.lone_leader import GENESIS, SHARD
 from tests.patience import PATIENCE_S
+from tests.system.faults.damage import flip
 
 ROWS = {b"x%06d" % number: bytes(100) for number in range(3 * SCRUB_ROWS)}
 

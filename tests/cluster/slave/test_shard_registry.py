@@ -17,7 +17,7 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Down, Invite, JoinAttempt
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import make_identity
-from tests.cluster.slave.test_process import open_slave
+from tests.cluster.slave.first_slave import open_slave
 
 LUCKY, UNLUCKY = ShardId(0), ShardId(2)
 

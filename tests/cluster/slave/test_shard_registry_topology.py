@@ -11,7 +11,7 @@ from cluster.disk.topology_file import load_topology, save_topology
 from quarkparsec.errors import Corrupt
 from quarkparsec.root.topology import SlavePlace, first_topology
 from tests.cluster.one_loop import make_identity
-from tests.cluster.slave.test_process import open_slave
+from tests.cluster.slave.first_slave import open_slave
 
 TOPOLOGY = first_topology((SlavePlace("slave-0", "127.0.0.1", 1),), 4)
 

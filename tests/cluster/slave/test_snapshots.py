@@ -17,7 +17,7 @@ from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.epoch import Join, Welcome
 from quarkparsec.wire.moves import MoveId
-from tests.cluster.slave.test_leader_shard import GENESIS, SHARD, join_of, open_leader_shard
+from tests.cluster.slave.lone_leader import GENESIS, SHARD, join_of, open_leader_shard
 from tests.patience import PATIENCE_S
 
 

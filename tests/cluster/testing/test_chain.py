@@ -1,7 +1,6 @@
 """The chain for Python's tests, used as docs/how-to/dev-chain.md shows."""
 
 import os
-import re
 import socket
 import subprocess
 import sys
@@ -14,8 +13,9 @@ from web3 import HTTPProvider, Web3
 from cluster.testing import RequestFailed, start_chain
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Rejected
+from tests.cluster.testing.manual import example_under
 from tests.patience import PATIENCE_S
-from tests.processes.running_cluster import ROOT
+from tests.system.processes.running_cluster import ROOT
 
 
 @pytest.mark.processes
@@ -27,12 +27,6 @@ def test_the_manuals_test_file_passes_and_leaves_no_file(tmp_path):
         ".pytest_cache",
         "__pycache__",
     }
-
-
-def example_under(heading):
-    """The first Python code after a heading of the page on development chains."""
-    section = (ROOT / "docs/how-to/dev-chain.md").read_text().partition(heading)[2]
-    return re.findall(r"```python\n(.*?)```", section, re.DOTALL)[0]
 
 
 def pytest_with_the_plugin(folder):

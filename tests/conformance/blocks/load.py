@@ -22,11 +22,11 @@ from tests.conformance.blocks.exchange import Exchange
 from tests.conformance.blocks.shown import Shown
 from tests.conformance.random_programs import Generator
 from tests.patience import wait_for
-from tests.processes.json_rpc import JsonRpc
-from tests.processes.payers import ask, ask_all
-from tests.processes.wallet import rich
 from tests.runners.assembler import assemble, deploying
 from tests.simulation.contracts import labelled
+from tests.system.processes.json_rpc import JsonRpc
+from tests.system.processes.payers import ask, ask_all
+from tests.system.processes.wallet import rich
 
 SHARDS = 8
 EXCHANGES = 4

@@ -10,7 +10,7 @@ from tests.conformance.block_case import BlockCase, Holding
 from tests.conformance.blocks.load import HISTORY
 from tests.conformance.blocks.shown import Shown, fields, octets, raw_transaction
 from tests.conformance.random_blocks import SYSTEM_CONTRACTS
-from tests.processes.payers import ask, ask_all
+from tests.system.processes.payers import ask, ask_all
 
 ACCOUNT = ("eth_getTransactionCount", "eth_getBalance", "eth_getCode")
 

@@ -7,7 +7,7 @@ from trie import HexaryTrie
 
 from quarkparsec.crypto.keccak import keccak
 from tests.conformance.blocks.shown import HEADER, fields, octets, raw_receipt, raw_transaction
-from tests.processes.payers import ask, ask_all
+from tests.system.processes.payers import ask, ask_all
 
 NO_UNCLES = keccak(rlp.encode([]))
 NO_TRANSACTIONS = keccak(rlp.encode(b""))

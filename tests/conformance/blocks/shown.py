@@ -4,8 +4,8 @@ from typing import Any, NamedTuple
 
 import rlp
 
-from tests.processes.payers import ask, ask_all
 from tests.serializability.violation import Violation
+from tests.system.processes.payers import ask, ask_all
 
 HEADER = (
     "parentHash sha3Uncles miner stateRoot transactionsRoot receiptsRoot logsBloom #difficulty #number #gasLimit "

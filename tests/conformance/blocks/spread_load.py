@@ -20,12 +20,12 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON, part_of
-from tests.clients.toolbox import HERE, installed_packages
 from tests.conformance.blocks.load import ETHER, Load, Wallet
-from tests.processes.payers import ask
-from tests.processes.running_cluster import ROOT
 from tests.runners.assembler import deploying
 from tests.simulation.walks import STEPS_MAX, WALKER, draw_walk, gas_of, new_table
+from tests.system.clients.toolbox import HERE, installed_packages
+from tests.system.processes.payers import ask
+from tests.system.processes.running_cluster import ROOT
 
 OPEN_ZEPPELIN = "@openzeppelin/contracts@5.4.0"
 SOURCE = ROOT / "tests" / "conformance" / "blocks" / "libraries.sol"

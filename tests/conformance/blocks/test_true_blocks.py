@@ -10,7 +10,6 @@ import re
 
 import pytest
 
-from tests.clients.toolbox import node_needed
 from tests.conformance.blocks import readers
 from tests.conformance.blocks.plain_evm import PlainEvm
 from tests.conformance.blocks.shown import Shown
@@ -18,13 +17,14 @@ from tests.conformance.blocks.spread_load import SpreadLoad, compile_libraries
 from tests.conformance.specification import Specification, needed
 from tests.patience import wait_for
 from tests.plants import Symptom, expect
-from tests.processes.json_rpc import JsonRpc
-from tests.processes.listener import listening
-from tests.processes.operator import Operator
-from tests.processes.running_cluster import ROOT, RunningCluster
-from tests.processes.wallet import recipient, rich
 from tests.serializability.violation import Violation
 from tests.settings import amount
+from tests.system.clients.toolbox import node_needed
+from tests.system.processes.json_rpc import JsonRpc
+from tests.system.processes.listener import listening
+from tests.system.processes.operator import Operator
+from tests.system.processes.running_cluster import ROOT, RunningCluster
+from tests.system.processes.wallet import recipient, rich
 
 pytestmark = [pytest.mark.processes, needed, node_needed]
 

@@ -10,17 +10,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.call import parse_call
 from quarkparsec.operator_limits import GAS_UNLIMITED
 from quarkparsec.types import Wei
-
-TO = "0x" + "70" * 20
-SLOT = "0x" + "01" * 32
-AUTHORIZATION = {
-    "chainId": "0x0",
-    "address": TO,
-    "nonce": "0x1",
-    "yParity": "0x1",
-    "r": "0x2",
-    "s": "0x3",
-}
+from tests.jsonrpc.arguments.samples import AUTHORIZATION, SLOT, TO
 
 
 def test_nothing_at_all_is_a_call_of_nobody_without_fees() -> None:

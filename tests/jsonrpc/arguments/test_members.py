@@ -12,7 +12,7 @@ from quarkparsec.jsonrpc.arguments.log_query import parse_log_query
 from quarkparsec.jsonrpc.arguments.members import Members
 from quarkparsec.jsonrpc.arguments.simulation import parse_simulation
 from quarkparsec.jsonrpc.arguments.trace_options import parse_call_trace_options
-from tests.jsonrpc.arguments.test_call import AUTHORIZATION, SLOT, TO
+from tests.jsonrpc.arguments.samples import AUTHORIZATION, SLOT, TO
 
 MEMBERS = Members("time gasLimit", timestamp="time")
 CALL = {

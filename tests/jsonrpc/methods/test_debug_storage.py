@@ -15,10 +15,10 @@ from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import SPREAD_ADDRESS
 from tests.jsonrpc.methods.development.asking import STRANGERS, block, refusal, send
 from tests.patience import wait_for
-from tests.processes.json_rpc import JsonRpc
-from tests.processes.operator import Operator
-from tests.processes.running_cluster import RunningCluster
 from tests.runners.assembler import assemble, deploying
+from tests.system.processes.json_rpc import JsonRpc
+from tests.system.processes.operator import Operator
+from tests.system.processes.running_cluster import RunningCluster
 
 STORE = assemble("32 CALLDATALOAD 0 CALLDATALOAD SSTORE")
 """Takes a slot and a word."""

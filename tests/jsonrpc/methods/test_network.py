@@ -1,4 +1,4 @@
-"""What other clusters ask for. tests/followers has the same methods with real signatures and states."""
+"""What other clusters ask for. tests/system/followers has the same methods with real signatures and states."""
 
 from base64 import b64decode, b64encode
 

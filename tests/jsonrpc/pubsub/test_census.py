@@ -16,7 +16,7 @@ from quarkparsec.store import Store
 from quarkparsec.types import Epoch, ShardId, Wei, home_key
 from tests.calls.cluster_in_memory import first_stores, genesis_with
 from tests.jsonrpc.cluster import MemoryCluster
-from tests.state.test_shard_state import commit, transact
+from tests.state.opening import commit, transact
 from tests.state.words import SHARD_ID, at_home, away, new_account
 
 OWNERS = [away(1), *map(at_home, range(1, 2 * SUMMED_ACCOUNTS_MAX + 2))]

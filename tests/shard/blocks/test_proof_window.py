@@ -9,7 +9,7 @@ from quarkparsec.state import saved_tries
 from quarkparsec.state.tables import OLD_NODE, OLD_NODES, SAVED_ROOT
 from tests.chain.blocks import header
 from tests.state.opening import rows
-from tests.state.test_saved_tries import Shard
+from tests.state.random_shard import Shard
 
 
 @pytest.fixture

@@ -4,32 +4,18 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt
 from quarkparsec.limits import ROOT_HASHES_KEPT
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.candidate import Candidate
 from quarkparsec.store import MemoryStore
-from quarkparsec.types import Epoch, Fingerprint, Hash32, ShardKey
-from tests.shard.cluster_of_one import ALICE, BOB, CAROL, Driven, summary_of
-from tests.simulation.wallet import BLOCK_HASH_PROBE
-
-
-def driven_over_three_blocks() -> Driven:
-    """Block 1 has a transfer and a log, block 2 is empty, and block 3 has two logs."""
-    driven = Driven()
-    driven.welcome()
-    driven.admit(BOB, 0)
-    _probe(driven, 0)
-    _make_block(driven, 1)
-    _make_block(driven, 2)
-    _probe(driven, 1)
-    _probe(driven, 2)
-    _make_block(driven, 3)
-    return driven
+from quarkparsec.types import Epoch, Fingerprint, Hash32
+from tests.shard.blocks.three_blocks import (
+    driven_over_three_blocks,
+)
+from tests.shard.cluster_of_one import BOB, CAROL
 
 
 def test_transactions_and_receipts_are_found_by_hash_and_position() -> None:
@@ -128,18 +114,3 @@ def test_undecodable_bytes_are_corrupt() -> None:
         blocks.transaction(TransactionPlace(Epoch(1), 0))
     with pytest.raises(Corrupt):
         blocks.sealed_record()
-
-
-def _probe_transaction(nonce: int) -> Transaction:
-    return ALICE.sign(nonce, None, data=BLOCK_HASH_PROBE, gas_limit=150_000)
-
-
-def _probe(driven: Driven, nonce: int) -> None:
-    transaction = _probe_transaction(nonce)
-    driven.take(Candidate(transaction, ShardKey(0)))
-
-
-def _make_block(driven: Driven, epoch: int) -> None:
-    driven.open(epoch)
-    (sealed,) = driven.seal(epoch)
-    driven.commit(summary_of(sealed).block_hash, epoch)

@@ -17,8 +17,8 @@ from quarkparsec.shard.txpool import journal as journal_module
 from quarkparsec.shard.txpool.journal import FRAME_TRANSACTIONS_MAX, JOURNAL_SLACK_BYTES, Journal
 from quarkparsec.shard.txpool.stranded import Stranded
 from quarkparsec.types import Hash32, Recipient, ShardKey
-from tests.attacks.forging import typed
 from tests.chain.genesis_text import text
+from tests.system.attacks.forging import typed
 
 GENESIS = parse_genesis(text())
 

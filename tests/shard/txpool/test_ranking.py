@@ -8,7 +8,7 @@ from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES
 from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Pool
 from quarkparsec.types import Recipient, Wei
 from quarkparsec.wire.borrowing import Need
-from tests.shard.txpool.test_pool import ALICE, BOB, CAROL, KEY, RULES, add, signed
+from tests.shard.txpool.senders import ALICE, BOB, CAROL, KEY, RULES, add, signed
 
 POPULAR, OTHER = Recipient(b"\xa1" * 20), Recipient(b"\xa2" * 20)
 

@@ -9,7 +9,7 @@ from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.starvation import STARVING_MS, StarvationDetector
 from quarkparsec.types import Nonce, Wei
 from quarkparsec.wire.member_status import Starving
-from tests.shard.txpool.test_pool import ALICE, BOB, RICH, RULES, add, signed
+from tests.shard.txpool.senders import ALICE, BOB, RICH, RULES, add, signed
 
 CHEAP, DEAR = Wei(100), Wei(101)
 """The highest base fee that the transactions here pay, and one more."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, is_new_to, is_superseded
-from tests.shard.txpool.test_pool import ALICE, BOB, FREE_RULES, KEY, RULES, add, signed
+from tests.shard.txpool.senders import ALICE, BOB, FREE_RULES, KEY, RULES, add, signed
 
 
 def stranded(transaction, *replaced):

@@ -6,29 +6,24 @@ import json
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
-from click.testing import Result
 
-from cluster.commands.auditing.command import main
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.legs import Credit, CreditsFrom
 from quarkparsec.shard.blocks import rows as block_rows
-from quarkparsec.state.stored import decode_account
-from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.store import prefix_stop
 from quarkparsec.types import Epoch, Wei
-from tests.command import runner_with_stderr
+from tests.cluster.commands.auditing.tampering import a_wei_more, audit, with_store
 from tests.patience import PATIENCE_S
-from tests.processes.running_cluster import ROOT, RunningCluster
-from tests.processes.test_wallets import ALICE, BOB, CAROL, FEES, counter_code, send, word
+from tests.system.processes.running_cluster import ROOT, RunningCluster
+from tests.system.processes.web3_wallets import ALICE, BOB, CAROL, FEES, counter_code, send, word
 
 pytestmark = pytest.mark.processes
 
-Response = TypeVar("Response")
 
 SHARD = Path("slave-0") / "shard-0002"
 """The shard with ALICE's account."""
@@ -145,23 +140,6 @@ def test_a_cluster_without_one_of_its_databases_is_refused(stopped: Path) -> Non
     result = audit(stopped)
     assert (result.exit_code, "is not a database" in result.stderr) == (2, True)
     assert not (stopped / SHARD).exists()
-
-
-def audit(data_dir: Path, *flags: str) -> Result:
-    return runner_with_stderr().invoke(main, ["--data-dir", str(data_dir), *flags])
-
-
-def with_store(path: Path, change: Callable[[LevelDBStore], Response]) -> Response:
-    store = LevelDBStore(path)
-    answer = change(store)
-    store.close()
-    return answer
-
-
-def a_wei_more(store: LevelDBStore) -> None:
-    rows = ((key, decode_account(row)) for key, row in store.scan(ACCOUNT, prefix_stop(ACCOUNT)))
-    key, account = next((key, account) for key, account in rows if account.balance)
-    store.write({key: account._replace(balance=Wei(account.balance + 1)).encode()}, sync=True)
 
 
 def a_wei_more_in_a_credit(store: LevelDBStore) -> Epoch:

@@ -9,9 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import click
 import pytest
-from click.testing import CliRunner
 from msgspec.structs import replace
 
 from cluster.commands.auditing.command import main as audit
@@ -30,15 +28,15 @@ from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.shard.blocks.rows import ENTRY
 from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.wire.copies import Row
-from tests.cluster.commands.backups.test_backup_file import read
-from tests.cluster.local.test_layout import ORDINARY
+from tests.cluster.commands.backups.restoring import read, restored, run
+from tests.cluster.devnet import ORDINARY
 from tests.patience import wait_for
-from tests.processes.crowd import ACCOUNTS, Crowd
-from tests.processes.failover import leader
-from tests.processes.json_rpc import JsonRpc
-from tests.processes.operator import Operator
-from tests.processes.payers import pay
-from tests.processes.running_cluster import RunningCluster
+from tests.system.processes.crowd import ACCOUNTS, Crowd
+from tests.system.processes.failover import leader
+from tests.system.processes.json_rpc import JsonRpc
+from tests.system.processes.operator import Operator
+from tests.system.processes.payers import pay
+from tests.system.processes.running_cluster import RunningCluster
 
 pytestmark = pytest.mark.processes
 
@@ -53,19 +51,6 @@ class Taken(NamedTuple):
     """From before and after that block."""
     data_dir: Path
     """The data directory of the cluster, which was killed afterwards."""
-
-
-def run(command: click.Command, *arguments: object, status: int = 0) -> str:
-    result = CliRunner().invoke(command, list(map(str, arguments)), catch_exceptions=False)
-    assert result.exit_code == status, result.output
-    return result.output
-
-
-def restored(path: Path, data_dir: Path, *options: str) -> RunningCluster:
-    cluster = RunningCluster(data_dir)
-    run(restore, path, "--data-dir", data_dir, "--rpc-port", cluster.port, *options)
-    run(audit, "--data-dir", data_dir)
-    return cluster
 
 
 def check_receipts(cluster: RunningCluster, receipts: list[Any], block: int) -> None:

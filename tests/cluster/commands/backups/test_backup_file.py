@@ -15,21 +15,11 @@ from cluster.commands.backups.backup_file import Description, open_backup, write
 from quarkparsec.errors import Corrupt, Incompatible
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.versions import DATA_FORMAT
-from quarkparsec.wire.copies import Row
+from tests.cluster.commands.backups.restoring import read
 
 SAID = Description(7, 3, "0x11", 1, "ab", DATA_FORMAT)
 DATABASES = [[(b"root", b"1")], [(b"a", b"2"), (b"b", b"")]]
 END = bytes(4)
-
-
-def read(path: Path) -> tuple[Description, bytes, list[list[Row]]]:
-    with open_backup(path) as backup:
-        databases = [
-            [row for rows in backup.next_database() for row in rows]
-            for _ in range(1 + backup.description.shards)
-        ]
-        backup.check_is_over()
-        return backup.description, backup.genesis, databases
 
 
 def piece(content: bytes) -> bytes:

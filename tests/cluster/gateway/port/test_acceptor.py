@@ -16,7 +16,7 @@ from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
 from cluster.gateway.port.shared_port import PortShare
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_SECONDS
 from quarkparsec.jsonrpc.policy import AccessPolicy
-from tests.cluster.gateway.port.test_http_server import plain
+from tests.cluster.gateway.port.echo_server import plain
 from tests.patience import PATIENCE_S
 
 PROCESSES = 3

@@ -20,14 +20,15 @@ from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.pages import Page
 from quarkparsec.jsonrpc.policy import AccessPolicy
 from quarkparsec.jsonrpc.proxies import parse_proxies
-from tests.cluster.gateway.port.test_http_server import (
+from tests.cluster.gateway.port.echo_server import (
     JSON,
-    _both_ways,  # noqa: F401 - a fixture
     plain,
     post,
     serving,
     shorten,
 )
+
+pytestmark = pytest.mark.usefixtures("either_reader")
 
 BEHIND_PROXY = AccessPolicy(proxies=parse_proxies(["127.0.0.1"]))
 END_OF_HEAD = b"\r\n\r\n"

@@ -14,8 +14,8 @@ from cluster.gateway.port.publisher import Publisher
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.policy import AccessPolicy
 from tests.cluster.free_port import free_port
+from tests.cluster.gateway.port.echo_server import plain, run, talk
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling
-from tests.cluster.gateway.port.test_http_server import plain, run, talk
 
 LONG = b'"' + b"x" * 2**21 + b'"'
 

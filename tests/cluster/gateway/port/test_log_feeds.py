@@ -12,7 +12,7 @@ from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.limits import LOG_PAGE_BYTES
 from quarkparsec.jsonrpc.pubsub.kinds import Logs
 from tests.cluster.gateway.port.live_cluster import LiveCluster
-from tests.cluster.gateway.port.test_outbox import Client, outbox_to
+from tests.cluster.gateway.port.slow_client import Client, outbox_to
 from tests.jsonrpc.cluster import Did, sign, transfer_log
 from tests.patience import PATIENCE_S
 

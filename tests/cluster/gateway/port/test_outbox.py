@@ -3,41 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any, cast
+from typing import Any
 
 import pytest
 
 from cluster.gateway.port import outbox as outbox_module
-from cluster.gateway.port.outbox import Outbox
 from cluster.limits import HTTP_PIECE_BYTES, UNREAD_NOTIFICATION_BYTES_MAX
 from quarkparsec.jsonrpc.quotas import MemoryBudget
-
-ROOM_BYTES = 4 * UNREAD_NOTIFICATION_BYTES_MAX
-
-
-class Client:
-    """A client that hasn't read yet what was written; an `asyncio.Transport`."""
-
-    def __init__(self) -> None:
-        self.unread = b""
-        self.is_gone = False
-
-    def write(self, data: bytes) -> None:
-        self.unread += data
-
-    def get_write_buffer_size(self) -> int:
-        return len(self.unread)
-
-    def is_closing(self) -> bool:
-        return self.is_gone
-
-    def abort(self) -> None:
-        self.is_gone = True
-
-
-def outbox_to(client: Client, budget: MemoryBudget | None = None) -> Outbox:
-    transport = cast("asyncio.Transport", client)
-    return Outbox(transport, budget or MemoryBudget(ROOM_BYTES), "home")
+from tests.cluster.gateway.port.slow_client import Client, outbox_to
 
 
 def test_notifications_is_held_back_until_nobody_holds_them() -> None:

@@ -22,7 +22,6 @@ from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.lua import deployable
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardKey, Wei
 from quarkparsec.wire.traces import TraceOptions
-from tests.attacks.forging import typed
 from tests.cluster.one_loop import (
     ALICE,
     BOB,
@@ -34,6 +33,7 @@ from tests.cluster.one_loop import (
 )
 from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble
+from tests.system.attacks.forging import typed
 
 CALLS: Final = TraceOptions("callTracer", with_log=True)
 FAR: Final = Recipient(b"\x88" * 20)

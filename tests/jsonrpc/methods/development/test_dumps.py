@@ -10,7 +10,7 @@ from tests.jsonrpc.methods.development.asking import (
     send,
     time_of,
 )
-from tests.processes.test_wallets import counter_code, word
+from tests.system.processes.web3_wallets import counter_code, word
 
 
 def test_a_dump_is_loaded_into_a_chain_with_other_shards(chain):

@@ -22,8 +22,8 @@ from tests.jsonrpc.methods.development.asking import (
     time_of,
 )
 from tests.patience import PATIENCE_S, wait_for
-from tests.processes.listener import listening
-from tests.processes.test_wallets import counter_code, word
+from tests.system.processes.listener import listening
+from tests.system.processes.web3_wallets import counter_code, word
 
 LATER = 4_000_000_000
 EMITTERS = STRANGERS[:2]

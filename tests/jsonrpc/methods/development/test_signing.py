@@ -17,7 +17,7 @@ from tests.jsonrpc.methods.development.asking import (
     refusal,
     send,
 )
-from tests.processes.test_wallets import counter_code
+from tests.system.processes.web3_wallets import counter_code
 
 STRANGER: Final = "0x" + "aa" * 20
 

@@ -15,7 +15,7 @@ from tests.jsonrpc.methods.development.asking import (
     returned,
     send,
 )
-from tests.processes.test_wallets import counter_code, word
+from tests.system.processes.web3_wallets import counter_code, word
 
 RETURNS_SLOT_7 = "0x60075460005260206000f3"
 WORD = "0x" + word(77).hex()

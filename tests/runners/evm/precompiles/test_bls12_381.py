@@ -15,6 +15,14 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.precompiles import bls12_381 as ours
 from quarkparsec.runners.evm.precompiles.bls12_381 import FIELD_MODULUS
 from quarkparsec.runners.evm.precompiles.table import ALL
+from tests.runners.evm.precompiles.bls12_381_points import (
+    G1,
+    G2,
+    element,
+    g1,
+    g1_outside_the_subgroup,
+    g2,
+)
 
 Run = Callable[[bytes], bytes]
 
@@ -32,26 +40,6 @@ class Computation:
         self.gas += amount
 
 
-def element(value: Any) -> bytes:
-    return int(value).to_bytes(64, "big")
-
-
-def g1(scalar: int) -> bytes:
-    return b"".join(map(element, reference.normalize(reference.multiply(reference.G1, scalar))))
-
-
-def g2(scalar: int) -> bytes:
-    x, y = reference.normalize(reference.multiply(reference.G2, scalar))
-    return b"".join(map(element, (*x.coeffs, *y.coeffs)))
-
-
-def g1_outside_the_subgroup() -> bytes:
-    """(0, 2) is on the curve y² = x³ + 4, but has order 3."""
-    return element(0) + element(2)
-
-
-G1, G2 = bytes(128), bytes(256)
-"""Points at infinity."""
 SCALAR = (2**256 - 5).to_bytes(32, "big")
 
 INPUTS: dict[str, tuple[int, Any, list[bytes]]] = {

@@ -2,44 +2,16 @@
 
 from __future__ import annotations
 
-import hashlib
-from functools import cache
-from importlib.resources import files
-from typing import Any
-
 import ckzg
 import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.precompiles import kzg
+from tests.runners.evm.precompiles.kzg_inputs import ceremony, encode, opened, setup
 
 G1_POINTS = 4096
 INFINITY = b"\xc0" + bytes(47)
 FIELDS = {"z": 32, "y": 64, "commitment": 96, "proof": 144}
-
-
-def ceremony() -> Any:
-    return files("eth").joinpath("_utils", "kzg_trusted_setup.txt")
-
-
-@cache
-def setup() -> Any:
-    return ckzg.load_trusted_setup(str(ceremony()), 0)
-
-
-@cache
-def opened(value: int) -> bytes:
-    """A valid opening of a blob that ends with `value`."""
-    blob = bytes(131_071) + bytes((value,))
-    commitment = ckzg.blob_to_kzg_commitment(blob, setup())
-    z = (5).to_bytes(32, "big")
-    proof, y = ckzg.compute_kzg_proof(blob, z, setup())
-    return encode(z, y, commitment, proof)
-
-
-def encode(z: bytes, y: bytes, commitment: bytes, proof: bytes) -> bytes:
-    versioned_hash = b"\x01" + hashlib.sha256(commitment).digest()[1:]
-    return b"".join([versioned_hash, z, y, commitment, proof])
 
 
 def library_says(data: bytes) -> bool:

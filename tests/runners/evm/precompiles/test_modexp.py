@@ -8,13 +8,9 @@ from hypothesis import strategies as st
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.precompiles import modexp
+from tests.runners.evm.precompiles.modexp_inputs import encode
 
 numbers = st.binary(max_size=40)
-
-
-def encode(base: bytes, exponent: bytes, modulus: bytes) -> bytes:
-    sizes = b"".join(len(part).to_bytes(32, "big") for part in (base, exponent, modulus))
-    return sizes + base + exponent + modulus
 
 
 @given(numbers, numbers, numbers)

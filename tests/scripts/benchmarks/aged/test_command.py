@@ -17,8 +17,8 @@ from benchmarks.aged.requests import NOT_READS, Sample, method_of, requests
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.methods.table import METHODS
-from tests.clients.test_browser import CHROMIUM
 from tests.scripts.benchmarks.small_run import results_of
+from tests.system.clients.toolbox import CHROMIUM
 
 
 def test_every_read_method_is_timed() -> None:

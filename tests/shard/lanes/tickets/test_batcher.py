@@ -11,11 +11,10 @@ import pytest
 from quarkparsec.chain.legs import Call, WriteSet
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
-from quarkparsec.types import Recipient, home_key
+from quarkparsec.types import Recipient
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
-from tests.shard.lanes.tickets.test_lane_borrowing import said
-from tests.shard.lanes.tickets.test_lane_progress import MINTING, statuses
+from tests.shard.lanes.tickets.scenes import CROWD, MINTING, crowded, said, statuses
 from tests.shard.neighbours import (
     ETHER,
     PEOPLE,
@@ -29,7 +28,7 @@ from tests.shard.neighbours import (
     sign,
 )
 from tests.shard.programs import COUNTER, calling, word_of
-from tests.simulation.wallet import Wallet, wallets
+from tests.simulation.wallet import Wallet
 
 EXCHANGE, TOKEN = contract_at(0), contract_at(2)
 LEDGER = assemble("CALLDATASIZE 1 SLOAD ADD 1 SSTORE ORIGIN SLOAD 1 ADD ORIGIN SSTORE STOP")
@@ -128,13 +127,6 @@ def test_a_call_that_needs_more_than_its_hint_says_finds_that_out() -> None:
 
 
 # --- messages
-
-CROWD = wallets(SHARD_COUNT, 50)
-
-
-def crowded(contracts: dict[Recipient, bytes]) -> Neighbours:
-    everybody = [wallet.recipient for group in CROWD.values() for wallet in group]
-    return Neighbours(contracts, {(who, home_key(who)): ETHER for who in everybody})
 
 
 def calls_of(senders: Sequence[Wallet], count: int, to: Recipient, gas: int) -> list[Transaction]:

@@ -13,7 +13,6 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.effects import Stopwatch
 from quarkparsec.errors import Corrupt
 from quarkparsec.limits import BLOCK_TIME_MS
@@ -22,160 +21,49 @@ from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.outcome import Outcome
 from quarkparsec.shard.candidate import HEAVY_RUN_MISSES, MISSES_MAX, Kind
-from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS, BlockTime
-from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS
 from quarkparsec.shard.lanes.legs import run_in_call
 from quarkparsec.shard.lanes.tickets import decider as deciders
-from quarkparsec.shard.lanes.tickets.hints import Hints
-from quarkparsec.shard.lanes.tickets.lane import TicketLane
-from quarkparsec.state.account import Account
 from quarkparsec.state.missing import MISSING_MAX
-from quarkparsec.types import Demand, Nonce, Recipient, ShardId, ShardKey, Wei, home_key
+from quarkparsec.types import Demand, Recipient, ShardKey, home_key
 from quarkparsec.wire import lanes
-from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
-from quarkparsec.wire.epoch import Tickets
-from quarkparsec.wire.lanes import NotExecuted, Obstacle, Outgoing
+from quarkparsec.wire.borrowing import Need, code_key_of
+from quarkparsec.wire.lanes import NotExecuted, Obstacle
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
-from tests.runners.scene import Scene, recipient
+from tests.shard.lanes.tickets.deciding import (
+    ALL_SHARDS,
+    AWAY,
+    COUNTING,
+    CREATING,
+    DEADLINE_MS,
+    EXECUTED,
+    FROM,
+    GENEROUS,
+    GUEST,
+    HERE,
+    LOCAL,
+    OLDER,
+    OTHER_SHARD,
+    PAYING,
+    TICKET,
+    WATCHING,
+    YOUNGER,
+    Shard,
+    refused,
+    submitted,
+)
 from tests.shard.neighbours import (
     ETHER,
-    PEOPLE,
     PRICE,
-    SHARD_COUNT,
     contract_at,
     home_of,
-    no_slots,
     sign,
 )
-from tests.shard.programs import COUNTER, creating, paying, storing, watching
+from tests.shard.programs import COUNTER, paying, watching
 
-GUEST = PEOPLE[1][0]
-"""A user whose home is shard 1."""
-FROM, OTHER_SHARD = ShardId(1), ShardId(2)
-HERE = ShardId(0)
-COUNTING, PAYING, WATCHING, CREATING = (contract_at(0, number) for number in range(1, 5))
-LOCAL = recipient(7)
-"""An account with its home here. PAYING pays it, and WATCHING reads its balance."""
-AWAY = recipient(8, home=3)
-GENEROUS = contract_at(0, 5)
 POISONOUS = contract_at(0, 6)
 IDENTITY = Recipient((4).to_bytes(20, "big"))
-ALL_SHARDS = frozenset(map(ShardId, range(SHARD_COUNT)))
-TICKET, OLDER, YOUNGER = 10, 9, 11
-"""The tickets of this shard's first batch, and of other shards."""
-DEADLINE_MS = 200
-
-
-def user(who: Recipient, balance: int) -> EntryCopy:
-    """A copy of a user's account."""
-    account = Account(Nonce(0), Wei(balance), EMPTY_TRIE_ROOT, EMPTY_HASH, home_key(who))
-    return EntryCopy(who, account.encode())
-
-
-def submitted(to: Recipient, **fields: Any) -> lanes.Submitted:
-    """A transaction of the guest."""
-    needs = write(GUEST.recipient) + fields.pop("needs", ())
-    misses = fields.pop("misses", 0)
-    signed = sign(GUEST, fields.pop("nonce", 0), to, **fields)
-    return lanes.Submitted(
-        signed.raw, signed.sender, signed.gas_limit, home_key(to), needs, misses=misses
-    )
-
-
-class Shard:
-    """Shard 0 of 4 in lane 2. Whatever it borrows is a user with one ether and no nonce."""
-
-    def __init__(self, present: frozenset[ShardId] = ALL_SHARDS, tickets: int = 100) -> None:
-        self.scene = Scene(shard_count=SHARD_COUNT)
-        self.scene.state.put(LOCAL, 100)
-        for at, code in {
-            COUNTING: COUNTER,
-            PAYING: paying(LOCAL, 5),
-            WATCHING: watching(LOCAL),
-            CREATING: creating(storing(1), times=2),
-            GENEROUS: paying(AWAY, 5),
-        }.items():
-            self.scene.contract(at, code, balance=1_000)
-        self.draft = BlockDraft(self.scene.journal, self.scene.block)
-        self.time, self.hints = BlockTime(), Hints()
-        router, numbers = LaneRouter(HERE, SHARD_COUNT, present), Tickets(TICKET, 4, tickets)
-        self.lane = TicketLane(
-            self.draft, router, numbers, DEADLINE_MS, self.time, self.hints, no_slots
-        )
-        self.now_ms = self.position = self.number = 0
-        self.unanswered: tuple[type, ...] = ()
-        """The commands to which the lenders don't answer."""
-        self.said: list[Outgoing] = []
-
-    def step(self, *items: tuple[ShardId, lanes.LaneItem]) -> list[tuple[NotExecuted, ...]]:
-        """Go on until the lenders have nothing to answer. Returns the refusals of each answered submission."""
-        said = self.lane.step(self.now_ms, items)
-        for shard, item in said:
-            if not isinstance(item, self.unanswered) and (answer := self._lend(item)):
-                said += self.lane.step(self.now_ms, [(shard, answer)])
-        self.said += said
-        return [item.refusals for _, item in said if isinstance(item, lanes.SubmitResponse)]
-
-    def _lend(self, item: lanes.LaneItem) -> lanes.LaneItem | None:
-        match item:
-            case lanes.TryLock(ticket, attempt, needs):
-                lent = dict.fromkeys(need.recipient for need in needs)
-                return lanes.Locked(ticket, attempt, tuple([user(who, ETHER) for who in lent]))
-            case lanes.Prepare(ticket, attempt):
-                return lanes.Prepared(ticket, attempt, self.position)
-            case lanes.CommitTicket(ticket, attempt):
-                return lanes.TicketCommitted(ticket, attempt)
-            case lanes.Rollback(ticket, attempt):
-                return lanes.RolledBack(ticket, attempt)
-        return None
-
-    def submit(self, *transactions: lanes.Submitted) -> list[tuple[NotExecuted, ...]]:
-        self.number += 1
-        return self.step((FROM, lanes.Submit(self.number, transactions)))
-
-    def execute(self, to: Recipient, **fields: Any) -> list[tuple[NotExecuted, ...]]:
-        return self.submit(submitted(to, **fields))
-
-    def hold(self, ticket: int, key: Recipient, *, prepared: bool) -> None:
-        """Another shard's ticket holds a key here."""
-        self.step((OTHER_SHARD, lanes.TryLock(ticket, 1, write(key))))
-        if prepared:
-            self.step((OTHER_SHARD, lanes.Prepare(ticket, 1)))
-
-    def commit(self, ticket: int, position: int = 3) -> list[tuple[NotExecuted, ...]]:
-        return self.step((OTHER_SHARD, lanes.CommitTicket(ticket, 1, position, ())))
-
-    def rollback(self, ticket: int) -> list[tuple[NotExecuted, ...]]:
-        return self.step((OTHER_SHARD, lanes.Rollback(ticket, 1)))
-
-    def sent(self, kind: type, to: int | None = None) -> list[Any]:
-        return [
-            item for shard, item in self.said if isinstance(item, kind) and to in (None, shard)
-        ]
-
-    def balance_back(self, who: Recipient = GUEST.recipient) -> int:
-        """The balance of an account of another shard after the only commit."""
-        (commit,) = self.sent(lanes.CommitTicket, home_of(who))
-        returned = [copy for member in commit.by_members for copy in member.returned]
-        (copy,) = [copy for copy in returned if copy.recipient == who]
-        return Account.decode(copy.account).balance
-
-    @property
-    def positions(self) -> list[int]:
-        return [leg.position for leg in self.draft.ticket_legs]
-
-    def is_untouched(self) -> bool:
-        return self.draft.entries == [] and self.scene.journal.changes() == {}
-
-
-EXECUTED: list[tuple[NotExecuted, ...]] = [()]
-"""One answer, without refusals."""
-
-
-def refused(*obstacles: Obstacle) -> list[tuple[NotExecuted, ...]]:
-    return [tuple([NotExecuted(index, each, 0) for index, each in enumerate(obstacles)])]
 
 
 def test_a_transaction_without_a_conflict_is_committed_at_once() -> None:

@@ -13,9 +13,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
-from tests.shard.lanes.tickets.test_batcher import CROWD, crowded
-from tests.shard.lanes.tickets.test_lane_progress import statuses
-from tests.shard.lanes.tickets.test_lane_spread import DEPLOYER, call, spread
+from tests.shard.lanes.tickets.scenes import CROWD, DEPLOYER, call, crowded, spread, statuses
 from tests.shard.neighbours import SHARDS, Neighbours, home_of, sign
 from tests.simulation.contracts import words
 

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import pairwise
 from random import Random
-from typing import Any
 
 import pytest
 
@@ -17,12 +15,12 @@ from quarkparsec.wire import lanes
 from quarkparsec.wire.lanes import TryLock
 from tests.broker.lock_keys import READ, WRITE
 from tests.runners.assembler import assemble
+from tests.shard.lanes.tickets.scenes import relay, said
 from tests.shard.neighbours import (
     ETHER,
     PEOPLE,
     PRICE,
     Neighbours,
-    Settled,
     contract_at,
     number_of,
     sign,
@@ -51,16 +49,6 @@ def reading(at: Recipient) -> bytes:
     """A contract that stores what another one returns in slot 1."""
     call = f"32 0 0 0 {word_of(at)} GAS STATICCALL 2 SSTORE"
     return assemble(f"{call} 0 MLOAD 1 SSTORE STOP")
-
-
-def said(settled: Settled, kind: type) -> list[Any]:
-    """All messages of this kind that arrived."""
-    return [
-        item
-        for message in settled.network.delivered
-        for item in message.items
-        if isinstance(item, kind)
-    ]
 
 
 # --- calls
@@ -294,11 +282,6 @@ def test_the_address_of_a_new_contract_is_locked_only_by_its_creator(to: Recipie
 
 
 # --- many misses
-
-
-def relay(*callees: Recipient) -> dict[Recipient, bytes]:
-    """Contracts on several shards, each of which calls the next one."""
-    return {at: calling(after) for at, after in pairwise(callees)} | {callees[-1]: COUNTER}
 
 
 def test_a_call_that_lacks_one_contract_after_the_other_waits_for_a_turn() -> None:

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any, Final
+from typing import Final
 
 import pytest
 
-from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.lanes.run import TICKET_LANE_BUDGET_MS
 from quarkparsec.types import Recipient, home_key
 from tests.runners.assembler import assemble
+from tests.shard.lanes.tickets.scenes import MINTING, statuses
 from tests.shard.neighbours import ETHER, PEOPLE, SHARD_COUNT, Neighbours, contract_at, sign
 from tests.shard.programs import COUNTER, calling, word_of
 from tests.simulation.wallet import wallets
@@ -18,11 +17,8 @@ from tests.simulation.wallet import wallets
 ALICE: Final = PEOPLE[0][0]
 EVERYBODY: Final = [wallet for group in PEOPLE for wallet in group]
 ROUTER, TOKEN = contract_at(0), contract_at(1)
-ROUNDS_MAX: Final = 60
 
 TWO_COUNTERS: Final = assemble("0 SLOAD 1 ADD 0 SSTORE 1 SLOAD 1 ADD 1 SSTORE")
-MINTING: Final = assemble("0 SLOAD 1 ADD DUP1 0 SSTORE ORIGIN SWAP1 SSTORE")
-"""Counts its calls in slot 0, and stores the sender of the n-th one in slot n."""
 STORING: Final = assemble("ORIGIN 0 CALLDATALOAD SSTORE")
 """Stores the sender in the slot that it is given."""
 
@@ -30,22 +26,6 @@ STORING: Final = assemble("ORIGIN 0 CALLDATALOAD SSTORE")
 def numbering(store: Recipient) -> bytes:
     """A contract that counts its calls in slot 0, and passes the number on."""
     return assemble(f"0 SLOAD 1 ADD DUP1 0 SSTORE 0 MSTORE 0 0 32 0 0 {word_of(store)} GAS CALL")
-
-
-def statuses(shards: Neighbours, sent: Sequence[Transaction], **network: Any) -> list[int | None]:
-    """Run rounds until all transactions are in blocks. Returns the status of each; None if it still waits."""
-    waiting = {each.hash: shards.candidate(each) for each in sent}
-    found: dict[bytes, int] = {}
-    for _ in range(ROUNDS_MAX):
-        settled = shards.run(*waiting.values(), **network)
-        waiting.update({each.transaction.hash: each for each in settled.learned})
-        for each in sent:
-            for done in settled.places(each):
-                found[each.hash] = done.receipt.status
-                del waiting[each.hash]
-        if not waiting:
-            break
-    return [found.get(each.hash) for each in sent]
 
 
 @pytest.mark.parametrize("key", range(4))

@@ -16,7 +16,7 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.types import Recipient, ShardId, Slot, home_key
 from tests.runners.dict_state import DictState
-from tests.shard.lanes.tickets.test_lane_shuffled import (
+from tests.shard.lanes.tickets.wishes import (
     CONTRACTS,
     NETWORKS,
     TURNS,

@@ -9,38 +9,24 @@ from random import Random
 
 import pytest
 
-from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.state.spreading import SPREAD_ADDRESS, part_of
+from quarkparsec.state.spreading import part_of
 from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire import lanes
 from tests.runners.assembler import deploying
-from tests.shard.lanes.tickets.test_batcher import CROWD, crowded
-from tests.shard.lanes.tickets.test_lane_borrowing import said
-from tests.shard.lanes.tickets.test_lane_progress import statuses
-from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, Settled, home_of, sign
+from tests.shard.lanes.tickets.scenes import (
+    CROWD,
+    call,
+    crowded,
+    said,
+    spread,
+    statuses,
+)
+from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, Settled, home_of
 from tests.simulation.contracts import TALLY_CODE, words
 from tests.simulation.spread_tokens import MINT, NEW_TOKEN, PAUSE, PAUSED, TRANSFER
 from tests.simulation.tokens import order
-from tests.simulation.wallet import Wallet
-
-DEPLOYER = PEOPLE[0][0]
-GAS = 100_000
-
-
-def spread(shards: Neighbours, init_code: bytes) -> Recipient:
-    """Create a spread contract."""
-    nonce = shards.nonce(DEPLOYER.recipient)
-    creation = sign(DEPLOYER, nonce, None, data=init_code, listed=(SPREAD_ADDRESS,))
-    assert statuses(shards, [creation]) == [1]
-    return create_address(DEPLOYER.recipient, nonce)
-
-
-def call(shards: Neighbours, wallet: Wallet, to: Recipient, data: bytes = b"") -> Transaction:
-    """A sender's next transaction."""
-    return sign(wallet, shards.nonce(wallet.recipient), to, data=data, gas_limit=GAS)
-
 
 # --- a slot that every call writes
 

@@ -12,7 +12,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.evm import forks
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.lua.machine import PREFIX
-from quarkparsec.shard.candidate import DELAYS_MAX, MISSES_MAX
+from quarkparsec.shard.candidate import DELAYS_MAX
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
@@ -24,30 +24,15 @@ from quarkparsec.shard.lanes.tickets.turn_run import FETCHES, TOO_MUCH_CODE
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Demand, Epoch, Recipient, ShardId
 from quarkparsec.wire import lanes
+from tests.broker.lock_keys import read
 from tests.runners.assembler import assemble
-from tests.shard.lanes.tickets import test_decider as deciding
-from tests.shard.lanes.tickets.test_lane_borrowing import relay, said
-from tests.shard.lanes.tickets.test_lane_progress import statuses
+from tests.shard.lanes.tickets import deciding
+from tests.shard.lanes.tickets.scenes import relay, said, statuses
+from tests.shard.lanes.tickets.walks import ALICE, SLOW, TABLE, VISITING, in_turn, walking
 from tests.shard.neighbours import ETHER, PEOPLE, RULES, Neighbours, contract_at, sign
 from tests.shard.programs import word_of
 
-ALICE = PEOPLE[0][0]
 EVERYBODY = [wallet for group in PEOPLE for wallet in group]
-TABLE = contract_at(2, 9)
-SLOW = {"deadline_ms": 200, "delay_ms": 50}
-"""With round trips of 100 ms, a turn has only the fetches that it is owed."""
-
-VISITING = assemble("0 CALLDATALOAD DUP1 SLOAD 1 ADD DUP1 SWAP2 SSTORE 0 MSTORE 32 0 RETURN")
-"""Counts the visits of the slot that it is given, and returns their number."""
-
-
-def walking(links: int, start: str = "0", slots: int = 2**256) -> bytes:
-    """Visits slots of the table. Each follows from the last one and its count. Stores where it has ended.
-
-    With large slots, which look like those of a mapping, no stand-in is right.
-    """
-    visit = f"32 32 32 0 0 {word_of(TABLE)} GAS CALL POP 64 0 SHA3 {slots - 1} AND 0 MSTORE "
-    return assemble(f"{start} 0 MSTORE " + visit * links + "0 MLOAD ORIGIN SSTORE")
 
 
 def end_of_walk(counts: dict[int, int], links: int, slots: int = 2**256) -> int:
@@ -58,10 +43,6 @@ def end_of_walk(counts: dict[int, int], links: int, slots: int = 2**256) -> int:
         hashed = keccak(slot.to_bytes(32, "big") + counts[slot].to_bytes(32, "big"))
         slot = int.from_bytes(hashed, "big") % slots
     return slot
-
-
-def in_turn(shards: Neighbours, transaction):
-    return replace(shards.candidate(transaction), misses=MISSES_MAX)
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -231,9 +212,7 @@ def test_nothing_is_lent_or_executed_while_a_turn_waits_for_a_copy(ticket):
 def test_a_shard_fetches_only_for_the_ticket_that_has_locked_it_whole():
     shard = deciding.Shard()
     shard.hold(deciding.OLDER, deciding.LOCAL, prepared=True)
-    shard.step(
-        (deciding.OTHER_SHARD, lanes.Fetch(deciding.OLDER, 1, 1, deciding.read(deciding.LOCAL)))
-    )
+    shard.step((deciding.OTHER_SHARD, lanes.Fetch(deciding.OLDER, 1, 1, read(deciding.LOCAL))))
     assert shard.sent(lanes.Fetched) == []
 
 

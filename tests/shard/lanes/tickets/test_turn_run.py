@@ -11,9 +11,8 @@ from quarkparsec.shard.lanes.tickets.turn_run import FETCHES, KEPT_KEYS_MAX, TOO
 from quarkparsec.types import Recipient
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
-from tests.shard.lanes.tickets.test_lane_borrowing import said
-from tests.shard.lanes.tickets.test_lane_progress import statuses
-from tests.shard.lanes.tickets.test_turn import (
+from tests.shard.lanes.tickets.scenes import said, statuses
+from tests.shard.lanes.tickets.walks import (
     ALICE,
     SLOW,
     TABLE,

@@ -1,0 +1,15 @@
+"""The genesis file of the development network, and a launcher's ordinary options."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from cluster.genesis_file import read_genesis
+from cluster.local.layout import Options
+from quarkparsec.chain.genesis import parse_genesis
+
+DEVNET = Path(__file__).parents[2] / "genesis" / "devnet.json"
+ORDINARY = Options(DEVNET, None, 2, 8545, 8546, None)
+
+
+GENESIS = parse_genesis(read_genesis(DEVNET))

@@ -1,0 +1,1 @@
+"""Tests of whole systems: real processes, started and used as operators and clients do."""

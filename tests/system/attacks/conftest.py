@@ -1,0 +1,32 @@
+"""One cluster for all attacks, and a check after each one that it did no harm."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
+from tests.system.attacks.target import Target
+from tests.system.processes.running_cluster import RunningCluster
+
+
+@pytest.fixture(scope="package")
+def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Target]:
+    """A new cluster that has already executed a payment. It treats its clients as a public chain does."""
+    flags = ("--client-budget", str(RPC_BUDGET_PER_SECOND), "--rpc.allow-unprotected-txs=false")
+    with RunningCluster(tmp_path_factory.mktemp("attacked") / "data", *flags) as cluster:
+        target = Target(cluster)
+        target.transfer()
+        yield target
+
+
+@pytest.fixture
+def target(running: Target) -> Iterator[Target]:
+    """The cluster. After the test, the same processes must be running, without errors in their logs."""
+    before = running.pids()
+    running.new_faults()
+    yield running
+    assert running.pids() == before
+    assert running.new_faults() == []
+    running.transfer()

@@ -1,0 +1,119 @@
+"""Clients that never finish are disconnected at a deadline. Meanwhile, others are served as usual."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import signal
+import socket
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from cluster.limits import HTTP_BODY_TIMEOUT_MS, HTTP_CONNECTIONS_MAX
+from tests.patience import PATIENCE_S
+from tests.system.attacks.bodies import VALID
+from tests.system.attacks.http_client import connections, holding, read_all
+from tests.system.attacks.target import Target
+
+pytestmark = pytest.mark.processes
+
+HEAD = b"POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
+DRIP_S = 0.5
+
+
+def is_alive(connection: socket.socket) -> bool:
+    """Whether another byte can be sent."""
+    try:
+        connection.sendall(b" ")
+    except OSError:
+        return False
+    return True
+
+
+def ask(connection: socket.socket) -> None:
+    """Send a request, which must be answered."""
+    connection.sendall(HEAD + b"Content-Length: %d\r\n\r\n" % len(VALID) + VALID)
+    assert b"0x5143" in read_all(connection, b"0x5143")
+
+
+def peak_bytes(pid: int) -> int:
+    """The most resident memory that a process has had."""
+    status = Path(f"/proc/{pid}/status").read_text()
+    return int(status.partition("VmHWM:")[2].split()[0]) * 1024
+
+
+@contextlib.contextmanager
+def paused(pid: int) -> Iterator[None]:
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def test_clients_that_send_too_slowly_are_disconnected_and_others_are_served(
+    target: Target,
+) -> None:
+    deadline = time.monotonic() + HTTP_BODY_TIMEOUT_MS / 1000 + PATIENCE_S
+    served_beside = []
+    with connections(target.port, 40) as dripping:
+        for connection in dripping:
+            connection.sendall(HEAD + b"Content-Length: 1000000\r\n\r\n{")
+        left = dripping
+        while left:
+            assert time.monotonic() < deadline, "a slow client is still connected"
+            assert target.request("eth_chainId")["result"] == "0x5143"
+            time.sleep(DRIP_S)
+            left = [connection for connection in left if is_alive(connection)]
+            served_beside.append(len(left))
+    assert served_beside[1:2] == [len(dripping)], "an honest client waited for slow ones"
+
+
+def test_a_client_that_never_reads_its_answers_uses_little_memory(target: Target) -> None:
+    before = target.resident_bytes()["master-0"]
+    request = HEAD + b"Content-Length: %d\r\n\r\n" % len(VALID) + VALID
+    with connections(target.port, 20) as deaf:
+        for connection in deaf:
+            connection.setblocking(False)
+            with contextlib.suppress(BlockingIOError, ConnectionError):
+                while True:
+                    connection.send(request * 100)
+        time.sleep(1)
+        assert target.request("eth_chainId")["result"] == "0x5143"
+        assert target.resident_bytes()["master-0"] - before < 32 * 2**20
+
+
+def test_large_bodies_that_never_end_use_little_memory(target: Target) -> None:
+    master = target.pids()["master-0"]
+    Path(f"/proc/{master}/clear_refs").write_text("5")  # forgets the peak of earlier attacks
+    before = peak_bytes(master)
+    request = HEAD + b"Content-Length: 1000001\r\n\r\n" + b" " * 1_000_000
+    with connections(target.port, 300, "127.0.0.2") as dripping:
+        ask(dripping.pop())  # so all have been accepted
+        with paused(master):  # the worst case: it finds all bodies at once
+            for connection in dripping:
+                connection.setblocking(False)
+                connection.send(request)
+        for _ in range(40):  # each takes a turn of the event loop, which reads from all the others
+            assert target.request("eth_chainId")["result"] == "0x5143"
+    assert peak_bytes(master) - before < 160 * 2**20
+
+
+def test_a_client_that_holds_every_connection_locks_out_no_other(target: Target) -> None:
+    for source in ("127.0.0.1", "127.0.0.2"):
+        with holding(target.port, HTTP_CONNECTIONS_MAX + 100, source), target.payers() as payers:
+            assert target.request("eth_chainId")["result"] == "0x5143"
+        payers.check()
+
+
+def test_idle_connections_give_way_to_new_ones_and_active_ones_stay(target: Target) -> None:
+    with connections(target.port, 1) as (wallet,):
+        ask(wallet)  # until its first request, a connection has only a few seconds
+        for _ in range(3):
+            with connections(target.port, HTTP_CONNECTIONS_MAX, "127.0.0.2") as idle:
+                ask(idle[-1])  # so all have been accepted
+                assert idle[0].recv(1) == b""
+                ask(wallet)

@@ -1,0 +1,92 @@
+"""The disk of a running cluster fills up. The cluster refuses new work, loses nothing, and resumes by itself."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from eth_account.signers.local import LocalAccount
+
+from cluster.disk.free_space import DISK_RESERVE_BYTES
+from cluster.local.troubles import troubles_of
+from tests.system.faults.damage import fill
+from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.payers import ETHER, pay, sign
+from tests.system.processes.running_cluster import RunningCluster
+from tests.system.processes.wallet import SHARDS, rich, somebody
+
+PATIENCE_S = 60.0
+HEARTBEATS_S = 5.0
+"""The development chain makes two blocks in this time."""
+
+
+@pytest.fixture
+def disk(tmp_path: Path) -> Iterator[Path]:
+    """A small separate disk."""
+    size = DISK_RESERVE_BYTES + 256 * 2**20
+    mount = ["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(tmp_path)]
+    if os.geteuid() != 0 or subprocess.run(mount, check=False, capture_output=True).returncode:
+        pytest.skip("only root can mount a small disk")
+    yield tmp_path
+    subprocess.run(["umount", "--lazy", str(tmp_path)], check=True)
+
+
+def payer(shard: int) -> LocalAccount:
+    return somebody("payer on a full disk", shard)
+
+
+def wait_until(holds: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE_S
+    while not holds():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
+def trouble(cluster: RunningCluster) -> str:
+    """The reason why the chain or one of its shards has stopped, or ""."""
+    return "; ".join(troubles_of(cluster.rpc("qp_getCluster")).values())
+
+
+def test_a_full_disk_only_stops_new_work(disk: Path) -> None:
+    with RunningCluster(disk / "data") as cluster:
+        rpc = JsonRpc(cluster.url)
+        for shard in range(SHARDS):
+            pay(rpc, rich(), payer(shard).address, ETHER)
+        processes = [cluster.pid(name) for name in cluster.names()]
+        filler = fill(disk, DISK_RESERVE_BYTES // 2)
+        # The master stops the blocks, and a slave may notice before it does.
+        wait_until(lambda: "nearly full" in (cluster.rpc("qp_getCluster")["trouble"] or ""))
+        with pytest.raises(Refused, match="nearly full"):
+            rpc.request("eth_sendRawTransaction", sign(payer(0), payer(0).address, 1, 0))
+        head = int(rpc.request("eth_blockNumber"), 16)
+        time.sleep(HEARTBEATS_S)
+        assert int(rpc.request("eth_blockNumber"), 16) <= head + 1, "only an open epoch may end"
+        assert int(rpc.request("eth_getBalance", payer(0).address, "latest"), 16) == ETHER
+        filler.unlink()
+        wait_until(lambda: not trouble(cluster))
+        for shard in range(SHARDS):
+            pay(rpc, payer(shard), payer(shard).address, 1)
+        assert [cluster.pid(name) for name in cluster.names()] == processes
+
+
+def test_processes_that_start_on_a_full_disk_begin_to_work_once_there_is_room(disk: Path) -> None:
+    with RunningCluster(disk / "data") as cluster:
+        rpc = JsonRpc(cluster.url)
+        for shard in range(SHARDS):
+            pay(rpc, rich(), payer(shard).address, ETHER)
+        filler = fill(disk, 0)
+        for name in cluster.names():
+            cluster.kill(name)
+        time.sleep(HEARTBEATS_S)
+        processes = [cluster.pid(name) for name in cluster.names()]
+        filler.unlink()
+        cluster.wait_until_ready()
+        wait_until(lambda: not trouble(cluster))
+        for shard in range(SHARDS):
+            assert int(rpc.request("eth_getBalance", payer(shard).address, "latest"), 16) == ETHER
+            pay(rpc, payer(shard), payer(shard).address, 1)
+        assert [cluster.pid(name) for name in cluster.names()] == processes

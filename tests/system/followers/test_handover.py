@@ -1,0 +1,189 @@
+"""The chain changes hands: on purpose, after a loss, and after a restore."""
+
+import pytest
+import requests
+from eth_account import Account
+
+from cluster.following.keys import add_key
+from tests.patience import PATIENCE_S, wait_for
+from tests.system.followers.clusters import (
+    BOB,
+    catch_up,
+    check_kept,
+    cluster_in,
+    devnet_with,
+    fails,
+    follower_of,
+    head_of,
+    network_of,
+    pay_at,
+    paying,
+    rich,
+    run_script,
+    sign,
+    succeeds,
+    wait_for_more,
+)
+from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.operator import Operator
+
+pytestmark = pytest.mark.processes
+
+
+def until_ready(follower):
+    wait_for(
+        lambda: not any(network_of(follower)[each] for each in ("trouble", "syncing")),
+        "it isn't ready",
+    )
+
+
+def test_the_chain_is_handed_over_and_back_under_load(tmp_path):
+    with (
+        cluster_in(tmp_path, "first", *devnet_with(tmp_path)) as first,
+        follower_of(first, tmp_path) as second,
+    ):
+        with paying(first, second) as receipts:
+            for old, new in ((first, second), (second, first)):
+                until_ready(new)
+                succeeds(old, "handover", new.url)
+                assert [network_of(each)["role"] for each in (old, new)] == [
+                    "follower",
+                    "producer",
+                ]
+                wait_for_more(receipts)
+        catch_up(second, first)
+        check_kept(receipts, first, second)
+
+
+def test_a_waiting_transaction_that_no_gateway_remembers_goes_to_the_new_producer(tmp_path):
+    with cluster_in(tmp_path, "first", *devnet_with(tmp_path)) as first:
+        waiting = first.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 1))
+        first.stop()
+        first.start()
+        with follower_of(first, tmp_path) as second:
+            until_ready(second)
+            succeeds(first, "handover", second.url)
+            second.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
+            wait_for(lambda: second.rpc("eth_getTransactionReceipt", waiting), "it is left behind")
+
+
+def test_the_owner_appoints_a_follower_once_the_producer_is_lost(tmp_path):
+    owner, stranger = Account.create(), Account.create()
+    for name, account in (("owner", owner), ("stranger", stranger)):
+        (tmp_path / name).write_text(account.key.to_0x_hex() + "\r\n")
+    with (
+        cluster_in(tmp_path, "lost", *devnet_with(tmp_path, owner=owner.address)) as lost,
+        follower_of(lost, tmp_path, name="heir") as heir,
+        follower_of(lost, tmp_path, "--follow", heir.url) as other,
+    ):
+        pay_at(lost, 2)
+        catch_up(heir, lost)
+        lost.kill_everything()
+        code, said = Operator(heir).run_script(
+            "handover", "--owner-key", str(tmp_path / "stranger")
+        )
+        assert (code != 0, "not the signature of the owner" in " ".join(said.split())) == (
+            True,
+            True,
+        ), said
+        succeeds(heir, "handover", "--owner-key", str(tmp_path / "owner"))
+        pay_at(other)
+        catch_up(other, heir)
+        assert network_of(other)["producer"] == network_of(heir)["candidate"]
+
+
+def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_rewind(tmp_path):
+    owner = Account.create()
+    (tmp_path / "owner").write_text(owner.key.to_0x_hex())
+    appoint = "handover", "--owner-key", str(tmp_path / "owner")
+    signer = add_key(tmp_path / "chain.producer.key")
+    chain = devnet_with(tmp_path, owner=owner.address, producer=f"0x{signer.hex()}")
+    with (
+        cluster_in(tmp_path, "old", *chain) as old,
+        follower_of(old, tmp_path, name="heir") as heir,
+        follower_of(old, tmp_path, "--follow", heir.url, name="ahead") as ahead,
+    ):
+        succeeds(old, "change_rules", "--gas-limit", "20000000", "--at-block", "500", "--yes")
+        common = catch_up(heir, old)
+        heir.stop()
+        pay_at(old, 2)
+        last = catch_up(ahead, old)
+        (lost,) = old.rpc("eth_getBlockByNumber", hex(last), False)["transactions"]
+        old.stop()
+        assert "would sign two histories" in fails(old, "rewind", str(common))
+        heir.start()
+        assert f"has blocks {common + 1} to {last}" in fails(heir, *appoint)
+        assert "withdrawn: for block 500" in succeeds(heir, *appoint, "--force")
+        wait_for(lambda: head_of(heir) > common, "no block records the appointment")
+        assert heir.rpc("qp_getRules")["upcoming"] == []
+
+        old.start()
+        for each in (ahead, old):
+            wait_for(lambda each=each: network_of(each)["lostFrom"], "it isn't told")
+            assert network_of(each)["tenure"] == network_of(heir)["tenure"]
+            assert requests.get(f"{each.url}/health", timeout=PATIENCE_S).status_code == 503
+            with pytest.raises(Refused, match=f"blocks from {common + 1} on are lost"):
+                JsonRpc(each.url).request("eth_getTransactionReceipt", lost)
+        assert "gone on without this cluster" in fails(old, "handover", "--resume")
+        verify = "--genesis", chain[1], "--account", BOB, "--url"
+        assert run_script("verify", *verify, old.url, "--url", heir.url)[0] == 0
+
+        assert "in use" in fails(ahead, "rewind")
+        ahead.stop()
+        old.stop()
+        assert "keeps lost blocks" in succeeds(ahead, "rewind", str(last - 1), "--dry-run")
+        said = [succeeds(each, "rewind") for each in (ahead, old)]
+        assert [(lost in each, "it would produce as" in each) for each in said] == [
+            (True, False),
+            (True, True),
+        ]
+        ahead.start()
+        for raw in (old.data_dir / "rewound-1.txt").read_text().split():
+            heir.rpc("eth_sendRawTransaction", raw)
+        wait_for(lambda: heir.rpc("eth_getTransactionReceipt", lost), "it isn't executed again")
+        with cluster_in(tmp_path, "old", "--follow", heir.url) as old:
+            for each in (ahead, old):
+                catch_up(each, heir)
+                assert network_of(each)["lostFrom"] is None
+            succeeds(old, "audit", "--all")
+
+
+def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to(tmp_path):
+    backup, signer = tmp_path / "backup", add_key(tmp_path / "chain.producer.key")
+    with (
+        cluster_in(
+            tmp_path, "producer", *devnet_with(tmp_path, producer=f"0x{signer.hex()}")
+        ) as producer,
+        follower_of(producer, tmp_path) as follower,
+    ):
+        pay_at(producer)
+        succeeds(producer, "backup", str(backup))
+        pay_at(producer, 2)
+        head = catch_up(follower, producer)
+        producer.stop()
+        restored = cluster_in(tmp_path, "restored")
+        succeeds(
+            restored, "restore", str(backup), "--slaves", "1", "--rpc-port", str(restored.port)
+        )
+        assert not (restored.data_dir / "producer.key").exists()
+        (restored.data_dir / "producer.key").write_bytes(
+            (producer.data_dir / "producer.key").read_bytes()
+        )
+        with restored:
+            wait_for(
+                lambda: "restored from a backup" in (network_of(restored)["trouble"] or ""),
+                "no warning",
+            )
+            assert restored.rpc("qp_getSignedBlocks", head_of(restored) + 1, 1)["batch"] == ""
+        with cluster_in(tmp_path, "restored", "--follow", follower.url) as restored:
+            assert catch_up(restored, follower) >= head
+            wait_for(
+                lambda: Operator(restored).run_script("handover", "--resume")[0] == 0,
+                "it doesn't resume",
+            )
+            pay_at(restored)
+            assert restored.rpc("qp_getSignedBlocks", head + 1, 1)["batch"]
+        with restored:
+            assert network_of(restored)["role"] == "producer"
+        with cluster_in(tmp_path, "restored", "--follow", producer.url) as restored:
+            assert network_of(restored)["role"] == "follower"

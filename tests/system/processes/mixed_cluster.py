@@ -1,0 +1,80 @@
+"""A cluster whose processes each run the code of some folder."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Container
+from pathlib import Path
+from typing import Any, Final
+
+import requests
+from web3 import HTTPProvider, Web3
+
+from cluster.config import load_config
+from cluster.disk.binding import plyvel
+from cluster.lifeline import tied_environment
+from cluster.local.launcher import processes
+from cluster.local.layout import DataDirectory
+from quarkparsec.versions import FORMAT_ROW
+from tests.patience import PATIENCE_S, wait_for
+from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.running_cluster import ROOT
+
+
+class MixedCluster:
+    """The processes of a data directory, without a launcher."""
+
+    def __init__(self, path: Path) -> None:
+        self.directory: Final = DataDirectory(path)
+        config = load_config(self.directory.config)
+        self.urls: Final = [one.url for one in config.gateways]
+        self.arguments: Final = {child.name: child.arguments for child in processes(config)}
+        self.running: Final[dict[str, subprocess.Popen[bytes]]] = {}
+
+    def start(self, name: str, code: Path = ROOT) -> None:
+        command = [sys.executable, "-m", "cluster", *self.arguments[name]]
+        command += ["--config", str(self.directory.config)]
+        with (self.directory.logs / f"{name}.log").open("ab") as log:
+            self.running[name] = subprocess.Popen(
+                command, cwd=code, env=tied_environment(), stdout=log, stderr=log
+            )
+
+    def stop(self, name: str, statuses: Container[int] = (0,)) -> None:
+        process = self.running.pop(name)
+        process.terminate()
+        status = process.wait(PATIENCE_S)
+        assert status in statuses, f"{name} has ended with status {status}"
+
+    def close(self) -> None:
+        for process in self.running.values():
+            process.kill()
+        while self.running:
+            self.running.popitem()[1].wait()
+
+    def web3(self) -> Web3:
+        return Web3(HTTPProvider(self.urls[0]))
+
+    def view(self) -> Any:
+        try:
+            return JsonRpc(self.urls[0]).request("qp_getCluster")
+        except (requests.RequestException, Refused):
+            return {"processes": [], "shards": []}
+
+    def is_running(self, releases: dict[str, str]) -> bool:
+        """Whether the processes say that they run these releases, and all replicas work."""
+        view = self.view()
+        said = {one["name"]: one["release"] for one in view["processes"] if one["release"]}
+        states = {one["state"] for shard in view["shards"] for one in shard["replicas"]}
+        return said == releases and states == {"leading", "following"}
+
+    def until_running(self, releases: dict[str, str]) -> None:
+        wait_for(lambda: self.is_running(releases), f"the cluster doesn't run {releases}", 0.2)
+
+
+def rows(database: Path, mark: bytes | None = None) -> dict[bytes, bytes]:
+    """All rows, after the database has got a mark."""
+    with plyvel.DB(str(database), create_if_missing=True) as opened:
+        if mark is not None:
+            opened.put(FORMAT_ROW, mark)
+        return dict(opened.iterator())
