@@ -16,6 +16,8 @@ from tests.settings import IS_QUICK, PART, setting
 # A shell's background job ignores Ctrl-C, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 os.environ["QUARKPARSEC_CORES"] = "2"  # new clusters have the same processes on every machine
+# The tests start hundreds of processes. Without bytecode, each would compile the whole project again.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 if find_spec("sha3"):  # py-evm and trie would hash with pycryptodome, which is seven times slower
     os.environ.setdefault("ETH_HASH_BACKEND", "pysha3")
 start_engine()
@@ -41,26 +43,29 @@ def pytest_collection():
         gc.enable()
 
 
-def pytest_ignore_collect(collection_path, config):
-    path = str(collection_path.relative_to(config.rootpath))
-    if IS_QUICK and not tiers.has_quick_tests(path):
+def pytest_ignore_collect(collection_path):
+    if not collection_path.match("test_*.py"):
+        return None
+    if IS_QUICK and not tiers.has_quick_tests(collection_path):
         return True
-    if PART and path.endswith(".py") and tiers.part_of(path) != PART:
+    if PART and tiers.part_of(collection_path) != PART:
         return True
     return None
 
 
+def pytest_itemcollected(item):
+    """Give a test its folders' markers, and `quick` if it is in that tier, so that `-m` can select by them."""
+    for name in tiers.markers_of_folder(item.path.parent):
+        item.add_marker(name)
+    if tiers.is_quick({marker.name for marker in item.iter_markers()}):
+        item.add_marker("quick")
+
+
 def pytest_collection_modifyitems(items):
     if PART:  # a file on the command line is collected in any case
-        items[:] = [item for item in items if tiers.part_of(item.nodeid.split("::")[0]) == PART]
+        items[:] = [item for item in items if tiers.part_of(item.path) == PART]
     if IS_QUICK:
-        items[:] = [
-            item
-            for item in items
-            if tiers.is_quick(
-                item.nodeid, starts_processes=bool(item.get_closest_marker("processes"))
-            )
-        ]
+        items[:] = [item for item in items if item.get_closest_marker("quick")]
 
 
 @pytest.hookimpl(wrapper=True)

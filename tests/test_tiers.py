@@ -1,4 +1,4 @@
-"""The quick tier names tests that exist, and a skip can be made a failure."""
+"""Markers choose the tier and the part of a test, and a skip can be made a failure."""
 
 import os
 import re
@@ -8,15 +8,9 @@ import sys
 import pytest
 
 from tests.settings import amount, setting
-from tests.system.processes.running_cluster import ROOT
-from tests.tiers import CHOSEN, COMPUTING, PROMISES, SLOW, has_quick_tests, is_quick, part_of
+from tests.tiers import ROOT, has_quick_tests, is_quick, markers_of_file, part_of
 
-
-@pytest.mark.parametrize("place", sorted({*SLOW, *CHOSEN, *COMPUTING}))
-def test_what_the_tier_names_exists(place):
-    path, _, name = place.partition("::")
-    assert (ROOT / path).exists()
-    assert not name or f"def {name.split('[')[0]}" in (ROOT / path).read_text()
+FILES = sorted((ROOT / "tests").rglob("test_*.py"))
 
 
 def test_the_tier_touches_every_promise_of_the_readme():
@@ -24,31 +18,50 @@ def test_the_tier_touches_every_promise_of_the_readme():
         r"^\d\. \*\*(.+?)[.,:]\*\*", (ROOT / "README.md").read_text(), re.MULTILINE
     )
     assert len(promised) == 7
-    assert {each.lower() for each in promised} <= {each.lower() for each in PROMISES}
+    marked = re.compile(r'mark\.quick\(promise="(.+?)"\)')
+    touched = {each.lower() for path in FILES for each in marked.findall(path.read_text())}
+    assert {each.lower() for each in promised} <= touched
 
 
-def test_a_slow_test_is_quick_only_if_it_is_chosen():
-    assert is_quick("tests/trie/test_trie.py::test_a", starts_processes=False)
-    assert not is_quick("tests/trie/test_trie.py::test_a", starts_processes=True)
-    assert is_quick("tests/system/faults/test_kill.py::test_a", starts_processes=True)
-    assert not is_quick("tests/system/faults/test_kill_split.py::test_a", starts_processes=False)
-    assert has_quick_tests("tests/system/faults")
-    assert not has_quick_tests("tests/system/hosts")
+def test_a_slow_test_is_quick_only_if_it_is_marked_so():
+    assert is_quick({"computing"})
+    assert not is_quick({"processes"})
+    assert not is_quick({"slow"})
+    assert is_quick({"slow", "processes", "quick"})
+    assert has_quick_tests(ROOT / "tests/system/faults/test_kill.py")
+    assert has_quick_tests(ROOT / "tests/system/processes/test_reshard.py")
+    assert not has_quick_tests(ROOT / "tests/system/faults/test_kill_split.py")
 
 
-def test_a_file_is_in_the_computing_part_only_if_it_lies_in_such_a_place():
-    assert part_of("tests/trie/test_trie.py") == "computing"
-    assert part_of("tests/conformance/test_state_tests.py") == "computing"
-    assert part_of("tests/conformance/test_specification.py") == "waiting"
-    assert part_of("tests/tries/test_trie.py") == "waiting"
+def test_a_file_is_in_the_computing_part_by_its_own_marker_or_by_a_folder():
+    assert part_of(ROOT / "tests/shard/txpool/test_pool.py") == "computing"
+    assert part_of(ROOT / "tests/conformance/test_state_tests.py") == "computing"
+    assert part_of(ROOT / "tests/conformance/test_specification.py") == "waiting"
+
+
+def test_only_the_markers_of_a_whole_file_are_read(tmp_path):
+    path = tmp_path / "test_one.py"
+    path.write_text(
+        "pytestmark = [\n    pytest.mark.processes,\n    pytest.mark.computing,\n]\n"
+        "@pytest.mark.slow\ndef test_one(): pass\n"
+    )
+    assert markers_of_file(path) == {"processes", "computing"}
+
+
+def test_pytest_sees_the_markers_that_choose_the_tier_and_the_part(request):
+    for item in request.session.items:
+        markers = {marker.name for marker in item.iter_markers()}
+        assert markers_of_file(item.path) <= markers, item.nodeid
+        assert ("quick" in markers) == is_quick(markers), item.nodeid
+        assert "quick" not in markers or has_quick_tests(item.path), item.nodeid
+        assert ("computing" in markers) == (part_of(item.path) == "computing"), item.nodeid
 
 
 def test_no_test_of_the_computing_part_starts_a_cluster_or_waits_for_a_clock():
-    paths = [path.relative_to(ROOT) for path in (ROOT / "tests").rglob("test_*.py")]
-    computing = [path for path in paths if part_of(str(path)) == "computing"]
+    computing = [path for path in FILES if part_of(path) == "computing"]
     waiting = re.compile(r"mark\.processes|tests\.patience|^(import|from) time\b", re.MULTILINE)
     assert computing
-    assert [path for path in computing if waiting.search((ROOT / path).read_text())] == []
+    assert [path for path in computing if waiting.search(path.read_text())] == []
 
 
 def test_the_old_name_of_a_variable_counts_unless_the_new_one_is_set(monkeypatch):

@@ -1,135 +1,51 @@
-"""The quick tier: what `scripts/test` runs without `--all`.
+"""Which tests are in the quick tier, and in which part of a tier they run. Markers decide (setup.cfg).
 
-It has every test that neither starts processes nor lies in a `SLOW` place, and besides those a few for each promise
-of the README. Properties and seeds get fewer examples in it (tests/settings.py).
+A file gives its tests markers with `pytestmark`, and a folder with `MARKERS` in its `__init__.py`. Those are plain
+names, because programs without pytest import tools from these folders.
 
-Each tier has two parts, which `scripts/test` runs side by side: the tests in a `COMPUTING` place, and the others.
+The quick tier has every test that is neither `slow` nor starts `processes`, and those that are marked `quick`.
+Properties and seeds get fewer examples in it (tests/settings.py).
+
+Each tier has two parts, which `scripts/test` runs side by side: the `computing` files, and the others.
 """
 
-SLOW = (
-    "tests/system/attacks",
-    "tests/audit/test_auditor.py",
-    "tests/audit/test_importing.py",
-    "tests/audit/test_restoring.py",
-    "tests/system/clients",
-    "tests/cluster/bus/test_connection_cuts.py",
-    "tests/cluster/commands/backups",
-    "tests/cluster/commands/test_entry.py",
-    "tests/cluster/disk/test_checkpoint.py",
-    "tests/cluster/disk/test_cursor.py",
-    "tests/cluster/gateway/test_remote_calls.py",
-    "tests/cluster/gateway/tracing/test_remote_traces.py",
-    "tests/cluster/local/test_lost_member.py",
-    "tests/cluster/master/test_etcd.py",
-    "tests/cluster/master/test_etcd_log.py",
-    "tests/cluster/master/test_leadership.py",
-    "tests/cluster/master/test_standby.py",
-    "tests/cluster/migration",
-    "tests/cluster/slave/test_calls.py",
-    "tests/cluster/slave/test_sandbox.py",
-    "tests/cluster/test_lifeline.py",
-    "tests/conformance",
-    "tests/system/faults",
-    "tests/system/followers",
-    "tests/system/hosts",
-    "tests/system/platforms",
-    "tests/system/processes",
-    "tests/releases",
-    "tests/replication/test_leader_group.py",
-    "tests/reshard",
-    "tests/runners/lua/test_machine_determinism.py",
-    "tests/scripts",
-    "tests/shard/lanes/tickets/test_lane_shuffled.py",
-    "tests/simulation",
-    "tests/sync/test_consistent_cut.py",
-)
+import re
+from functools import cache
+from importlib import import_module
+from pathlib import Path
 
-PROMISES = {
-    "a receipt is final": (
-        "tests/system/faults/test_kill.py",
-        "tests/simulation/test_simulation.py::test_the_promises_hold_despite_crashes_and_lost_messages",
-    ),
-    "all shards commit a block, or none does": (
-        "tests/system/processes/test_between_shards.py",
-        "tests/simulation/test_invariants.py",
-    ),
-    "Ethereum's rules hold": (
-        "tests/conformance/test_random_programs.py",
-        "tests/system/processes/test_wallets.py",
-    ),
-    "shards double while the cluster runs": (
-        "tests/system/processes/test_reshard.py::test_waiting_transactions_move_to_their_half_of_the_shard",
-        "tests/reshard/test_equivalence.py",
-    ),
-    "a client can't stop the node": ("tests/system/attacks/test_bodies.py",),
-    "no single machine can stop it": (
-        "tests/system/processes/test_masters.py::test_receipts_stay_when_the_leading_master_is_killed",
-        "tests/simulation/test_replicas.py::test_the_promises_hold",
-    ),
-    "anybody can check it": (
-        "tests/simulation/test_clusters.py::test_followers_show_the_producers_blocks",
-        "tests/simulation/lockstep/test_forger.py::test_a_sample",
-        "tests/simulation/lockstep/test_injection.py::test_a_sample",
-    ),
-    "data of releases opens": (
-        "tests/releases/test_reopen.py::test_a_chain_of_a_release_goes_on[b273210]",
-    ),
-}
+ROOT = Path(__file__).parent.parent
+PARTS = ("computing", "waiting")
 
-THE_MANUAL = ("tests/scripts/benchmarks/test_report.py", "tests/scripts/test_references.py")
+_PYTESTMARK = re.compile(r"^pytestmark = .*(?:\n[ \])].*)*", re.MULTILINE)
 
-CHOSEN = (*(test for tests in PROMISES.values() for test in tests), *THE_MANUAL)
-"""Beginnings of test ids."""
 
-COMPUTING = (
-    "tests/audit",
-    "tests/broker",
-    "tests/chain",
-    "tests/codec",
-    "tests/conformance/test_accessed_keys.py",
-    "tests/conformance/test_random_programs.py",
-    "tests/conformance/test_rlp_tests.py",
-    "tests/conformance/test_state_tests.py",
-    "tests/conformance/test_transaction_tests.py",
-    "tests/conformance/test_trie_tests.py",
-    "tests/crypto",
-    "tests/gateway",
-    "tests/index",
-    "tests/moving",
-    "tests/ordering",
-    "tests/replication",
-    "tests/reshard",
-    "tests/root",
-    "tests/runners",
-    "tests/serializability",
-    "tests/shard",
-    "tests/simulation",
-    "tests/sync",
-    "tests/tidy",
-    "tests/trie",
-    "tests/wire",
-)
-"""Places whose tests never wait for a real clock, so they may stand still for minutes while others need the cores."""
+@cache
+def markers_of_folder(folder):
+    """The names of the markers that a folder, and those around it, give to their tests."""
+    if not folder.is_relative_to(ROOT / "tests"):
+        return frozenset()
+    package = import_module(".".join(folder.relative_to(ROOT).parts))
+    return markers_of_folder(folder.parent).union(getattr(package, "MARKERS", ()))
+
+
+@cache
+def markers_of_file(path):
+    """The names of the markers that all tests of a file have. It is only read, because imports take long."""
+    own = "".join(_PYTESTMARK.findall(path.read_text()))
+    return markers_of_folder(path.parent).union(re.findall(r"\bmark\.(\w+)", own))
+
+
+def is_quick(markers):
+    """Whether a test with the markers of these names belongs to the quick tier."""
+    return "quick" in markers or not {"slow", "processes"} & markers
 
 
 def has_quick_tests(path):
-    """Whether a file or folder, from the root, is worth collecting."""
-    return not _is_slow(path) or any(test.startswith(path) for test in CHOSEN)
-
-
-def is_quick(test_id, *, starts_processes):
-    """Whether a test belongs to the quick tier."""
-    return test_id.startswith(CHOSEN) or not (starts_processes or _is_slow(test_id.split("::")[0]))
+    """Whether a file is worth collecting for the quick tier."""
+    return is_quick(markers_of_file(path)) or "mark.quick" in path.read_text()
 
 
 def part_of(path):
-    """The part of a tier in which a test file runs: "computing" or "waiting"."""
-    return "computing" if _lies_in(path, COMPUTING) else "waiting"
-
-
-def _is_slow(path):
-    return _lies_in(path, SLOW)
-
-
-def _lies_in(path, places):
-    return f"{path}/".startswith(tuple(f"{place}/" for place in places))
+    """The part of a tier in which a file's tests run."""
+    return "computing" if "computing" in markers_of_file(path) else "waiting"

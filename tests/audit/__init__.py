@@ -1,1 +1,3 @@
 """Tests of quarkparsec/audit, with databases that were tampered with."""
+
+MARKERS = ("computing",)

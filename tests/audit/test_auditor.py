@@ -47,6 +47,8 @@ from tests.audit.books import (
 from tests.simulation.traffic import draw_traffic
 from tests.simulation.world import Machines, World
 
+pytestmark = pytest.mark.slow
+
 
 def test_correct_databases_pass_at_the_head() -> None:
     auditor = books().audit()

@@ -20,6 +20,8 @@ from tests.simulation.clusters.forger import Epoch, honest
 from tests.simulation.clusters.forgeries import FORGERIES
 from tests.simulation.scenery import SLAVES
 
+pytestmark = pytest.mark.slow
+
 
 @cache
 def books_before(number):

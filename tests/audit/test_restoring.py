@@ -12,6 +12,8 @@ from tests.audit import split_books
 from tests.audit.books import alter, books, put, rows
 from tests.audit.restored_books import BOOKS, restore
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("name", BOOKS)
 def test_a_shard_restored_from_genesis_passes_the_audit(name: str) -> None:

@@ -1,1 +1,3 @@
 """Tests of quarkparsec/broker."""
+
+MARKERS = ("computing",)

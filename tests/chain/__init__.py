@@ -1,1 +1,3 @@
 """Mirrors `quarkparsec/chain`."""
+
+MARKERS = ("computing",)

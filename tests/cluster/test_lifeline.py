@@ -12,6 +12,8 @@ import pytest
 
 from tests.cluster.alive import is_alive
 
+pytestmark = pytest.mark.slow
+
 CHILD = """
 import os, sys, time
 from cluster.lifeline import end_with_parent

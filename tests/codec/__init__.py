@@ -1,1 +1,3 @@
 """Mirrors `quarkparsec/codec`."""
+
+MARKERS = ("computing",)

@@ -1,1 +1,3 @@
 """Compares the node with other projects' tests and EVMs."""
+
+MARKERS = ("slow",)

@@ -17,6 +17,8 @@ from tests.conformance.random_worlds import TRANSACTIONS, anything, batches, see
 from tests.conformance.worlds import SENDER, Ours, PyEvm, Sending
 from tests.runners.scene import COINBASE
 
+pytestmark = pytest.mark.computing
+
 
 class Traced(PyEvm):
     """Unmodified py-evm that records which accounts and slots were cold."""

@@ -19,6 +19,8 @@ from tests.conformance.random_worlds import (
 )
 from tests.conformance.worlds import Ending, Ours, PyEvm, Revm, World
 
+pytestmark = [pytest.mark.computing, pytest.mark.quick(promise="Ethereum's rules hold")]
+
 
 def assert_alike(mine: Ending, theirs: Ending, seed: int) -> None:
     assert mine == theirs, f"seed {seed}"

@@ -12,7 +12,7 @@ from tests.checkouts import ETHEREUM_TESTS
 from tests.conformance.state_case import octets
 from tests.conformance.vectors import json_files
 
-pytestmark = ETHEREUM_TESTS.needed
+pytestmark = [ETHEREUM_TESTS.needed, pytest.mark.computing]
 
 CASES = [
     (f"{path}:{name}", test["in"], octets(test["out"]))

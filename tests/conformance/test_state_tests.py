@@ -19,7 +19,7 @@ from tests.conformance.state_case import Result, StateCase, run
 from tests.conformance.vectors import json_files
 from tests.runners.evm.engines import plain
 
-pytestmark = ETHEREUM_TESTS.needed
+pytestmark = [ETHEREUM_TESTS.needed, pytest.mark.computing]
 
 
 def all_cases() -> list[StateCase]:

@@ -19,7 +19,7 @@ from tests.checkouts import ETHEREUM_TESTS
 from tests.conformance.state_case import MAINNET, octets
 from tests.conformance.vectors import json_files
 
-pytestmark = ETHEREUM_TESTS.needed
+pytestmark = [ETHEREUM_TESTS.needed, pytest.mark.computing]
 
 FORKS = ("Cancun", "Shanghai", "London")
 

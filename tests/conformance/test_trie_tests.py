@@ -19,7 +19,7 @@ from quarkparsec.types import Hash32
 from tests.checkouts import ETHEREUM_TESTS
 from tests.conformance.vectors import json_files
 
-pytestmark = ETHEREUM_TESTS.needed
+pytestmark = [ETHEREUM_TESTS.needed, pytest.mark.computing]
 
 Change = tuple[bytes, bytes | None]
 

@@ -1,1 +1,3 @@
 """Mirrors `quarkparsec/crypto`."""
+
+MARKERS = ("computing",)

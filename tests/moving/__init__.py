@@ -1,1 +1,3 @@
 """Tests of quarkparsec/moving."""
+
+MARKERS = ("computing",)

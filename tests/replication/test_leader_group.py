@@ -6,6 +6,8 @@ import pytest
 
 from tests.replication.group import Group
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("first", range(0, 100, 25))
 def test_what_is_committed_is_on_a_majority_and_the_group_always_recovers(first: int) -> None:

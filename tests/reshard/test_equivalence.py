@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 from unittest.mock import patch
 
+import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -16,6 +17,8 @@ from tests.reshard.scenery import entries
 from tests.reshard.shards import Ending, Shards
 from tests.reshard.signing import Wish
 from tests.settings import amount
+
+pytestmark = pytest.mark.quick(promise="shards double while the cluster runs")
 
 ROUNDS = amount("RESHARD_ROUNDS", 60)
 

@@ -1,1 +1,3 @@
 """Tests of quarkparsec/root."""
+
+MARKERS = ("computing",)

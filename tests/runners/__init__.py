@@ -1,1 +1,3 @@
 """Tests of quarkparsec/runners."""
+
+MARKERS = ("computing",)

@@ -1,1 +1,3 @@
 """Tests of the scripts, mostly without starting processes."""
+
+MARKERS = ("slow",)

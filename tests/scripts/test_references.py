@@ -16,6 +16,8 @@ from references.python_names import public_names
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput
 
+pytestmark = pytest.mark.quick
+
 PYTHON_PAGE = (ROOT / "docs/reference/python.md").read_text()
 
 

@@ -6,3 +6,5 @@ The other modules check from the inside and need only the databases. `replicas` 
 record what each leg accessed; `conflicts` checks the order; `comparison` runs everything in that order on one
 `plain_chain`; `audit` combines them with the product's own checks between shards.
 """
+
+MARKERS = ("computing",)

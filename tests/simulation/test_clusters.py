@@ -41,11 +41,13 @@ ROUGH = Faults(loss=0.02, repetition=0.1, delay_ms_max=20, crash=0.002, power_cu
 
 
 @pytest.mark.parametrize("seed", range(1, SEEDS + 1))
+@pytest.mark.quick(promise="anybody can check it")
 def test_followers_show_the_producers_blocks_despite_crashes_splits_and_handovers(seed):
     assert NetworkWorld(seed).run().acknowledged > 0
 
 
 @pytest.mark.parametrize("seed", range(1, SEEDS // 2 + 1))
+@pytest.mark.quick(promise="anybody can check it")
 def test_followers_show_the_producers_blocks_with_a_token_whose_rows_are_on_all_shards(seed):
     assert (
         NetworkWorld(seed, traffic=token_traffic(Random(seed), draw_splits(seed)))

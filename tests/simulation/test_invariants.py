@@ -23,6 +23,8 @@ from tests.simulation.planted import HARSH, JUMBLED
 from tests.simulation.traffic import Splits
 from tests.simulation.world import simulate
 
+pytestmark = pytest.mark.quick(promise="all shards commit a block, or none does")
+
 SEEDS = range(40)
 KEY = bytes(20)
 

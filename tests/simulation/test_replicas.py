@@ -20,6 +20,7 @@ SEEDS_UNTIL_FOUND = 40
 
 
 @pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
+@pytest.mark.quick(promise="no single machine can stop it")
 def test_the_promises_hold_whatever_a_minority_does(first: int) -> None:
     for seed in range(first, min(first + SEEDS_PER_TEST, SEEDS)):
         try:

@@ -30,6 +30,7 @@ KNOWN_SEEDS = sorted(Path(__file__).with_name("seeds").glob("*.txt"))
 
 
 @pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
+@pytest.mark.quick(promise="a receipt is final")
 def test_the_promises_hold_despite_crashes_and_lost_messages(first: int) -> None:
     for seed in range(first, min(first + SEEDS_PER_TEST, SEEDS)):
         outcome = _simulate(seed)

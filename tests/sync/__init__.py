@@ -1,1 +1,3 @@
 """Tests of quarkparsec/sync."""
+
+MARKERS = ("computing",)

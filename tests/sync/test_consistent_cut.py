@@ -14,6 +14,8 @@ from quarkparsec.sync.consistent_cut import advance, detach
 from quarkparsec.types import Epoch, ShardId
 from tests.audit.books import Books, blocks_of, books, early_shards, put
 
+pytestmark = pytest.mark.slow
+
 
 def bring(made: Books, shard_id: ShardId, copy: MemoryStore) -> None:
     def after(epoch: Epoch) -> list[ShardBlock]:

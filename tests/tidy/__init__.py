@@ -1,1 +1,3 @@
 """Rules for this code that no linter checks."""
+
+MARKERS = ("computing",)

@@ -1,1 +1,3 @@
 """Mirrors quarkparsec/trie."""
+
+MARKERS = ("computing",)

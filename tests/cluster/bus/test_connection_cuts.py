@@ -11,6 +11,8 @@ from tests.cluster.bus.peers import GENESIS, MASTER, SECRET, SLAVE, Recorder
 from tests.patience import PATIENCE_S
 from tests.system.hosts.network import CLIENT, Network, address
 
+pytestmark = pytest.mark.slow
+
 PORT = 18_545
 
 

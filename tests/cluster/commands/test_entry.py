@@ -28,6 +28,8 @@ from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.running_cluster import RunningCluster
 from tests.wheel import build_wheel
 
+pytestmark = pytest.mark.slow
+
 PACKAGES: Final = ("cluster", "quarkparsec")
 EXAMPLES: Final = sorted((ROOT / "scripts" / "examples").glob("*.lua"))
 FOR_READERS: Final = re.compile(r"__pycache__|^cluster/deploy/")

@@ -23,6 +23,8 @@ from quarkparsec.state.stored import read_place
 from quarkparsec.state.tables import PLACE_KEY
 from quarkparsec.types import Epoch, ShardId
 
+pytestmark = pytest.mark.slow
+
 Rows = dict[bytes, bytes]
 
 PLACE = Place(ShardId(1), 4)

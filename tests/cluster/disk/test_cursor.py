@@ -25,6 +25,8 @@ from quarkparsec.errors import Damaged
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.running_cluster import ROOT
 
+pytestmark = pytest.mark.slow
+
 KEYS: Final = [number.to_bytes(2) for number in range(2_000)]
 FEW_KEYS: Final = [b"1", b"11", b"12", b"2", b"3"]
 """Keys outside the tables whose rows are shortened, since those can't have any value."""

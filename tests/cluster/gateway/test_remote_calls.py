@@ -43,6 +43,8 @@ from tests.runners.assembler import assemble, returning
 from tests.simulation.contracts import labelled
 from tests.system.attacks.forging import GWEI
 
+pytestmark = pytest.mark.slow
+
 Response = TypeVar("Response")
 
 GENESIS, ETHER = Epoch(0), 10**18

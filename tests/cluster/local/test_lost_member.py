@@ -6,6 +6,8 @@ import shutil
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from cluster.config import Endpoint
 from cluster.local.lost_member import join_anew, mark_as_new
 from cluster.master.etcd import Access, Etcd, get, put
@@ -13,6 +15,8 @@ from quarkparsec.errors import Unavailable
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import running_etcd
 from tests.patience import wait_for
+
+pytestmark = pytest.mark.slow
 
 
 def has_key(endpoint: Endpoint) -> bool:

@@ -33,6 +33,8 @@ from tests.cluster.free_port import free_cluster_port, free_port
 from tests.cluster.running_etcd import ANSWER_MS, RunningEtcd
 from tests.patience import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def sent_once(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -31,6 +31,8 @@ from quarkparsec.versions import FIRST_MARK, FORMAT_MARK
 from tests.cluster.running_etcd import ANSWER_MS, RunningEtcd
 from tests.root.two_shards import GENESIS, SLAVES
 
+pytestmark = pytest.mark.slow
+
 
 class Scene:
     """A leading master whose lease never ends."""

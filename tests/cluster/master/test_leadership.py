@@ -13,6 +13,8 @@ from quarkparsec.errors import Unavailable
 from tests.cluster.running_etcd import RunningEtcd
 from tests.patience import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 
 async def won(etcd: RunningEtcd, key: str, name: str) -> Leadership:
     """Wait until a master leads."""

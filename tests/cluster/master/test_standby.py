@@ -28,6 +28,8 @@ from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import RunningEtcd
 from tests.patience import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 BLOCKS = 3_000
 
 

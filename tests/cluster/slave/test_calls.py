@@ -32,6 +32,8 @@ from tests.cluster.sandboxed import (
 from tests.runners.assembler import assemble, returning
 from tests.state.words import new_account
 
+pytestmark = pytest.mark.slow
+
 HOUR_MS = 3_600_000
 FAR = Recipient(b"\x66" * 16 + b"\0\0\0\x01")
 """An account of shard 1."""

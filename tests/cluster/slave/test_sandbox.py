@@ -32,6 +32,8 @@ from tests.cluster.sandboxed import (
     sandbox_pids,
 )
 
+pytestmark = pytest.mark.slow
+
 AMPLE_MS = 60_000
 
 

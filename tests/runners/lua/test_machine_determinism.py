@@ -17,6 +17,8 @@ import pytest
 from quarkparsec.runners.lua.script import Refusal, Translator
 from tests.settings import amount
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 PROGRAMS = amount("LUA_PROGRAMS", 200)
 

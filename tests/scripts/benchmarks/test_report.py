@@ -27,6 +27,8 @@ from benchmarks.workloads.applications import APPLICATIONS
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput, Rejected
 
+pytestmark = pytest.mark.quick
+
 TEXT = (ROOT / PAGE).read_text()
 TRANSFER, TOKENS = WRITES
 RATES = [

@@ -35,6 +35,7 @@ def of_field(scene, name):
 
 
 @pytest.mark.parametrize("scene", NAMES)
+@pytest.mark.quick(promise="anybody can check it")
 def test_a_sample_of_forgeries_is_proved_or_harmless(scene):
     court, every = Court(scenes()[scene]), forgeries(scene)
     assert court.verdict(scenes()[scene].block) == "harmless"

@@ -46,6 +46,7 @@ def sample(calls, random):
 
 @pytest.mark.parametrize("role", [produce, follow])
 @pytest.mark.parametrize("play", plays())
+@pytest.mark.quick(promise="anybody can check it")
 def test_a_sample_of_calls_may_fail(play, role):
     for number in sample(calls_in(role, play), Random(play)):
         role(play, injector := Injector(number))

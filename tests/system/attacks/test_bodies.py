@@ -30,7 +30,7 @@ from tests.system.attacks.bodies import (
 from tests.system.attacks.http_client import END_OF_HEAD, read_all
 from tests.system.attacks.target import Target
 
-pytestmark = pytest.mark.processes
+pytestmark = [pytest.mark.processes, pytest.mark.quick(promise="a client can't stop the node")]
 
 MEGABYTE = 2**20
 RESIDENT_GROWTH_MAX = 8 * MEGABYTE

@@ -29,7 +29,11 @@ from tests.system.processes.running_cluster import RunningCluster
 
 CLIENTS, HASTY = 8, 3
 
-pytestmark = [pytest.mark.processes, pytest.mark.timeout(900 + 60 * ROUNDS)]
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.timeout(900 + 60 * ROUNDS),
+    pytest.mark.quick(promise="a receipt is final"),
+]
 
 
 def test_killed_processes_lose_nothing_that_was_acknowledged(tmp_path: Path) -> None:

@@ -29,7 +29,10 @@ from tests.system.processes.web3_wallets import (
     word,
 )
 
-pytestmark = pytest.mark.processes
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.quick(promise="all shards commit a block, or none does"),
+]
 
 
 def test_a_transfer_to_another_shard_is_one_transaction_with_one_receipt(

@@ -27,7 +27,7 @@ from tests.system.processes.web3_wallets import (
     word,
 )
 
-pytestmark = pytest.mark.processes
+pytestmark = [pytest.mark.processes, pytest.mark.quick(promise="Ethereum's rules hold")]
 
 
 def test_the_chain_has_the_parameters_of_the_genesis_file(cluster: RunningCluster) -> None:

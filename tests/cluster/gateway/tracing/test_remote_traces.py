@@ -35,6 +35,8 @@ from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble
 from tests.system.attacks.forging import typed
 
+pytestmark = pytest.mark.slow
+
 CALLS: Final = TraceOptions("callTracer", with_log=True)
 FAR: Final = Recipient(b"\x88" * 20)
 """On shard 0; the other contract is on shard 2."""

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from random import Random
 from typing import Final
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -30,6 +31,8 @@ from tests.shard.neighbours import (
     contract_at,
     sign,
 )
+
+pytestmark = pytest.mark.slow
 
 QUARTER: Final = settings(max_examples=settings().max_examples // 4)
 """For rounds with many transactions."""
