@@ -14,28 +14,20 @@ COMMANDS: Final = {
     "against-anvil": "anvil.command:against_anvil",
     "aged": "aged.command:aged",
     "cluster": "throughput:cluster",
-    "cores": "cores.command:cores",
     "cross-shard": "cross_shard:cross_shard",
     "development": "development.command:development",
     "disk": "disk:disk",
+    "distant": "distant.command:distant",
     "gas": "gas.command:gas",
-    "growth": "growth.command:growth",
-    "hindered": "hindered:hindered",
     "index": "index:index",
-    "lua": "lua:lua",
     "network": "network:network",
-    "page": "page.command:page",
-    "picture": "page.command:picture",
+    "picture": "page.picture:picture",
     "replication": "replication.command:replication",
     "report": "report.command:report",
     "reshard": "reshard.command:reshard",
     "routers": "scale.routers:routers",
-    "rpc": "rpc:rpc",
-    "scale": "scale.command:scale",
     "spread": "scale.spread:spread",
-    "standings": "report.standings:standings",
 }
-FORMER_NAMES: Final = {"door": "rpc"}
 
 
 class _Benchmarks(Group):
@@ -43,7 +35,7 @@ class _Benchmarks(Group):
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        place = COMMANDS.get(FORMER_NAMES.get(cmd_name, cmd_name))
+        place = COMMANDS.get(cmd_name)
         return resolve_name(f"benchmarks.{place}") if place else None
 
 

@@ -1,4 +1,4 @@
-"""Meters: the CPU time and the memory of the processes of a node on this machine, and laps within this process."""
+"""Meters: the CPU time and the memory of the processes of a node on this machine."""
 
 from __future__ import annotations
 
@@ -18,19 +18,6 @@ US_PER_S: Final = 1_000_000
 QUIET_S: Final = 0.02
 QUIET_LOOKS_MAX: Final = 15_000
 """Five minutes, which is enough to compact millions of accounts."""
-
-
-class LapTimer:
-    """Seconds from lap to lap."""
-
-    def __init__(self, clock: Callable[[], float] = time.perf_counter) -> None:
-        self._clock = clock
-        self._last = clock()
-
-    def lap(self) -> float:
-        now = self._clock()
-        elapsed, self._last = now - self._last, now
-        return elapsed
 
 
 def cpu_times_s(processes: Mapping[str, int]) -> dict[str, float]:

@@ -44,7 +44,7 @@ class Part(NamedTuple):
 
 PARTS: Final = {
     "shares": Part(
-        "transfers, by the share that goes to another shard",
+        "payments, by the share that goes to another shard",
         "to another shard",
         {f"{percent} %": Transfers(percent) for percent in PERCENTS},
         is_sweep=True,
@@ -87,7 +87,7 @@ def cross_shard(
 ) -> None:
     """Measure the cost of transactions between shards.
 
-    There are three parts: a growing share of transfers to other shards, calls that conflict, and hot spots.
+    There are three parts: a growing share of payments to other shards, calls that conflict, and hot spots.
     Each part runs on a new cluster. p50 and p99 are the latency of single
     transactions under load. The longest wait is that of any transaction until it is in a block; it shows whether some
     are starved. After Ctrl-C you see the results so far.

@@ -21,7 +21,6 @@ def shards_option(least: int = 1) -> Decorator:
 
 
 slaves_option: Final = count_option("--slaves", 2, "slaves")
-queries_option: Final = count_option("--questions", 10_000, "queries in a load", 100)
 quick_option: Final = click.option(
     "--quick", is_flag=True, help="Measure less. This is faster but less precise."
 )

@@ -35,7 +35,8 @@ def cluster(
                 name, local.try_load(workload, transactions, batch=batch, probes=100)
             )
     results.saved["cluster"] = list(reports.values())
-    title = f"{transactions:,} × {workload.name}, {shards} shards on {slaves} slaves"
+    load = "payments" if kind == "transfer" else "ERC-20 transfers"
+    title = f"{transactions:,} {load}, {shards} shards on {slaves} slaves"
     rows: list[Sequence[object]] = [
         (
             name,

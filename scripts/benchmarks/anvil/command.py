@@ -75,7 +75,7 @@ def against_anvil(
     """Compare a cluster with anvil, foundry's development node in Rust.
 
     The nodes stay up, and get short bursts in turn: plain writes and reads, lone clients, and applications. These
-    are payments, one token, and swaps on Uniswap v2 and v3; v2-spread has its contracts on four shards, v2-pairs
+    are one token, and swaps on Uniswap v2 and v3; v2-spread has its contracts on four shards, v2-pairs
     has eight pairs, too, and router has 32 pairs without a common token. --backlog and --timeout-s are for the
     applications. npm installs anvil and Uniswap's contracts if they are missing.
 

@@ -19,7 +19,7 @@ from benchmarks.results import console
 from benchmarks.workloads.applications import APPLICATIONS, Application
 from benchmarks.workloads.uniswap import Uniswap
 from benchmarks.workloads.uniswap_code import install_uniswap
-from cluster.commands.loadtest.payments import TokenTransfers, Transfers
+from cluster.commands.loadtest.payments import TokenTransfers
 from cluster.commands.loadtest.workload import Workload
 from cluster.rpc_client import CALLS_PER_BATCH
 from quarkparsec.errors import Unavailable
@@ -31,7 +31,12 @@ BACKLOG: Final = 15_000
 SENDERS: Final = 100
 BATCHES: Final = {1: 5, CALLS_PER_BATCH: 1}
 """The calls in a request, and by what a burst is divided so that it stays short."""
-WRITES: Final = {"transfer": Transfers(), "ERC-20, a token for each shard": TokenTransfers()}
+WRITES: Final = {
+    "payment": APPLICATIONS["payment"],
+    "tokens": Application("ERC-20, a token for each shard", TokenTransfers()),
+}
+"""The plain writes, which are sent singly and in batches."""
+USES: Final = {key: each for key, each in APPLICATIONS.items() if key not in WRITES}
 LONE_WRITES: Final = {
     "single": ("one client's payments", SEND, 1, 1),
     "wallet": ("a wallet that waits for receipts", SEND_AND_WAIT, 1, 10),
@@ -39,7 +44,7 @@ LONE_WRITES: Final = {
 }
 """The title, the method, the number of clients, and by what a burst is divided."""
 LONE_READS: Final = {"balance": Inquiry.BALANCE, "call": Inquiry.CALL}
-CHOICES: Final = ("writes", "reads", "lone", *LONE_WRITES, *LONE_READS, *APPLICATIONS)
+CHOICES: Final = ("writes", "reads", "lone", *WRITES, *LONE_WRITES, *LONE_READS, *USES)
 
 Burst = Callable[[], Served]
 
@@ -72,9 +77,9 @@ def chosen_loads(
 ) -> Iterator[Load]:
     """The loads of these CHOICES, or all. `plan` is for the applications. Raises Unavailable."""
     chosen = set(only or CHOICES)
-    if "writes" in chosen:
-        for name, batch in product(WRITES, BATCHES):
-            writing = partial(_writing, WRITES[name], {"batch": batch, "backlog": BACKLOG})
+    for (key, (name, workload)), batch in product(WRITES.items(), BATCHES):
+        if chosen & {key, "writes"}:
+            writing = partial(_writing, workload, {"batch": batch, "backlog": BACKLOG})
             yield Load(name, batch, max(1, sizes.transactions // BATCHES[batch]), writing)
     if "reads" in chosen:
         for is_new, query, batch in product((False, True), Inquiry, BATCHES):
@@ -96,7 +101,7 @@ def chosen_loads(
 
 def _applications(only: Sequence[str]) -> list[Application]:
     """The chosen ones, with their contracts installed. Raises Unavailable if one that was named can't run."""
-    chosen = [each for name, each in APPLICATIONS.items() if not only or name in only]
+    chosen = [each for name, each in USES.items() if not only or name in only]
     without_swaps = [each for each in chosen if not isinstance(each.workload, Uniswap)]
     try:
         if chosen != without_swaps:

@@ -15,9 +15,9 @@ from benchmarks.gas.loops import (
     cold_contracts,
     stored_contracts,
 )
-from benchmarks.growth.pipeline import GENESIS_HASH, block_context
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, Permissions
+from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.faults import reason_for
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.outermost import make_warm, run_outermost
@@ -25,12 +25,13 @@ from quarkparsec.runners.evm.world import World
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
-from quarkparsec.types import Gas, Recipient, ShardId, ShardKey, Slot, Wei
+from quarkparsec.types import Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
 
 KEY: Final = ShardKey(0)
 SENDER: Final = Recipient(b"\x11" * 20)
 CONTRACT: Final = Recipient(b"\xcc" * 20)
 ETHER: Final = 10**18
+GENESIS_HASH: Final = Hash32(bytes(32))
 
 
 class Result(NamedTuple):
@@ -69,10 +70,18 @@ class Bench:
         if loop.program is not None:
             for number, program in enumerate(programs):
                 journal.set_code(program, loop.program(turn * PROGRAMS + number))
-        block = block_context(5)._replace(
+        block = BlockContext(
+            chain_id=20803,
+            number=5,
+            timestamp=1_700_000_005,
             gas_limit=Gas(gas),
             base_fee=Wei(0),
+            coinbase=CONTRACT,
+            prevrandao=GENESIS_HASH,
+            block_hash=lambda _: GENESIS_HASH,
             fork="osaka",
+            any_key=True,
+            everywhere=frozenset(),
             permissions=Permissions(CODE_SIZE_LIMIT_MAX),
         )
         world = World(journal, block, RULES["osaka"], SENDER, 0)

@@ -1,1 +1,1 @@
-"""The live page in a real browser: what it costs, and its picture."""
+"""The live page in Chromium: for the README's picture, and for the times on an aged chain."""

@@ -90,7 +90,7 @@ def _middle(costs: Sequence[ReplicaCost]) -> ReplicaCost:
 def _show_costs(results: Results, one: ReplicaCost, three: ReplicaCost) -> None:
     rate = one.load.committed_per_s
     results.show_columns(
-        f"transfers in batches on {SLAVES} slaves",
+        f"payments in batches on {SLAVES} slaves",
         {"1 replica": one, "3 replicas": three},
         {
             "committed/s": lambda each: each.load.committed_per_s,

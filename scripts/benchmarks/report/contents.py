@@ -5,10 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
-ROUNDS: Final = 3
-LAST_RELEASE: Final = "cecdfec9"
-"""The commit of 0.4.0."""
-
 
 class PagePart(NamedTuple):
     """A generated part of the page."""
@@ -24,55 +20,26 @@ class Source(NamedTuple):
 
     options: str
     parts: Mapping[str, PagePart]
-    runs: int = ROUNDS
-    """How often it runs: once if the benchmark has rounds of its own."""
-    picture: tuple[str, str] | None = None
-    """A picture's name in the benchmark's folder of results, and among the manual's pictures."""
 
 
-MAIN: Final = {
+SOURCES: Final = {
     "against-anvil": Source(
-        f"--baseline {LAST_RELEASE} --rounds 4",
-        {"throughput": PagePart(("CPU", "rates", "time"))},
-        runs=1,
-    ),
-    "routers": Source("--transactions 1920", {"routers": PagePart()}, runs=1),
-    "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),
-    "development": Source("--rounds 3 --steps 100", {"development": PagePart()}, runs=1),
-    "scale": Source(
-        "--epochs 10 --transactions 3000",
-        {"costs": PagePart(("measured",)), "model": PagePart(("model",))},
-        runs=1,
-        picture=("scale.svg", "hosts.svg"),
-    ),
-    "rpc": Source(
-        "--questions 3000 --blocks 2000 --heads 20",
-        {"rpc": PagePart(without=("eth_getBalance", "eth_call"))},
-    ),
-}
-"""What the report runs unless it is given names. Together they take about half an hour on two cores."""
-
-FURTHER: Final = {
-    "cores": Source("", {"cores": PagePart()}, runs=1),
-    "cross-shard": Source(
-        "--transactions 2000 --probes 0",
+        "--rounds 3 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
         {
-            "shares": PagePart(("transfers",), ("committed/s", "p50 / p99, ms")),
-            "calls": PagePart(("calls", "hot"), ("of the first rate", "p50 / p99, ms")),
-        },
-    ),
-    "lua": Source(
-        "--transactions 2000",
-        {
-            "lua": PagePart(
-                without=(
-                    "Solidity, within a shard, with a token on each",
-                    "committed/s",
-                    "CPU µs each",
-                )
+            "throughput": PagePart(
+                ("CPU", "rates"), ("anvil", "longest wait, ms", "eth_getBalance", "eth_call")
             )
         },
-        runs=1,
+    ),
+    "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),
+    "gas": Source("--slowest 8", {"gas": PagePart(without=("", "ns/gas", "error"))}),
+    "distant": Source("--transactions 500", {"distant": PagePart()}),
+    "cross-shard": Source(
+        "--probes 0",
+        {
+            "shares": PagePart(("payments",), ("committed/s", "p50 / p99, ms")),
+            "calls": PagePart(("calls", "hot"), ("of the first rate", "p50 / p99, ms")),
+        },
     ),
     "replication": Source(
         "--runs 1 --losses 2 --transactions 5000",
@@ -82,22 +49,49 @@ FURTHER: Final = {
         "--accounts 20000 --transactions 80000 --normal-s 3 --settle-s 0",
         {
             "split": PagePart(
-                without=("databases once compacted, MB", "committed/s in split and sweep")
+                without=(
+                    *("that of the split, in normal gaps", "that of the sweep, in normal gaps"),
+                    *("sweep, blocks", "committed/s in split and sweep"),
+                    "databases once compacted, MB",
+                )
             )
         },
     ),
-    "spread": Source("", {"spread": PagePart()}, picture=("spread.svg", "spread.svg")),
-    "hindered": Source("--probes 40", {"hindered": PagePart()}),
-    "growth": Source("", {"growth": PagePart()}),
-    "aged": Source(
-        "", {"aged": PagePart(("the chains", "searches", "the start", "what grows"))}, runs=1
+    "development": Source("--rounds 3 --steps 50", {"development": PagePart()}),
+    "disk": Source("--shards 4", {"disk": PagePart()}),
+    "network": Source(
+        "--rounds 1 --transactions 5000 --blocks 60",
+        {
+            "network": PagePart(
+                without=("CPU of the producer for a payment, µs", "CPU of the follower, µs", "µs")
+            )
+        },
     ),
-    "index": Source("--transactions 10000", {"index": PagePart()}, runs=1),
-    "disk": Source("", {"disk": PagePart()}, picture=("pruning.svg", "pruning.svg")),
-    "network": Source("--rounds 1", {"network": PagePart()}),
-    "gas": Source("--rounds 3 --slowest 12", {"gas": PagePart(without=("", "error"))}, runs=1),
+    "routers": Source(
+        "--rounds 2 --transactions 1280 --only v2 --only safes", {"routers": PagePart()}
+    ),
+    "spread": Source(
+        "--slaves 1 --slaves 4 --slaves 8 --transactions 1500", {"spread": PagePart()}
+    ),
+    "index": Source("--transactions 10000", {"index": PagePart()}),
+    "aged": Source(
+        "",
+        {
+            "aged": PagePart(
+                ("the chains", "searches", "the start"),
+                ("short: results", "short: CPU ms", "long: CPU ms", "the same, CPU s"),
+            )
+        },
+    ),
 }
-"""Each of these takes minutes or more. Its parts of the page stay until the report is given its name."""
+"""In the order in which they run."""
 
-SOURCES: Final = MAIN | FURTHER
+SLOW: Final = ("aged",)
+"""What the report runs only if it is asked to."""
+
 PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)
+
+
+def command_of(name: str, source: Source) -> str:
+    """The words after `scripts/bench`."""
+    return f"{name} {source.options}".strip()

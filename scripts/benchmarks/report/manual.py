@@ -16,10 +16,9 @@ from quarkparsec.errors import InvalidInput
 
 README: Final = Path("README.md")
 PAGE: Final = Path("docs/performance.md")
-PICTURES: Final = Path("docs/pictures")
 
 HEADLINES: Final = {
-    "transfer": "transfers a second",
+    "payment": "payments a second",
     "ERC-20, a token for each shard": "ERC-20 transfers a second, with a token for each shard",
     "one ERC-20 token": "ERC-20 transfers a second, all of one token",
 }

@@ -1,11 +1,5 @@
-"""A model of large clusters, from costs that are measured on this machine.
+"""What more slaves gain, by the CPU time of the busiest one.
 
-costs      what the model needs to know
-epochs     what nearly empty epochs cost a real cluster
-measuring  all costs, from three real clusters, and a fourth to check the model
-model      the simulation, and its assumptions
-plot       the result as a picture
-command    the command line and the tables
-
-Two benchmarks count the busiest slave's CPU time instead: `spread` for one token, and `routers` for many contracts.
+routers  independent contracts that share a router or a factory
+spread   one token, spread and unspread
 """

@@ -1,7 +1,7 @@
 """The loads that only benchmarks send. The ordinary ones are those of the load test.
 
 hot_spots, payouts         transactions that want the same accounts or slots
-one_token, far_token       payments with a token that senders of other shards use
+one_token                  transfers of a token that senders of other shards use
 till                       the contract that they call
 uniswap, uniswap_code      swaps with Uniswap's own contracts
 separate_pairs, safes      independent children of one factory

@@ -8,7 +8,6 @@ import click
 import pytest
 from benchmarks.command import COMMANDS, main
 from benchmarks.report.contents import SOURCES
-from click.testing import CliRunner
 
 
 @pytest.mark.parametrize("name", COMMANDS)
@@ -21,10 +20,3 @@ def test_the_options_fit_the_function_and_the_report(name: str) -> None:
     if "json_path" in given:
         given["results"] = given.pop("json_path")
     inspect.signature(command.callback).bind(**given)
-
-
-def test_the_former_name_of_rpc_works_but_is_not_listed() -> None:
-    assert "--subscribers" in CliRunner().invoke(main, "door --help").output
-    listed = CliRunner().invoke(main, "--help").output.split()
-    assert "rpc" in listed
-    assert "door" not in listed

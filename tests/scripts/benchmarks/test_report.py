@@ -8,60 +8,47 @@ from pathlib import Path
 
 import pytest
 from benchmarks.anvil.loads import WRITES
-from benchmarks.report.command import RESULTS, headlines, write_manual, write_report
-from benchmarks.report.contents import PART_NAMES, SOURCES
+from benchmarks.report.command import headlines, write_manual, write_report
+from benchmarks.report.contents import SOURCES, command_of
 from benchmarks.report.manual import (
     PAGE,
     PART,
-    PICTURES,
     README,
     markdown,
     parts_of,
     rows_of,
     tables_of,
 )
-from benchmarks.report.standings import PICTURE, standings
+from benchmarks.report.stamp import fault_of, stamped
 from benchmarks.results import Figures
 from benchmarks.workloads.applications import APPLICATIONS
 
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.versions import RELEASE
 
 pytestmark = pytest.mark.quick
 
 TEXT = (ROOT / PAGE).read_text()
-TRANSFER, TOKENS = WRITES
+PAYMENT, TOKENS = (each.title for each in WRITES.values())
 RATES = [
-    (TRANSFER, "100", "2,222 (2,000 to 2,300)"),
-    (TRANSFER, "1", "1,111"),
+    (PAYMENT, "100", "2,222 (2,000 to 2,300)"),
+    (PAYMENT, "1", "1,111"),
     (TOKENS, "100", "3,333"),
     (APPLICATIONS["token"].title, "100", "999"),
 ]
 RUNS = {
     "against-anvil": [
-        [
-            Figures("rates", ("load", "in a request", "QuarkParsec/s"), RATES),
-            Figures("CPU", ("load", "in a request", "QuarkParsec"), [(TRANSFER, "100", "7")]),
-        ]
+        Figures("rates", ("load", "in a request", "QuarkParsec/s"), RATES),
+        Figures("CPU", ("load", "in a request", "QuarkParsec"), [(PAYMENT, "100", "7")]),
+        Figures("bursts", ("load", "seconds"), [(PAYMENT, "1")]),
     ],
     "cluster": [
-        [
-            Figures(
-                "waits",
-                ("load", "committed/s", "receipt after p50 / p99, ms"),
-                [("none", "9", ms)],
-            )
-        ]
-        for ms in ("44 / 55", "40 / 55", "90 / 55")
-    ],
-    "scale": [
-        [
-            Figures("measured: an epoch", ("", "CPU µs"), [("the master", "666")]),
-            Figures(
-                "model: a token", ("hosts", "transfers/s"), [("128", "880,000 (1 to 900,000)")]
-            ),
-            Figures("model and measurement", ("token", "measured"), [("spread", "5")]),
-        ]
+        Figures(
+            "waits",
+            ("load", "committed/s", "receipt after p50 / p99, ms"),
+            [("none", "9", "44 / 55")],
+        )
     ],
 }
 MEASUREMENT = re.compile(r"\d ?(?:[nµm]?s|[kMG]i?B)\b")
@@ -76,35 +63,58 @@ RATE = re.compile(
 @pytest.fixture
 def root(tmp_path: Path) -> Path:
     """A copy of what the report writes."""
-    shutil.copytree(ROOT / PICTURES, tmp_path / PICTURES)
+    (tmp_path / PAGE).parent.mkdir()
     for page in (PAGE, README):
         shutil.copyfile(ROOT / page, tmp_path / page)
     return tmp_path
 
 
-def words(picture: Path) -> list[str]:
-    return re.findall(r">([^<]+)</text>", picture.read_text())
-
-
 def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Path) -> None:
-    (root / RESULTS).mkdir()
-    (root / RESULTS / "scale.svg").write_text("new")
-    for name, runs in RUNS.items():
-        write_manual(root, f"{name} --now", SOURCES[name], runs, root)
+    for name, tables in RUNS.items():
+        write_manual(root, f"{name} --now", SOURCES[name], tables)
     page, readme = (root / PAGE).read_text(), (root / README).read_text()
     assert PART.sub("", page) == PART.sub("", TEXT)
     assert PART.sub("", readme) == PART.sub("", (ROOT / README).read_text())
     changed = {name for name, text in parts_of(page).items() if text != parts_of(TEXT)[name]}
-    assert changed == {"throughput", "latency", "costs", "model"}
-    assert re.search(r"(?s)scripts/bench cluster --now.*in 3 runs", parts_of(page)["latency"])
-    assert rows_of(page, "latency") == [
-        {"load": "none", "receipt after p50 / p99, ms": "44 (40 to 90) / 55"}
-    ]
-    assert list(tables_of(parts_of(page)["model"])) == ["model: a token", "model and measurement"]
+    assert changed == {"throughput", "latency"}
+    assert fault_of(parts_of(page)["latency"], "cluster --now", RELEASE) is None
+    assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
+    assert list(tables_of(parts_of(page)["throughput"])) == ["rates", "CPU"]
     shown = re.findall(r"\| (\d.*) \|", parts_of(readme)[""])
     assert shown == ["2,222 (2,000 to 2,300)", "3,333", "999", "44 ms"]
-    assert {"2,222", "3,333", "118,000", "880,000"} <= set(words(root / PICTURE))
-    assert (root / PICTURES / "hosts.svg").read_text() == "new"
+
+
+def test_a_benchmark_without_its_table_keeps_its_figures(root: Path) -> None:
+    with pytest.raises(Rejected, match="no table for the part 'throughput'"):
+        write_manual(root, "against-anvil", SOURCES["against-anvil"], RUNS["cluster"])
+    assert (root / PAGE).read_text() == TEXT
+
+
+def test_the_report_has_written_every_set_of_figures_since_the_last_release() -> None:
+    changelog = (ROOT / "CHANGELOG.md").read_text()
+    released = re.findall(r"^## ([\d.]+) \(commit ", changelog, re.MULTILINE)[0]
+    parts = parts_of(TEXT)
+    faults = {
+        name: fault
+        for name, source in SOURCES.items()
+        for part in source.parts
+        if (fault := fault_of(parts[part], command_of(name, source), released))
+    }
+    assert faults == {}, f"run `scripts/bench report {' '.join(faults)}` on an idle machine"
+
+
+def test_figures_that_are_typed_in_corrected_or_old_are_found(monkeypatch) -> None:
+    monkeypatch.setattr("benchmarks.report.stamp.RELEASE", "0.10.0")
+    part = stamped("gas", "| loop | 0.77 |\n")
+    assert [fault_of(part, "gas", each) for each in ("0.9.0", "0.10.0", "0.11.0")] == [
+        None,
+        None,
+        "it is of release 0.10.0",
+    ]
+    assert fault_of(part, "gas --rounds 3", "0.9.0") == "it is of another command"
+    assert fault_of(part.partition("\n")[2], "gas", "0.9.0") == "it lacks the report's stamp"
+    for changed in (part.replace("0.77", "0.7"), part.replace("0.10.0", "0.11.0"), part + "| a |"):
+        assert fault_of(changed, "gas", "0.9.0") == "it was changed after the report wrote it"
 
 
 @pytest.mark.processes
@@ -123,12 +133,12 @@ def test_a_failed_benchmark_is_named_and_keeps_its_figures_and_the_next_one_runs
     assert {name for name, text in parts_of(page).items() if text != parts_of(TEXT)[name]} == {
         "gas"
     }
-    assert [list(row) for row in rows_of(page, "gas")] == [["loop", "s", "ns/gas"]]
+    assert [list(row) for row in rows_of(page, "gas")] == [["loop", "s"]]
 
 
 def test_a_missing_mark_is_noticed_before_anything_runs(root: Path) -> None:
-    (root / PAGE).write_text(TEXT.replace("<!-- figures: lua -->", ""))
-    with pytest.raises(InvalidInput, match="<!-- figures: lua -->"):
+    (root / PAGE).write_text(TEXT.replace("<!-- figures: gas -->", ""))
+    with pytest.raises(InvalidInput, match="<!-- figures: gas -->"):
         write_report(root, {"cluster": SOURCES["cluster"]._replace(options="--shards 3")})
 
 
@@ -137,21 +147,15 @@ def test_rows_and_columns_can_be_left_out() -> None:
     assert markdown(table, ("b", "x")) == "*t*\n\n| a | c |\n|---|--:|\n| y | 4 |\n"
 
 
-def test_every_part_of_the_page_has_figures() -> None:
-    assert [name for name in PART_NAMES if not rows_of(TEXT, name)] == []
-
-
-def test_the_page_has_no_times_sizes_or_tables_of_its_own_but_what_others_have_published() -> None:
+def test_the_page_has_no_times_sizes_or_tables_of_its_own() -> None:
     assert MEASUREMENT.findall("137 µs, 0.9 s and 60 MB") == ["7 µs", "9 s", "0 MB"]
     prose = PART.sub("", TEXT)
     assert MEASUREMENT.findall(prose) == []
-    assert (list(tables_of(prose)), prose.count("\n|---")) == (["published by others"], 1)
+    assert "\n|---" not in prose
 
 
-def test_the_readme_and_the_picture_show_the_figures_of_the_page(tmp_path: Path) -> None:
+def test_the_readme_shows_the_figures_of_the_page() -> None:
     assert parts_of((ROOT / README).read_text()) == {"": headlines(TEXT)}
-    standings(["--plot", str(tmp_path / "new.svg")], standalone_mode=False)
-    assert words(ROOT / PICTURE) == words(tmp_path / "new.svg"), "run scripts/bench standings"
 
 
 def test_rates_stand_only_in_generated_parts() -> None:

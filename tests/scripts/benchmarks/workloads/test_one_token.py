@@ -1,11 +1,11 @@
-"""Whom the payments with one token go to."""
+"""Whom the transfers of one token go to."""
 
 from __future__ import annotations
 
 import random
 
 import pytest
-from benchmarks.workloads.one_token import READING_SOURCE, OneToken, Payee
+from benchmarks.workloads.one_token import OneToken, Payee
 
 from cluster.commands.loadtest.payments import issue
 from cluster.commands.loadtest.placement import home_shard, receivers
@@ -22,16 +22,10 @@ POPULATION = Population(
 
 
 @pytest.mark.parametrize(
-    ("payee", "shards", "is_one"),
-    [(Payee.NEIGHBOUR, {2}, False), (Payee.STRANGER, {0, 1, 3}, False), (Payee.SAME, {0}, True)],
+    ("payee", "shards"), [(Payee.NEIGHBOUR, {2}), (Payee.ANYBODY, {0, 1, 2, 3})]
 )
-def test_payments_go_to_the_right_shards(payee: Payee, shards: set[int], is_one: bool) -> None:
+def test_transfers_go_to_the_right_shards(payee: Payee, shards: set[int]) -> None:
     pay = OneToken(issue, payee).script(SHARDS[2], POPULATION)
     paid = {Recipient(pay(nonce, SOURCE).call[16:36]) for nonce in range(100)}
     assert {home_shard(each, len(SHARDS)) for each in paid} == shards
-    assert (len(paid) == 1) == is_one
-
-
-def test_the_reading_token_reads_the_receivers_balance() -> None:
-    assert b'write(to, "balance", read(to, "balance") + value)' in READING_SOURCE
-    assert b"credit(" not in READING_SOURCE
+    assert len(paid) > 1

@@ -15,12 +15,12 @@ TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
 """From <linux/if_tun.h>."""
 
 
-def main(name, delay_s):
+def main(name: str, delay_s: float) -> None:
     """Run until standard input is closed."""
     device = os.open("/dev/net/tun", os.O_RDWR)
     fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TUN | IFF_NO_PI))
     os.write(1, b"ready\n")
-    held = deque()
+    held: deque[tuple[float, bytes]] = deque()
     while True:
         wait_s = max(0, held[0][0] - time.monotonic()) if held else None
         readable, _, _ = select.select([device, 0], [], [], wait_s)

@@ -1,1 +1,0 @@
-"""How a cluster's throughput grows with the cores of one machine."""

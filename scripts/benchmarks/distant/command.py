@@ -1,0 +1,137 @@
+"""What the distance between its hosts costs a cluster."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Mapping
+from contextlib import nullcontext, suppress
+from pathlib import Path
+from typing import Final
+
+import click
+
+from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
+from benchmarks.local_cluster import LOG_LINES, READY_POLL_S, Node, scratch_folder
+from benchmarks.options import count_option
+from benchmarks.results import Results, benchmark
+from benchmarks.workloads.one_token import OneToken, Payee, issue_spread
+from benchmarks.workloads.uniswap import UniswapV2
+from cluster import ROOT
+from cluster.commands.loadtest.command import funded_wallets
+from cluster.commands.loadtest.options import transactions_option
+from cluster.commands.loadtest.payments import Transfers
+from cluster.commands.loadtest.report import LoadReport
+from cluster.commands.loadtest.workload import Workload
+from quarkparsec.errors import Rejected, Unavailable
+
+HOSTS: Final = 3
+COMMAND: Final = (sys.executable, str(ROOT / "scripts" / "quarkparsec"))
+SENDERS_MAX: Final = 100
+LOAD_TIMEOUT_S: Final = 600
+
+LOADS: Final[Mapping[str, Workload]] = {
+    "payment": Transfers(50),
+    "Uniswap v2 on four shards": UniswapV2(deployers=4),
+    "a spread token": OneToken(issue_spread, Payee.ANYBODY),
+}
+"""The last two need several round trips between shards in each epoch."""
+
+
+class _Gateway(Node):
+    """The port of a host. Its CPU time isn't measured."""
+
+    @property
+    def processes(self) -> Mapping[str, int]:
+        return {}
+
+    def is_whole(self) -> bool:
+        view = self.call("qp_getCluster")
+        slaves = [each["connected"] for each in view["slaves"]]
+        shards = [each["available"] for each in view["shards"]]
+        return slaves == [True] * HOSTS and all(shards) and not view["trouble"]
+
+
+@benchmark("distant")
+@click.option(
+    "--round-trip-ms",
+    "round_trips_ms",
+    type=click.IntRange(0),
+    multiple=True,
+    default=(0, 50),
+    help="The round trip between two hosts. Can be repeated.",
+)
+@transactions_option(1_000)
+@count_option("--probes", 10, "single transactions whose latency is measured")
+def distant(
+    results: Results, round_trips_ms: tuple[int, ...], transactions: int, probes: int
+) -> None:
+    """Load a cluster on three hosts, with a delay between them. No transaction may fail.
+
+    The hosts are network namespaces of this machine, so this needs root, and also ip, etcd, etcdctl and npm.
+    """
+    plan = {"senders": max(8, min(SENDERS_MAX, transactions // 10)), "probes": probes}
+    reports: dict[int, dict[str, LoadReport]] = {}
+    with scratch_folder() as folder, Network(HOSTS) as network:
+        gateway = _start(network, folder)
+        for ms in round_trips_ms:
+            with network.delayed(ms) if ms else nullcontext():
+                reports[ms] = {
+                    name: gateway.load(load, transactions, timeout_s=LOAD_TIMEOUT_S, **plan)
+                    for name, load in LOADS.items()
+                }
+    results.saved["distant"] = reports
+    rows = [
+        (name, ms, report.idle.p50_ms if report.idle else "", report.committed_per_s)
+        for name in LOADS
+        for ms, report in ((ms, own[name]) for ms, own in reports.items())
+    ]
+    headings = "load", "round trip, ms", "receipt when idle, p50, ms", "committed/s"
+    results.show(f"three hosts, bursts of {transactions:,}", headings, rows)
+
+
+def _start(network: Network, folder: Path) -> _Gateway:
+    """Take the steps of docs/how-to/three-hosts.md, with the devnet. Raises Unavailable."""
+    homes = {host: folder / address(host) for host in network.hosts}
+    output = folder / "output"
+    with output.open("wb") as log:
+
+        def start(host: int, *command: str, within: str = "") -> subprocess.Popen[bytes]:
+            return network.run(host, command, cwd=homes[host] / within, stdout=log, stderr=log)
+
+        homes[1].mkdir()
+        creating = start(1, *COMMAND, "new-cluster", "--genesis", "devnet", *map(address, homes))
+        _finish(creating, output)
+        for host in network.hosts[1:]:
+            shutil.copytree(homes[1], homes[host])
+        for host in homes:
+            start(host, "etcd", "--config-file", f"etcd/{address(host)}.yml", within="data")
+        password = (homes[1] / "data" / "etcd" / "password").read_text().strip()
+        etcdctl = (
+            *("etcdctl", f"--endpoints={address(1)}:2379", f"--command-timeout={TIMEOUT_S}s"),
+            *("--cacert=cert.pem", "--cert=cert.pem", "--key=key.pem"),
+        )
+        for words in (("user", "add", f"root:{password}"), ("auth", "enable")):
+            _finish(start(1, *etcdctl, *words, within="data/etcd"), output)
+        for host in homes:
+            start(host, *COMMAND, "run-host")
+    gateways = [_Gateway(f"http://{address(host)}:8545", 0, funded_wallets()) for host in homes]
+    deadline_s = time.monotonic() + TIMEOUT_S
+    while time.monotonic() < deadline_s:
+        with suppress(Rejected, Unavailable):
+            if all(each.is_whole() for each in gateways):
+                return gateways[0]
+        time.sleep(READY_POLL_S)
+    raise _failure(output)
+
+
+def _finish(process: subprocess.Popen[bytes], output: Path) -> None:
+    if process.wait():
+        raise _failure(output)
+
+
+def _failure(output: Path) -> Unavailable:
+    lines = output.read_text().splitlines()[-LOG_LINES:]
+    return Unavailable("\n".join(["the hosts did not start:", *lines]))
