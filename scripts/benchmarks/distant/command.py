@@ -19,6 +19,7 @@ from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark
 from benchmarks.workloads.one_token import OneToken, Payee, issue_spread
 from benchmarks.workloads.uniswap import UniswapV2
+from benchmarks.workloads.uniswap_code import install_uniswap
 from cluster import ROOT
 from cluster.commands.loadtest.command import funded_wallets
 from cluster.commands.loadtest.options import transactions_option
@@ -74,6 +75,7 @@ def distant(
     """
     plan = {"senders": max(8, min(SENDERS_MAX, transactions // 10)), "probes": probes}
     reports: dict[int, dict[str, LoadReport]] = {}
+    install_uniswap()  # npm reaches nothing from within the network
     with scratch_folder() as folder, Network(HOSTS) as network:
         gateway = _start(network, folder)
         for ms in round_trips_ms:
