@@ -24,12 +24,12 @@ from typing import Any, Final
 from cluster.disk.durable import make_folder
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
-from cluster.disk.splitting import open_database
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
 from cluster.driver import now_ms
 from cluster.identity import Identity
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.down_shards import DownShards
+from cluster.slave.first_state import open_filled, takes_long
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.pool_keeper import PoolKeeper
@@ -175,10 +175,14 @@ class ShardRegistry:
                 or shard_id in self._down_shards
             ):
                 continue
-            if self.folders.shard(shard_id).exists():
+            folder = self.folders.shard(shard_id)
+            if not folder.exists():
+                if not self._is_being_created(shard_id):
+                    self._set_back(shard_id, self._missing(shard_id))
+            elif takes_long(folder, self._identity):
+                self._open_in_thread(shard_id)
+            else:
                 self._bring_up(shard_id, partial(self._open, shard_id))
-            elif not self._is_being_created(shard_id):
-                self._set_back(shard_id, self._missing(shard_id))
         for shard in self.led.values():
             shard.state.share_memory(len(self.shards))
         self.pools.deliver_soon()
@@ -353,7 +357,8 @@ class ShardRegistry:
         return shard_id in self.led or shard_id in self._opening
 
     def _open(self, shard_id: ShardId) -> LevelDBStore:
-        return open_database(self.folders.shard(shard_id), shard_id, len(self.shards))
+        folder = self.folders.shard(shard_id)
+        return open_filled(folder, self._identity.genesis, shard_id, len(self.shards))
 
     def _open_in_thread(self, shard_id: ShardId) -> None:
         """Open a shard without blocking the others."""
@@ -364,11 +369,13 @@ class ShardRegistry:
 
     def _finish_opening(self, shard_id: ShardId, opening: asyncio.Future[LevelDBStore]) -> None:
         self._opening.discard(shard_id)
-        if self._is_closed:
-            if opening.exception() is None:
-                opening.result().close()
+        if not self._is_closed and shard_id not in self._known.followed_by(self._name):
+            self._bring_up(shard_id, opening.result)
             return
-        self._bring_up(shard_id, opening.result)
+        if opening.exception() is None:
+            opening.result().close()
+        if not self._is_closed:  # another replica has taken the lead meanwhile
+            self.reconcile()
 
     def _bring_up(self, shard_id: ShardId, open_store: Callable[[], LevelDBStore]) -> None:
         try:

@@ -1,0 +1,39 @@
+"""A slave goes on answering while it builds its shards from a large genesis file."""
+
+import asyncio
+import threading
+from contextlib import closing
+
+from cluster.slave import first_state
+from cluster.slave.process import Slave
+from quarkparsec.root.topology import first_topology
+from tests.cluster.moving_cluster import until
+from tests.cluster.one_loop import make_identity
+from tests.patience import PATIENCE_S
+
+
+def test_the_loop_runs_while_the_shards_are_built(tmp_path, monkeypatch):
+    alloc = {(2**100 + each).to_bytes(20): {"balance": "0x7"} for each in range(8_000)}
+    identity = make_identity(tmp_path, alloc)
+    has_begun, may_end, open_shard = threading.Event(), threading.Event(), first_state.open_shard
+
+    def held_back(*arguments):
+        assert threading.current_thread() is not threading.main_thread()
+        has_begun.set()
+        assert may_end.wait(PATIENCE_S)
+        return open_shard(*arguments)
+
+    monkeypatch.setattr(first_state, "open_shard", held_back)
+
+    async def scene():
+        with closing(Slave(identity, "slave-0")) as slave:
+            slave.follow(first_topology(identity.config.places(), identity.genesis.shard_count))
+            registry = slave.registry
+            try:
+                await until(has_begun.is_set)
+                assert [each.stage.value for each in registry.report()] == ["opening"] * 2
+            finally:
+                may_end.set()
+            await until(lambda: set(registry.led) == set(registry.shards))
+
+    asyncio.run(scene())
