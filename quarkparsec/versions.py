@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import Incompatible
 
-RELEASE: Final = "0.7.0"
+RELEASE: Final = "0.8.0"
 
 PROTOCOL: Final = 10
 PROTOCOL_MIN: Final = 7
