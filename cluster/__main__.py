@@ -22,7 +22,6 @@ import click
 import uvloop
 
 from cluster import exit_status
-from cluster.advice import as_typed
 from cluster.config import load_config
 from cluster.data_lock import LOCK_FILE, DataLock, slave_lock
 from cluster.exit_status import Removed
@@ -235,7 +234,7 @@ def _reasons(config: Path, logs: LogOptions, name: str) -> Iterator[None]:
 def _end(reason: str, status: int = exit_status.FAILED) -> NoReturn:
     """Tell the launcher why this process exits."""
     events.error("%s; this process can't run until that is fixed", reason)
-    sys.stdout.write(f"{as_typed(reason)}\n")
+    sys.stdout.write(f"{reason}\n")
     sys.exit(status)
 
 

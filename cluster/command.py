@@ -11,7 +11,6 @@ from typing import Any, Final
 
 import click
 
-from cluster.advice import as_typed
 from cluster.exit_status import INCOMPATIBLE, NOT_TRIED
 from cluster.system_errors import explain
 from quarkparsec.errors import Corrupt, Incompatible, QuarkparsecError, Rejected
@@ -40,11 +39,6 @@ class Command(click.Command):
 
     def __init__(self, name: str | None, **options: Any) -> None:
         super().__init__(name, context_settings=CONTEXT_SETTINGS, **options)
-        if self.help:
-            self.help = as_typed(self.help)
-        for option in self.params:
-            if isinstance(option, click.Option):
-                option.help = as_typed(option.help) if option.help else option.help
 
     def invoke(self, ctx: click.Context) -> Any:
         try:
@@ -54,9 +48,9 @@ class Command(click.Command):
         except Incompatible as error:
             raise WrongRelease(str(error)) from error
         except (Rejected, Corrupt) as error:
-            raise click.ClickException(as_typed(str(error))) from error
+            raise click.ClickException(str(error)) from error
         except QuarkparsecError as error:
-            raise NotTried(as_typed(str(error))) from error
+            raise NotTried(str(error)) from error
         except OSError as error:
             raise NotTried(explain(error, ctx.params.get("data_dir"))) from error
 

@@ -19,8 +19,6 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from cluster.advice import as_typed
-
 LEVELS: Final = ("debug", "info", "warning", "error", "critical")
 INDENT: Final = "    "
 REPORT_BUG: Final = "this is a bug, please report it with this log"
@@ -84,5 +82,5 @@ class _LineFormatter(logging.Formatter):
         self._log_format: Final = log_format
 
     def format(self, record: logging.LogRecord) -> str:
-        level, message = record.levelname.lower(), as_typed(super().format(record))
+        level, message = record.levelname.lower(), super().format(record)
         return LogLine(record.created, level, self._process, message).written(self._log_format)

@@ -10,7 +10,6 @@ import click
 import msgspec
 from msgspec.structs import replace
 
-from cluster.advice import as_typed
 from cluster.genesis_file import (
     TESTNET,
     check_timestamp,
@@ -34,8 +33,8 @@ _SETTINGS: Final = (*SETTINGS, "confirmations")
 _UNUSABLE: Final = (
     "Warning: all ether of the included testnet belongs to an account whose key nobody has, so nobody can pay for "
     "gas. Make a chain of your own instead:\n"
-    "  scripts/new_genesis.py --chain-id 4242 --faucet --fund YOUR_ADDRESS=1000 --output chain.json\n"
-    "  scripts/run_cluster.py --genesis chain.json --data-dir another-folder"
+    "  quarkparsec new-genesis --chain-id 4242 --faucet --fund YOUR_ADDRESS=1000 --output chain.json\n"
+    "  quarkparsec run --genesis chain.json --data-dir another-folder"
 )
 
 
@@ -58,7 +57,7 @@ def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tup
     if is_foreign and not any(genesis.coinbase):
         click.echo("Tips go to the zero address, whose key nobody has")
     if path.resolve() == TESTNET.resolve() and not dev:
-        click.echo(as_typed(_UNUSABLE), err=True)
+        click.echo(_UNUSABLE, err=True)
     return text, genesis
 
 

@@ -32,7 +32,6 @@ import msgspec
 from click.core import ParameterSource
 from rich.console import Console
 
-from cluster.advice import as_typed
 from cluster.command import Command
 from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
 from cluster.data_lock import DataLock, running_slaves
@@ -324,7 +323,7 @@ def _write(
         rollback.commit()
     if plan.source is not None and not wanted.dev:
         for line in describe(plan.config, wanted.cores, plan.genesis.shard_count):
-            console.print(as_typed(line), soft_wrap=True, highlight=False, markup=False)
+            console.print(line, soft_wrap=True, highlight=False, markup=False)
 
 
 def _finish_sync(

@@ -429,7 +429,7 @@ class DataDirectory:
         if not (is_shard_count(shards) and held.shard_count <= shards <= count):
             raise InvalidInput(
                 f"the chain in {self.path} has {count} shards, not {shards}; start it without "
-                f"--shards (scripts/reshard.py then doubles them), or choose another --data-dir"
+                f"--shards (quarkparsec reshard then doubles them), or choose another --data-dir"
             )
 
     def _shard_count(self, held: Genesis) -> int:
@@ -446,12 +446,12 @@ class DataDirectory:
         if len({master.host for master in held.masters}) > 1:
             raise InvalidInput(
                 f"{self.path} belongs to a cluster on several hosts; "
-                f"start this machine's part with scripts/run_host.py"
+                f"start this machine's part with quarkparsec run-host"
             )
         if options.slaves not in (None, len(held.slaves)):
             raise InvalidInput(
                 f"this cluster has {len(held.slaves)} slaves; start it without --slaves, "
-                f"then add more with scripts/run_slave.py"
+                f"then add more with quarkparsec run-slave"
             )
         host = options.rules.host or (held.gateways[0].host if held.gateways else LOOPBACK)
         rpc_ports = chosen_rpc_ports(options.rpc_ports, host, held, ports)

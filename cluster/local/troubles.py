@@ -16,15 +16,14 @@ from typing import Any, Final
 from rich.console import Console
 
 from cluster import ROOT
-from cluster.advice import IS_INSTALLED, as_typed
-from quarkparsec.shard.failure import REPAIR_SCRIPT
+from quarkparsec.shard.failure import REPAIR_COMMAND
 
 TROUBLE_POLL_MS: Final = 2_000
 """How often the launcher checks the cluster. It prints a problem that it sees twice in a row."""
 
 View = dict[str, Any]
 
-_REPAIR: Final = as_typed(REPAIR_SCRIPT)
+_SCRIPTS: Final = ROOT / "scripts"
 _SILENT: Final = "it doesn't answer; read its log and restart it"
 
 
@@ -35,8 +34,11 @@ class Troubles:
         """`prefix` names the cluster, if there are several."""
         self._prefix: Final = prefix
         self._console: Final = console
-        script = _REPAIR if IS_INSTALLED else shlex.quote(str(ROOT / REPAIR_SCRIPT))
-        self._repair_command: Final = f"{script} --data-dir {shlex.quote(str(data_dir))}"
+        # In a checkout, the command is not on the PATH.
+        folder = shlex.quote(f"{_SCRIPTS}/") if (_SCRIPTS / "quarkparsec").is_file() else ""
+        self._repair_command: Final = (
+            f"{folder}{REPAIR_COMMAND} --data-dir {shlex.quote(str(data_dir))}"
+        )
         self._said: dict[str, str] = {}
 
     async def follow(self, read_view: Callable[[], Awaitable[View | None]]) -> None:
@@ -56,7 +58,7 @@ class Troubles:
         """Print what is new, and what is over."""
         for where, reason in troubles.items():
             if self._said.get(where) != reason:
-                advice = reason.replace(_REPAIR, self._repair_command)
+                advice = reason.replace(REPAIR_COMMAND, self._repair_command)
                 self._console.print(
                     f"{self._prefix}{where}: {advice}",
                     style="yellow",

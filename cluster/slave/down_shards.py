@@ -14,7 +14,6 @@ import logging
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from cluster.advice import as_typed
 from cluster.disk.free_space import shortage
 from cluster.disk.shard_folders import ShardFolders
 from cluster.driver import now_ms
@@ -70,7 +69,7 @@ class DownShards:
         """Record a shard that has stopped, or couldn't be opened. `has_others`: there are other replicas."""
         last = self._last.get(shard_id)
         failure = judge(shard_id, error, now_ms(), last, has_others=has_others)
-        failure = failure._replace(reason=as_typed(self._without_paths(failure.reason)))
+        failure = failure._replace(reason=self._without_paths(failure.reason))
         self._last[shard_id] = failure
         folder = self._folders.inode(shard_id)
         opened = self._open.pop(shard_id, folder)

@@ -116,7 +116,7 @@ class Replica:
     async def _wait(self, reason: str) -> None:
         if reason != self._waits_for:
             log.warning(
-                "the replica of shard %d has to wait: %s; if that lasts, run scripts/status.py",
+                "the replica of shard %d has to wait: %s; if that lasts, run quarkparsec status",
                 self._shard_id,
                 reason,
             )

@@ -1,6 +1,6 @@
 """Root blocks: the master checks what the shards report, and joins it into the block that commits an epoch.
 
-*Money.* `scripts/audit.py` and the tests check these equations against the shards' states:
+*Money.* `quarkparsec audit` and the tests check these equations against the shards' states:
 
     supply        = parent's supply − what the participants burned + what they minted (development chains only)
     fees pending  = parent's fees pending + the participants' tips − what the coinbase was credited

@@ -31,7 +31,7 @@ SHARD_RESTARTS_MAX: Final = 6
 SHARD_STEADY_MS: Final = 300_000
 """A shard that runs this long after it was reopened counts as healthy."""
 
-REPAIR_SCRIPT: Final = "scripts/repair.py"
+REPAIR_COMMAND: Final = "quarkparsec repair"
 
 
 class RestartPolicy(Enum):
@@ -88,7 +88,7 @@ def judge(
     if isinstance(error, Incompatible):
         return ShardFailure(RestartPolicy.RESTART, str(error), now_ms)
     if isinstance(error, Corrupt):
-        advice = f"repair it with {REPAIR_SCRIPT} --shard {shard_id}"
+        advice = f"repair it with {REPAIR_COMMAND} --shard {shard_id}"
         advice = (
             "another replica takes over, and this one is copied anew" if has_others else advice
         )

@@ -7,8 +7,7 @@ from collections.abc import Iterator
 
 import click
 
-from cluster.advice import subcommand_of
-from cluster.commands.entry import main
+from cluster.commands.entry import SUBCOMMANDS, main
 from references.markdown import escaped, one_line, quoted, summary, table
 
 
@@ -65,8 +64,6 @@ def _row(option: click.Option, context: click.Context) -> tuple[str, str, str]:
 
 
 def _prose(text: str) -> str:
-    """Help text as Markdown, with commands spelled as the manual spells them."""
-    text = re.sub(
-        r"scripts/(\w+)\.py", lambda script: f"`quarkparsec {subcommand_of(script[1])}`", text
-    )
+    """Help text as Markdown, with its commands as code."""
+    text = re.sub(rf"(?<!`)\bquarkparsec ({'|'.join(SUBCOMMANDS)})(?![\w-])", r"`\g<0>`", text)
     return escaped(text)

@@ -29,7 +29,7 @@ def is_over(
 
 def test_a_shard_with_a_damaged_database_waits_for_a_new_one() -> None:
     failure = judge(SHARD, Corrupt("a checksum"), 0, None)
-    assert "scripts/repair.py --shard 3" in failure.reason
+    assert "quarkparsec repair --shard 3" in failure.reason
     assert not is_over(failure, 10**9, room=True)
     assert is_over(failure, 0, replaced=True)
 

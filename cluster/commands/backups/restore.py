@@ -19,7 +19,6 @@ from typing import Any, Final, NamedTuple
 import click
 from msgspec.structs import replace
 
-from cluster.advice import as_typed
 from cluster.command import Command
 from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
 from cluster.commands.backups.unpacking import genesis_of, unpack
@@ -85,7 +84,7 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
     """Verify a backup, and make a new cluster that goes on from it.
 
     A new or empty data directory becomes a cluster on this machine. For several hosts, write a data directory with
-    scripts/new_cluster.py, copy it to all of them, and run this on each. Existing data is never replaced.
+    quarkparsec new-cluster, copy it to all of them, and run this on each. Existing data is never replaced.
     """
     directory, shape = DataDirectory(data_dir), WantedShape(**options)
     with interruptible(), open_backup(path) as backup:
@@ -105,7 +104,7 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
     flags = " --dev" if genesis.development else ""
     if shape.rpc_port:
         flags += f" --rpc-port {shape.rpc_port} --admin-port {shape.rpc_port + 1}"
-    click.echo(as_typed(f"Start it with: scripts/run_cluster.py --data-dir {data_dir}{flags}"))
+    click.echo(f"Start it with: quarkparsec run --data-dir {data_dir}{flags}")
 
 
 def restore(
@@ -178,7 +177,7 @@ def _host_config(
     if cluster_mark(identity.secret) == backup.description.cluster:
         raise Rejected(
             f"{directory.path} has the old cluster's secret, so old processes could join the "
-            "restored ones; use a new data directory (on several hosts, from scripts/new_cluster.py)"
+            "restored ones; use a new data directory (on several hosts, from quarkparsec new-cluster)"
         )
     if not names_here(identity.config):
         raise InvalidInput(f"no address in {directory.config} belongs to this machine")

@@ -38,7 +38,7 @@ CERTIFICATE_DAYS: Final = 36_500
     "--genesis",
     type=GenesisPath(),
     required=True,
-    help="Genesis file, or the name devnet or testnet. scripts/new_genesis.py creates a file.",
+    help="Genesis file, or the name devnet or testnet. Create a file with quarkparsec new-genesis.",
 )
 @click.option(
     "--replicas",
@@ -72,7 +72,7 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
     """Write the configuration and the secrets of a new cluster on several hosts.
 
     ADDRESS... are the addresses by which the hosts reach each other. Copy the data directory to each of them, then
-    run scripts/run_host.py there.
+    run quarkparsec run-host there.
     """
     directory = DataDirectory(data_dir)
     if directory.path.exists():

@@ -13,7 +13,6 @@ from typing import Final
 import click
 from rich.console import Console
 
-from cluster.advice import as_typed
 from cluster.command import Command
 from cluster.config import SlaveConfig
 from cluster.data_lock import DataLock, running_slaves, slave_lock
@@ -65,7 +64,7 @@ def main(
 ) -> None:
     """Add a slave to a running cluster, and run it on this machine until Ctrl-C.
 
-    A new slave holds no shards; run scripts/rebalance.py to move some there. From now on, the launcher starts this
+    A new slave holds no shards; run quarkparsec rebalance to move some there. From now on, the launcher starts this
     slave, too. The slave exits once it is removed from the cluster.
     """
     directory = DataDirectory(data_dir)
@@ -141,7 +140,5 @@ async def _join(
             await asyncio.sleep(POLL_S)
     rollback.commit()
     console.print(
-        as_typed(
-            f"{slave.name} has joined the cluster. Run scripts/rebalance.py to move shards to it"
-        )
+        f"{slave.name} has joined the cluster. Run quarkparsec rebalance to move shards to it"
     )

@@ -17,7 +17,6 @@ from rich.console import Console, RenderableType
 from rich.live import Live
 
 from cluster import exit_status
-from cluster.advice import as_typed
 from cluster.command import Command
 from cluster.commands.operating.diagnosis import diagnose
 from cluster.commands.operating.overview import overview
@@ -95,7 +94,7 @@ async def _draw(session: aiohttp.ClientSession, urls: Sequence[str]) -> Renderab
     try:
         view = await _read(session, urls)
     except Unavailable as error:
-        return f"[red]{as_typed(str(error))}[/red]"
+        return f"[red]{error}[/red]"
     return overview(view, diagnose(view, time.time()), time.time())
 
 
@@ -130,5 +129,5 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
         await asyncio.gather(*asked, return_exceptions=True)
     raise Unavailable(
         f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. "
-        f"If the cluster should run on this machine, start it with scripts/run_cluster.py"
+        f"If the cluster should run on this machine, start it with quarkparsec run"
     )

@@ -13,7 +13,6 @@ from typing import Final
 import orjson
 from aiohttp import web
 
-from cluster.advice import as_typed
 from cluster.config import GatewayConfig
 from cluster.gateway.page.faucet import GIFT_WEI, load_faucet_key
 from cluster.gateway.page.playground import funded_test_keys, split_token
@@ -59,7 +58,7 @@ class PageFiles:
             "faucet": {"address": data(recipient_of(faucet)), "wei": hex(GIFT_WEI)}
             if faucet
             else None,
-            "reshardCommand": as_typed("scripts/reshard.py"),
+            "reshardCommand": "quarkparsec reshard",
             "splitUrl": split_url,
             "splitToken": token if identity.genesis.development else None,
         }

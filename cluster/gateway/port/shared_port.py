@@ -57,8 +57,8 @@ def inherited_share(gateway: GatewayConfig, name: str, secret: bytes) -> PortSha
     names, inherited = gateway.process_names, os.environ.pop(_VARIABLE, None)
     if inherited is None:
         raise InvalidInput(
-            f"{gateway.name} has {len(names)} processes, which get their port from scripts/run_cluster.py or "
-            f'scripts/run_host.py; use one of those, or remove its "processes" from the configuration'
+            f"{gateway.name} has {len(names)} processes, which get their port from quarkparsec run or "
+            f'quarkparsec run-host; use one of those, or remove its "processes" from the configuration'
         )
     of_listener, of_memory = map(int, inherited.split(","))
     memory = mmap.mmap(of_memory, 0)

@@ -54,9 +54,9 @@ def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
     enough = shards_for(cores)
     if cores > SMALL_MACHINE_CORES and shards < enough:
         how = (
-            "the producer's operator can run scripts/reshard.py"
+            "the producer's operator can run quarkparsec reshard"
             if config.follow
-            else f"start a new chain with --shards {enough}, or run scripts/reshard.py and scripts/run_slave.py"
+            else f"start a new chain with --shards {enough}, or run quarkparsec reshard and quarkparsec run-slave"
         )
         yield f"With {_counted(shards, 'shard')}, some of these cores stay idle. For more, {how}."
 

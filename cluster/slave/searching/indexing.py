@@ -118,7 +118,7 @@ class Indexing:
             except Corrupt as damage:
                 self._damaged.add(shard)
                 log.warning(
-                    "shard %d is indexed no further: %s; check it with scripts/audit.py",
+                    "shard %d is indexed no further: %s; check it with quarkparsec audit",
                     shard.shard_id,
                     damage,
                 )

@@ -19,8 +19,8 @@ from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.root.root_log import Position, beginning, read_position
 from quarkparsec.store import Reader
 
-REFILL: Final = "python -m cluster log refill"
-LEAVE: Final = "python -m cluster log leave"
+REFILL: Final = "quarkparsec log refill"
+LEAVE: Final = "quarkparsec log leave"
 
 
 class LogState(NamedTuple):

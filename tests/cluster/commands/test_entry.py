@@ -19,7 +19,6 @@ import requests
 from click.testing import CliRunner
 
 from cluster import ROOT
-from cluster.advice import subcommand_of
 from cluster.commands.entry import SUBCOMMANDS, main
 from quarkparsec.codec.quantities import data
 from quarkparsec.runners.lua import deployable
@@ -133,7 +132,7 @@ def test_a_chain_runs_beside_other_packages_of_our_names_and_its_advice_works(
 
 def test_every_script_of_the_node_is_a_subcommand() -> None:
     rpc_ports = {
-        subcommand_of(path.stem): f"{module}:main"
+        path.stem.replace("run_cluster", "run").replace("_", "-"): f"{module}:main"
         for path in (ROOT / "scripts").glob("*.py")
         for module in re.findall(r"from (cluster\S+) import main", path.read_text())
     }

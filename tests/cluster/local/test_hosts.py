@@ -60,5 +60,5 @@ def test_the_launcher_for_one_machine_leaves_a_cluster_on_several_hosts_alone(
     directory = DataDirectory(tmp_path)
     directory.create(DEVNET.read_bytes(), parse_genesis(DEVNET.read_bytes()), DEVNET, Rollback())
     save_config(directory.config, config())
-    with pytest.raises(InvalidInput, match=r"scripts/run_host\.py"):
+    with pytest.raises(InvalidInput, match="quarkparsec run-host"):
         directory.prepare(ORDINARY._replace(slaves=None))

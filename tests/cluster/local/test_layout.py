@@ -289,7 +289,7 @@ def test_the_included_testnet_says_what_to_do_instead(tmp_path, capsys):
     DataDirectory(tmp_path / "data").prepare(
         ORDINARY._replace(genesis=DEVNET.with_stem("testnet"))
     )
-    assert "new_genesis.py --chain-id" in capsys.readouterr().err
+    assert "quarkparsec new-genesis --chain-id" in capsys.readouterr().err
 
 
 def test_the_kept_blocks_stay_until_they_are_changed(tmp_path):

@@ -76,4 +76,4 @@ def test_the_repair_command_has_the_data_directory() -> None:
     Troubles(Console(file=written), Path("/my data")).tell({"shard 2": words})
     command = shlex.split(written.getvalue().partition("repair it with ")[2])
     assert Path(command[0]).is_file()
-    assert command[1:] == ["--data-dir", "/my data", "--shard", "2"]
+    assert command[1:] == ["repair", "--data-dir", "/my data", "--shard", "2"]

@@ -182,7 +182,7 @@ def test_a_lost_log_is_refilled_from_the_newest_master(
         with closing(Etcd(etcd.access)) as client:
             client.commit([], [delete("/quarkparsec/", "/quarkparsec0")], [], 5_000)
         async with running(identity, "master-0") as master:
-            with pytest.raises(Corrupt, match="python -m cluster log refill"):
+            with pytest.raises(Corrupt, match="quarkparsec log refill"):
                 await master
         await refill_log(identity, "master-0")
         async with running(identity, "master-0"):
@@ -206,7 +206,7 @@ def test_one_master_goes_on_alone_and_others_can_join_it_again(
             await until_logged(caplog, "master-0 leads in term")
             async with running(identity, "master-1"):
                 await until_logged(caplog, "following master-0")
-        with pytest.raises(Rejected, match="python -m cluster log leave"):
+        with pytest.raises(Rejected, match="quarkparsec log leave"):
             await run_master(alone, "master-0", asyncio.Event())
         await leave_log(identity, "master-0")
         extend(alone, "master-0", 10)

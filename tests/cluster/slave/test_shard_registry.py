@@ -60,7 +60,7 @@ def test_only_the_shard_with_a_damaged_database_stops_and_it_reports_why(tmp_pat
         await until(lambda: not one.is_up())
         assert one.is_up(LUCKY)
         (words,) = one.downs()
-        assert "a checksum; repair it with scripts/repair.py --shard 2" in words
+        assert "a checksum; repair it with quarkparsec repair --shard 2" in words
         with pytest.raises(Unavailable, match="shard 2 is down: "):
             await one.slave.registry.led_shard(UNLUCKY)
         await asyncio.sleep(0.1)

@@ -122,7 +122,7 @@ def test_flipped_bytes_stop_one_shard_and_a_backup_with_later_blocks_restores_it
         ruin(table)
     notice(cluster)
     check_others_go_on(cluster)
-    assert "scripts/repair.py --shard 2" in status(cluster)["trouble"]
+    assert "quarkparsec repair --shard 2" in status(cluster)["trouble"]
     code, said = operator.run_script(*repair)
     assert (code, "use a backup that holds it" in said) == (1, True), said
     assert not status(cluster)["available"]
