@@ -5,9 +5,9 @@ QUARKPARSEC_DELAYED_TRANSACTIONS sets the size of each load.
 
 import pytest
 
-from tests.system.hosts.network import Network
 from tests.scripts.benchmarks.small_run import results_of
 from tests.settings import amount
+from tests.system.hosts.network import Network
 
 TRANSACTIONS = amount("DELAYED_TRANSACTIONS", 80)
 

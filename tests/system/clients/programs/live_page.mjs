@@ -50,7 +50,7 @@ test("an idle chain has four columns, and nothing moves", async () => {
 test("a payment across shards appears as an arc, with its time to receipt, and moves nothing else", async () => {
   const place = await page.locator("#cluster").boundingBox();
   payment = await send({ to: livingIn(1), value: parseEther("1.5") });
-  await page.locator('[data-flow="2>1"]').waitFor({ timeout: 10_000 }); // scripts/bench page measures how soon
+  await page.locator('[data-flow="2>1"]').waitFor({ timeout: 10_000 });
   await sees(".tile", "1");
   await sees("#receipt strong", /\d m?s/);
   await sees("#throughput", "peak 1");
