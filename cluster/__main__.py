@@ -98,6 +98,7 @@ def master(config: Path, logs: LogOptions, name: str | None, in_memory: bool) ->
 def slave(config: Path, logs: LogOptions, name: str) -> None:
     """Hold shards and execute their transactions."""
     from cluster.slave.process import run_slave
+    from cluster.slave.sandbox import fork_server
 
     async def work(identity: Identity, name: str, stop: asyncio.Event) -> None:
         if identity.genesis.development:
@@ -107,7 +108,7 @@ def slave(config: Path, logs: LogOptions, name: str) -> None:
         else:
             await run_slave(identity, name, stop)
 
-    _run(config, logs, name, work, lock=slave_lock(name))
+    _run(config, logs, name, work, lock=slave_lock(name), first=fork_server().fork)
 
 
 @main.command()
@@ -194,10 +195,19 @@ def _only_name(config: Path, logs: LogOptions, kind: str) -> str:
     return names[0]
 
 
-def _run(config: Path, logs: LogOptions, name: str, work: Work, *, lock: str | None) -> None:
+def _run(
+    config: Path,
+    logs: LogOptions,
+    name: str,
+    work: Work,
+    *,
+    lock: str | None,
+    first: Callable[[], None] | None = None,
+) -> None:
     """Set up the process, and run `work` until a stop signal.
 
     `lock`: the lock file of this process in the data directory; None if it stores nothing.
+    `first`: runs while the process has no locks, databases or event loop yet.
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     threading.stack_size(THREAD_STACK_BYTES)
@@ -205,6 +215,8 @@ def _run(config: Path, logs: LogOptions, name: str, work: Work, *, lock: str | N
     gc.freeze()
     gc.set_threshold(*GARBAGE_THRESHOLDS)
     with _reasons(config, logs, name), ExitStack() as held:
+        if first is not None:
+            first()
         migrate(config, partial(events.warning, "%s"))
         if lock is not None:
             held.enter_context(DataLock(config.parent, lock)).share()

@@ -136,7 +136,7 @@ class Calls:
 
     @cached_property
     def _on_loop(self) -> LoopCalls:
-        """The small calls. They load the EVM, which the fork server should do at the same time."""
+        """The small calls. They load the EVM, which a fork server that is starting should do at the same time."""
         return LoopCalls(self._chain, self._ask)
 
     @asynccontextmanager

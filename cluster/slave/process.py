@@ -117,7 +117,7 @@ class Slave:
 
     def start(self) -> None:
         """Open the shards of the saved topology, and prepare for transactions and calls."""
-        self._calls.start()  # its process loads the EVM while this one does
+        self._calls.start()
         the_evm()
         log.info("contracts run in the %s interpreter", start_engine().name)
         warn_of_fallbacks()

@@ -33,6 +33,7 @@ import msgspec
 import psutil
 
 from cluster import ROOT
+from cluster.engine import start_engine
 from cluster.limits import (
     ASKING_TIMEOUT_MS,
     FORK_ORDER_BYTES,
@@ -251,23 +252,41 @@ class ForkServerLink:
 
     def __init__(self) -> None:
         self._numbers: Final = itertools.count(1)
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: psutil.Process | None = None
         self._control: socket.socket | None = None
+
+    def fork(self) -> None:
+        """Load the EVM, and start the process as a copy of this one. That takes less time and memory than `start`.
+
+        Call it before this process has threads, an event loop or locked files, which the copy would inherit.
+        Except on Linux, it does nothing: there a thread runs from the start (cluster/lifeline.py).
+        """
+        from cluster.slave import sandbox_process
+
+        if sys.platform == "linux":
+            start_engine()
+            self._control, theirs = socket.socketpair()
+            self._control.setblocking(False)
+            with theirs:
+                if pid := os.fork():
+                    self._process = psutil.Process(pid)
+                else:
+                    self._control.close()
+                    sandbox_process.main_of_copy(theirs.detach())
 
     def start(self) -> socket.socket:
         """Start the process, which loads the EVM, unless it is running. Returns the socket for orders to it."""
-        if (
-            self._control is not None
-            and self._process is not None
-            and self._process.poll() is None
-        ):
-            return self._control
+        if self._control is not None and self._process is not None:
+            try:
+                self._process.wait(0)
+            except psutil.TimeoutExpired:
+                return self._control
         self.close()
         self._control, theirs = socket.socketpair()
         self._control.setblocking(False)
         control = theirs.fileno()
         with theirs:
-            self._process = subprocess.Popen(
+            self._process = psutil.Popen(
                 [sys.executable, "-P", "-m", "cluster.slave.sandbox_process", str(control)],
                 stdin=subprocess.DEVNULL,
                 pass_fds=[control],
@@ -295,7 +314,8 @@ class ForkServerLink:
     def close(self) -> None:
         """End the process, and all sandboxes with it."""
         if self._process is not None:
-            self._process.kill()
+            with contextlib.suppress(psutil.NoSuchProcess):
+                self._process.kill()
             self._process.wait()
             self._process = None
         if self._control is not None:

@@ -1,8 +1,8 @@
 """The processes in which calls run (`python -m cluster.slave.sandbox_process`), started by cluster/slave/sandbox.py.
 
-The first one is the *fork server*. It loads the EVM, which takes most of a second, and then forks a process for each
-sandbox. So a new sandbox is ready within milliseconds, and shares the memory of the loaded code. The slave sends
-orders of one length over a stream socket:
+The first one is the *fork server*. It has the EVM loaded, which takes most of a second, and forks a process for each
+sandbox. So a new sandbox is ready within milliseconds, and shares the memory of the loaded code. A slave forks its
+first fork server from itself. It sends orders of one length over a stream socket:
 
     begin N, with a socket      start sandbox N, which talks to the slave over that socket
     lower N                     give sandbox N the lowest priority for the rest of its life
@@ -22,9 +22,10 @@ import signal
 import socket
 import sys
 import time
+import traceback
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
 import msgspec
 
@@ -58,6 +59,9 @@ RECEIVED_BYTES_MAX: Final = 65_536
 NICENESS: Final = 5
 """While all cores are busy, a sandbox gets a third as much time as each normal process."""
 NICENESS_LOWERED: Final = 19
+
+GARBAGE_THRESHOLDS: Final = (700, 10, 10)
+"""How often Python searches for reference cycles: far more often than in a slave, because memory is limited."""
 
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final[msgspec.msgpack.Decoder[ToSandbox]] = msgspec.msgpack.Decoder(ToSandbox)
@@ -179,7 +183,21 @@ def main(control: int) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the slave
     start_engine()
     gc.freeze()  # memory is shared until somebody writes to it, and so would a collection
+    gc.set_threshold(*GARBAGE_THRESHOLDS)
     ForkServer(socket.socket(fileno=control)).work()
+
+
+def main_of_copy(control: int) -> NoReturn:
+    """Run `main` in a copy of the slave. Neither this process nor a sandbox ever returns to the slave's code."""
+    try:
+        main(control)
+    finally:
+        error = sys.exception()
+        has_failed = error is not None and not isinstance(error, SystemExit)
+        if has_failed:
+            with contextlib.suppress(OSError, MemoryError):
+                traceback.print_exc()
+        os._exit(has_failed)
 
 
 if __name__ == "__main__":
