@@ -20,6 +20,7 @@ storage_range  lists a contract's storage before a transaction
 hash_order     the order of that list
 cluster_state  the accounts of all shards as one state
 transfer_parties, referred_accounts   what a tracer shows of other shards' accounts
+coinbase, tips   what a tracer shows of the coinbase
 past_epoch     the blocks and the states of an epoch that runs again
 past_shard     the state of a shard from before a split
 remote_reader  reads the slave's database and other shards from the sandbox, and limits the slave's time for that

@@ -7,7 +7,7 @@ and the last one ends at its balance after the block.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection
 from functools import cached_property
 from typing import Final
 
@@ -15,25 +15,10 @@ from quarkparsec.calls.past_epoch import PastEpoch
 from quarkparsec.calls.referred_accounts import ReferredAccounts, balance_and_nonce_of
 from quarkparsec.calls.tracers.state import BalanceAndNonce, TracedState
 from quarkparsec.calls.transfer_parties import TransferParties
-from quarkparsec.chain.block_order import BlockOrder
-from quarkparsec.chain.receipt import Receipt
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.borrowed_accounts import account_of
-from quarkparsec.types import Address, ShardId, home_key
-
-
-def unpaid_tips(
-    order: BlockOrder, receipts: Mapping[ShardId, Sequence[Receipt]], base_fee: int, pending: int
-) -> dict[ShardId, list[int]]:
-    """For each transaction of each shard, the unpaid tips before it. Earlier blocks have left some `pending`."""
-    found: dict[ShardId, list[int]] = {shard_id: [] for shard_id in receipts}
-    for run in order.runs:
-        for position in run.positions:
-            receipt = receipts[run.shard_id][position]
-            found[run.shard_id].append(pending)
-            pending += receipt.gas_used * (receipt.effective_gas_price - base_fee)
-    return found
+from quarkparsec.types import Address, home_key
 
 
 class PastCoinbase:

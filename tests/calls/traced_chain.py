@@ -4,8 +4,8 @@ from typing import NamedTuple
 
 import orjson
 
-from quarkparsec.calls.coinbase import unpaid_tips
 from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.tips import unpaid_tips
 from quarkparsec.calls.tracing import trace_again
 from quarkparsec.chain.block_order import BlockOrder, outline_of
 from quarkparsec.chain.receipt import Receipt

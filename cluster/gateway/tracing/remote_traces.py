@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.router import Router
-from quarkparsec.calls.coinbase import unpaid_tips
+from quarkparsec.calls.tips import unpaid_tips
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import parse_data

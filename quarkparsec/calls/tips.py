@@ -1,0 +1,25 @@
+"""The tips that the coinbase hasn't got yet before each transaction of a block (`coinbase`).
+
+A gateway adds them up, so this module doesn't import the EVM.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from quarkparsec.chain.block_order import BlockOrder
+from quarkparsec.chain.receipt import Receipt
+from quarkparsec.types import ShardId
+
+
+def unpaid_tips(
+    order: BlockOrder, receipts: Mapping[ShardId, Sequence[Receipt]], base_fee: int, pending: int
+) -> dict[ShardId, list[int]]:
+    """For each transaction of each shard, the unpaid tips before it. Earlier blocks have left some `pending`."""
+    found: dict[ShardId, list[int]] = {shard_id: [] for shard_id in receipts}
+    for run in order.runs:
+        for position in run.positions:
+            receipt = receipts[run.shard_id][position]
+            found[run.shard_id].append(pending)
+            pending += receipt.gas_used * (receipt.effective_gas_price - base_fee)
+    return found
