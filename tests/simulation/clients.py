@@ -25,9 +25,9 @@ class Clients:
         """`random` is for what the gateways hear, and when: it changes nothing else that the seed draws."""
         self._world: Final = world
         self._to_send: Final = to_send
-        directory = MasterDirectory(world)
+        self.directory: Final = MasterDirectory(world)
         self._random: Final = random
-        self._gateways: Final = tuple(Gateway(world, directory, random) for _ in range(2))
+        self.gateways: Final = tuple(Gateway(world, self.directory, random) for _ in range(2))
         self._interval_ms: Final = world.random.choice(world.sends_every_ms)
         self._crowd: Final = world.random.choice((1, len(to_send)))
         """How many clients send at the same time."""
@@ -49,14 +49,14 @@ class Clients:
 
     def keys_of(self, transaction_hash: Hash32) -> Sequence[ShardKey]:
         """The shard keys that one of the gateways remembers for a transaction."""
-        gateway = self._gateways[transaction_hash[0] % len(self._gateways)]
+        gateway = self.gateways[transaction_hash[0] % len(self.gateways)]
         return gateway.placement.keys_of(transaction_hash)
 
     def load(self) -> None:
         """Some clients send now, others later."""
         world = self._world
         world.at(world.now_ms + world.random.randint(1, self._interval_ms), self.load)
-        for gateway in self._gateways:
+        for gateway in self.gateways:
             gateway.hear()
         for sender in world.random.sample(list(self._to_send), self._crowd):
             self._send_of(sender)
@@ -69,13 +69,13 @@ class Clients:
     def check(self) -> None:
         """At the end of the run, every gateway knows where the called contracts live."""
         called = {each.to for each in self.transactions if each.to is not None}
-        for gateway in self._gateways:
+        for gateway in self.gateways:
             gateway.check(sorted(called))
 
     def _send_of(self, sender: Recipient) -> None:
         first = self._acknowledged_of(sender)
         under_way = self._to_send[sender][first : first + WINDOW]
-        self._random.choice(self._gateways).send(under_way)
+        self._random.choice(self.gateways).send(under_way)
 
     def _acknowledged_of(self, sender: Recipient) -> int:
         acknowledged = self._world.checker.acknowledged

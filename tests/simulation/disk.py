@@ -55,6 +55,10 @@ class Disk:
     def cut_power(self, random: Random) -> None:
         """Lose some of the unsynced writes, starting from the latest."""
         self._settle(random.randint(0, len(self._unsynced)))
+        self.lose_unsynced()
+
+    def lose_unsynced(self) -> None:
+        """The worst that a power cut can do."""
         self._unsynced.clear()
         self._seen = self._safe.snapshot()
 

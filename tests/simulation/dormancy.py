@@ -8,9 +8,6 @@ from quarkparsec.root.states import LinkUp
 from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.shard.machine import ShardMachine
 
-READS = 0.2
-"""The share of root blocks after which a client reads from the shard."""
-
 RECONNECT_MS_MAX = 2_000
 
 
@@ -50,5 +47,5 @@ class Dormancy:
 
     def _arrive(self, news):
         self._log.take(news)
-        if self._world.random.random() < READS:
+        if self._world.random.random() < self._world.reads:
             self.catch_up()

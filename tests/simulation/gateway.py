@@ -7,7 +7,7 @@ they learn only of the last one.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from random import Random
@@ -68,28 +68,34 @@ class Gateway:
         """Perhaps read the new root blocks."""
         chance = self._random.random()
         if chance >= LATE:
-            self._follow(is_cut_off=chance > 1 - CUT_OFF)
+            self.follow(is_cut_off=chance > 1 - CUT_OFF)
 
     def send(self, transactions: Sequence[Transaction]) -> None:
         """Find the shard of one sender's transactions, then add them to its pool."""
+        if (answer := self.ask(transactions)) is not None:
+            later_ms = self._random.randint(1, self._answer_ms_max)
+            self._world.at(self._world.now_ms + later_ms, answer)
+
+    def ask(self, transactions: Sequence[Transaction]) -> Callable[[], None] | None:
+        """Like `send`. If the directory has to be asked, returns what delivers its answer."""
         recipients = self.placement.recipients_of(transactions)
         known = self.placement.known(recipients)
         unknown = [recipient for recipient in recipients if recipient not in known]
         if not unknown:
             self._admit_all(transactions, known)
-            return
+            return None
         found, asked_at = self._directory.locate(unknown), self._head.number
-        answer = partial(self._hear_locations, transactions, known, found, asked_at)
-        self._world.at(self._world.now_ms + self._random.randint(1, self._answer_ms_max), answer)
+        return partial(self._hear_locations, transactions, known, found, asked_at)
 
     def check(self, recipients: Sequence[Recipient]) -> None:
         """After reading every root block, the gateway remembers only correct locations."""
-        self._follow(is_cut_off=False)
+        self.follow()
         remembered = self.placement.known(recipients)
         located = self._directory.locate(list(remembered))
         require(remembered == located, "a gateway looks for a contract where it isn't")
 
-    def _follow(self, *, is_cut_off: bool) -> None:
+    def follow(self, *, is_cut_off: bool = False) -> None:
+        """Read the new root blocks, or only the last one."""
         roots = self._world.checker.roots
         for block in roots[-1:] if is_cut_off else roots[self._head.number + 1 :]:
             if block.number > self._head.number:

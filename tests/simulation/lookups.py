@@ -9,7 +9,7 @@ Activities are generators that yield the milliseconds until their next step.
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Generator, Mapping
 from random import Random
 from typing import TYPE_CHECKING, Any, Final
 
@@ -21,6 +21,7 @@ from quarkparsec.gateway.search import (
     AskSlaves,
     Begin,
     Effect,
+    Found,
     Nowhere,
     Pause,
     Search,
@@ -60,6 +61,8 @@ class Lookups:
     def __init__(self, world: World, random: Random) -> None:
         self._world: Final = world
         self._random: Final = random
+        self.found = 0
+        """How many searches have found their transaction."""
         self._interval_ms: Final = random.choice((200, 2_000))
         self._move_interval_ms: Final = random.choice((100, 1_000))
         self._topology = first_topology(SLAVES, world.genesis.shard_count)
@@ -101,12 +104,17 @@ class Lookups:
             self._follow_splits()
             shard_id = ShardId(self._random.randrange(self._topology.shard_count))
             others = [each.name for each in SLAVES if each.name != self._topology.holder(shard_id)]
-            self._topology = self._topology.moved(Move(shard_id, self._random.choice(others)))
-            for name in self._heard:
-                self._go_on(self._hear(name, self._topology))
+            move = Move(shard_id, self._random.choice(others))
+            self.move(move, {name: self._random.randint(0, WATCH_MS_MAX) for name in self._heard})
 
-    def _hear(self, name: str, topology: Topology) -> Generator[int, None, None]:
-        yield self._random.randint(0, WATCH_MS_MAX)
+    def move(self, move: Move, late_ms: Mapping[str, int]) -> None:
+        """Move a shard. `late_ms`: the processes that learn of it later, and by how much."""
+        self._topology = self._topology.moved(move)
+        for name in self._heard:
+            self._go_on(self._hear(name, self._topology, late_ms.get(name, 0)))
+
+    def _hear(self, name: str, topology: Topology, late_ms: int) -> Generator[int, None, None]:
+        yield late_ms
         if topology.version > self._heard[name].version:
             self._heard[name] = topology
 
@@ -118,15 +126,20 @@ class Lookups:
 
     # --- the gateway
 
-    def _look_for(self, transaction_hash: Hash32) -> Generator[int, None, None]:
+    def find(self, transaction_hash: Hash32) -> None:
+        """Begin a search for a transaction."""
+        self._go_on(self._look_for(transaction_hash, WHERE))
+
+    def _look_for(self, transaction_hash: Hash32, query: Any = None) -> Generator[int, None, None]:
         """Search as the gateway's `find` and `find_status` do."""
         self._follow_splits()
         self._world.master.step(Hurry())
-        query: Any = self._random.choice((WHERE, HOW_FAR))
+        query = query or self._random.choice((WHERE, HOW_FAR))
         checker = self._world.checker
         head = 0 if query is WHERE else checker.roots[-1].number
         was_committed = transaction_hash in checker.committed
         end = yield from self._search(query, transaction_hash, head)
+        self.found += isinstance(end, Found)
         if was_committed:
             require(not isinstance(end, Nowhere), "a committed transaction is unknown")
 

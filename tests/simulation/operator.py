@@ -20,7 +20,7 @@ class Operator:
     def __init__(self, world: World, splits: int, random: Random, *, insists: bool = True) -> None:
         """`insists`: ask again if a restarted master has forgotten the split."""
         self._world: Final = world
-        self._target: Final = world.genesis.shard_count << splits
+        self.target = world.genesis.shard_count << splits
         self._insists: Final = insists
         self._was_promised = False
         self._interval_ms: Final = random.choice((20, 200, 1_000))
@@ -28,7 +28,7 @@ class Operator:
 
     def load(self) -> None:
         """Schedule the first request."""
-        if self._target > self._world.genesis.shard_count:
+        if self.target > self._world.genesis.shard_count:
             self._world.at(self._world.now_ms + self._first_ms, self._ask)
 
     @property
@@ -38,14 +38,14 @@ class Operator:
         is_swept = all(summary.sweep == SWEPT for summary in last.summaries)
         master = self._world.master.machine
         is_under_way = master is None or master.splits
-        is_enough = last.shard_count == self._target or (
+        is_enough = last.shard_count == self.target or (
             self._was_promised and not self._insists and not is_under_way
         )
         return is_swept and is_enough
 
     def _ask(self) -> None:
         world = self._world
-        if world.checker.roots[-1].shard_count == self._target:
+        if world.checker.roots[-1].shard_count == self.target:
             return
         if self._was_promised and not self._insists:
             return

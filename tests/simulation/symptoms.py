@@ -1,4 +1,4 @@
-"""The violation that each planted bug must cause, in the first of its seeds that fails."""
+"""The violation that each planted bug must cause, in its scenario."""
 
 from __future__ import annotations
 
@@ -20,6 +20,8 @@ OTHER_RESULT: Final = Symptom("a plain chain says")
 NO_NONCE: Final = Symptom("has forgotten the nonce")
 LOST_BLOCK: Final = Symptom("the root chain has a block that this shard has lost", Corrupt)
 MISPLACED_CREDIT: Final = Symptom("needs entries of other shards", KeysNeeded)
+LOST_FLAG: Final = Symptom(r"doesn't know that \w+ is spread")
+STARVES: Final = Symptom("a transaction starves")
 
 SYMPTOMS: Final = {
     "commits before persisting": Symptom("receipts are shown before the commit point"),
@@ -37,9 +39,9 @@ SYMPTOMS: Final = {
     "accepts old welcomes": LOST_BLOCK,
     "accepts other rounds": OTHER_CREDITS,
     "loses money": Symptom("money is lost or made"),
-    "doesn't judge": STALE_COPY,
+    "doesn't judge": OTHER_REPLAY,
     "always waits": LEFT_OUT,
-    "forgets positions": Symptom("a transaction that it can't hold: .*nonce too high"),
+    "forgets positions": STALE_COPY,
     "votes without a position": STALE_COPY,
     "commits twice": Symptom("aren't in their serial order"),
     "loses writes": OTHER_WRITES,
@@ -49,10 +51,10 @@ SYMPTOMS: Final = {
     "doesn't update the loan": STALE_COPY,
     "commits without locks": STALE_COPY,
     "knows contracts too early": STALE_COPY,
-    "releases when prepared": STALE_COPY,
+    "releases when prepared": OTHER_REPLAY,
     "grants every lock": STALE_COPY,
     "leaves no references": OTHER_REPLAY,
-    "omits legs": OTHER_WRITES,
+    "omits legs": OTHER_REPLAY,
     "executes repeated submissions": OTHER_WRITES,
     "never rolls back": OTHER_REPLAY,
     "asks no homes": INCOMPLETE_LEG,
@@ -88,9 +90,9 @@ SYMPTOMS: Final = {
     "forgets users": NO_NONCE,
     "sweeps nonces": NO_NONCE,
     "sweeps its own entries": Symptom("money is lost or made"),
-    "loses its own entries": OTHER_RESULT,
+    "loses its own entries": Symptom(r"the balance of \w+ is another"),
     "shows foreign money": Symptom(r"the balance of \w+ is another"),
-    "owns both halves": Symptom("is in several shards"),
+    "owns both halves": Symptom("is in two shards"),
     "burns twice": Symptom("money is lost or made"),
     "shows everything": Symptom("two shards show a transaction"),
     "shows all blocks": Symptom("two shards show a transaction"),
@@ -101,37 +103,17 @@ SYMPTOMS: Final = {
     "hides the cursor": Symptom("a sweep is said to be elsewhere"),
     "forgets its place": Symptom("a sweep is elsewhere"),
     "splits at once": Symptom("shards are split before they are swept"),
-}
-"""For the bugs in `planted`."""
-
-ROW_SYMPTOMS: Final = {
     "adds repeated credits": OTHER_CREDITS,
     "keeps credits of failed calls": Symptom("tokens are lost or made"),
     "deletes touched rows": Symptom("tokens are lost or made"),
     "loses rows": Symptom("tokens are lost or made"),
     "wants no lane": OTHER_CREDITS,
-}
-"""For the bugs in `sabotage_rows`."""
-
-WRONG_WORD: Final = Symptom(
-    rf"{OTHER_RESULT.pattern}|the storage of \w+ is another|tokens are lost or made"
-)
-"""Which of these comes first depends on whether a call reads the word in the same epoch."""
-LOST_FLAG: Final = Symptom(r"doesn't know that \w+ is spread")
-
-SPREAD_SYMPTOMS: Final = {
-    "omits slots of parts": Symptom(
-        "|".join(each.pattern for each in (STALE_COPY, INCOMPLETE_LEG, OTHER_REPLAY))
-    ),
+    "omits slots of parts": OTHER_WRITES,
     "keeps references without the flag": LOST_FLAG,
     "sweeps the flag": LOST_FLAG,
-    "returns no cleared slots": WRONG_WORD,
+    "returns no cleared slots": Symptom(r"the storage of \w+ is another"),
     "finds no originals": OTHER_RESULT,
-    "deletes touched parts": WRONG_WORD,
-}
-"""For the bugs in `sabotage_spreading`."""
-
-REPLICA_SYMPTOMS: Final = {
+    "deletes touched parts": Symptom("tokens are lost or made"),
     "a master reads the head before it owns the leader key": Symptom(
         "but the root chain ends at block", Corrupt
     ),
@@ -149,5 +131,15 @@ REPLICA_SYMPTOMS: Final = {
         "a committed block is on a minority of disks"
     ),
     "replicas delete different garbage": Symptom("the replicas of a shard differ"),
+    "enlists nobody": LEFT_OUT,
+    "forgets skipped hashes": Symptom("a shard lacks the hash of a root block"),
+    "lists by shard": Symptom("in another order than they ran"),
+    "counts gas by shard": Symptom("another receipts root"),
+    "hashes other transactions": Symptom("another transactions root"),
+    "ignores recorded changes": Symptom("other rules than were recorded"),
+    "forgets upcoming changes": Symptom("a recorded change is forgotten"),
+    "gives up instead of taking a turn": Symptom("a transaction is given up"),
+    "drops whatever a batch doesn't finish": Symptom("a valid transaction is dropped"),
+    "gives no turns": STARVES,
+    "keeps no gas for a turn": STARVES,
 }
-"""For the bugs in `replicas.planted`."""

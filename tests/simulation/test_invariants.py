@@ -18,19 +18,18 @@ from quarkparsec.types import LockType
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.lanes import Prepare, TryLock
-from tests.plants import Symptom, expect
-from tests.simulation.planted import HARSH, JUMBLED
-from tests.simulation.traffic import Splits
-from tests.simulation.world import simulate
+from tests.simulation.scenarios import epochs, splits
+from tests.simulation.scenarios.scene import SEEDS
 
 pytestmark = pytest.mark.quick(promise="all shards commit a block, or none does")
 
-SEEDS = range(40)
 KEY = bytes(20)
 
 
-def stops(rule, **conditions):
-    expect(Symptom(rule, InvariantBroken), lambda seed: simulate(seed, **conditions), SEEDS)
+def stops(rule, scenario=epochs.one_shard_is_slow_to_seal):
+    for seed in SEEDS:
+        with pytest.raises(InvariantBroken, match=rule):
+            scenario.play(seed)
 
 
 def test_a_shard_that_opens_a_round_of_another_term_stops(monkeypatch):
@@ -76,13 +75,13 @@ def test_a_shard_that_empties_its_pool_for_a_round_stops(monkeypatch):
 
 def test_a_shard_that_goes_on_without_its_other_half_stops(monkeypatch):
     monkeypatch.setattr(ShardMachine, "_split", ShardMachine._be_at_the_head)
-    stops("shard rule 5", splits=Splits(2, 1))
+    stops("shard rule 5", splits.an_idle_cluster_splits)
 
 
 def test_a_master_that_commits_before_its_write_is_durable_stops(monkeypatch):
-    def hasty(self, block, *, splits):
+    def hasty(self, block, **options):
         self._head = block
-        return write(self, block, splits=splits)
+        return write(self, block, **options)
 
     write = RootMachine._write
     monkeypatch.setattr(RootMachine, "_write", hasty)
@@ -95,12 +94,12 @@ def test_a_master_that_seals_before_all_have_answered_stops(monkeypatch):
 
     go_on = RootMachine._go_on
     monkeypatch.setattr(RootMachine, "_go_on", impatient)
-    stops("root rule 2")
+    stops("root rule 2", epochs.one_shard_is_slow_to_end_its_lane)
 
 
 def test_a_master_that_welcomes_a_shard_in_doubt_stops(monkeypatch):
     monkeypatch.setattr(root, "is_undecided", lambda *_: False)
-    stops("root rule 3", faults=HARSH, only=("near",))
+    stops("root rule 3", epochs.a_shard_comes_back_while_its_block_is_in_doubt)
 
 
 def test_a_master_that_counts_late_answers_stops(monkeypatch):
@@ -111,7 +110,7 @@ def test_a_master_that_counts_late_answers_stops(monkeypatch):
         return self._go_on(now)
 
     monkeypatch.setitem(root.TRANSITIONS[wire.LaneEnded], AwaitingLane, credulous)
-    stops("root rule 5", faults=JUMBLED)
+    stops("root rule 5", epochs.an_answer_of_the_last_epoch_comes_again)
 
 
 def ask(table, *tickets):

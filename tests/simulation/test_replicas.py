@@ -7,16 +7,11 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.replication import leader
-from tests.plants import expect
 from tests.settings import amount
-from tests.simulation.replicas.planted import PLANTED
 from tests.simulation.replicas.world import ReplicatedWorld
-from tests.simulation.symptoms import REPLICA_SYMPTOMS
 
 SEEDS = amount("SIMULATION_SEEDS", 12, quick=4)
 SEEDS_PER_TEST = 4
-SEEDS_UNTIL_FOUND = 40
 
 
 @pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
@@ -29,18 +24,3 @@ def test_the_promises_hold_whatever_a_minority_does(first: int) -> None:
             error.add_note(f"seed {seed}")
             raise
         assert outcome.acknowledged > 0
-
-
-@pytest.mark.parametrize("bug", PLANTED)
-def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    first, patches, faults, splits = PLANTED[bug]
-    for patch in patches:
-        patch.plant(monkeypatch)
-    monkeypatch.setattr(
-        leader, "invariant", lambda *_: None
-    )  # the checkers must find it themselves
-    expect(
-        REPLICA_SYMPTOMS[bug],
-        lambda seed: ReplicatedWorld(seed, None, faults, splits, may_change_rules=False).run(),
-        range(first, first + SEEDS_UNTIL_FOUND),
-    )

@@ -1,16 +1,10 @@
-"""Rules change in the middle of crashes, splits and failovers, and the checkers notice bugs in true blocks.
+"""Rules change in the middle of crashes, splits and failovers.
 
 The runs of test_simulation.py and test_replicas.py change rules, too, with every third seed.
 """
 
 import pytest
 
-from quarkparsec.chain import block_order, commitments
-from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.receipt import BlockReceipts
-from quarkparsec.root import rule_changes
-from quarkparsec.types import Lane
-from tests.plants import Symptom, expect
 from tests.simulation.replicas.world import ReplicatedWorld
 from tests.simulation.world import Machines, World
 
@@ -52,49 +46,3 @@ def test_rules_change_while_masters_and_shard_leaders_fail():
         if world.appointments and world.depositions:
             return
     pytest.fail("no run has both kinds of failover")
-
-
-def lists_by_shard(monkeypatch):
-    real = block_order._stretch
-    monkeypatch.setattr(
-        block_order,
-        "_stretch",
-        lambda _lane, _position, _ticket, some: real(Lane.IN_SHARD, 0, 0, some),
-    )
-    monkeypatch.setattr(block_order, "sorted", list, raising=False)
-
-
-def counts_gas_by_shard(monkeypatch):
-    real = BlockReceipts.encode
-    monkeypatch.setattr(BlockReceipts, "encode", lambda receipts, _totals=None: real(receipts))
-
-
-def hashes_other_transactions(monkeypatch):
-    real = commitments.hash_parts
-    monkeypatch.setattr(
-        commitments, "hash_parts", lambda count, own: real(count, dict.fromkeys(own, b"other"))
-    )
-
-
-def ignores_recorded_changes(monkeypatch):
-    monkeypatch.setattr(RootBlock, "next_rules", property(lambda block: block.rules))
-
-
-def forgets_upcoming_changes(monkeypatch):
-    monkeypatch.setattr(rule_changes, "still_upcoming", lambda _: ())
-
-
-@pytest.mark.parametrize(
-    ("plant", "reason"),
-    [
-        (lists_by_shard, "in another order than they ran"),
-        (counts_gas_by_shard, "another receipts root"),
-        (hashes_other_transactions, "another transactions root"),
-        (ignores_recorded_changes, "other rules than were recorded"),
-        (forgets_upcoming_changes, "a recorded change is forgotten"),
-    ],
-    ids=lambda each: getattr(each, "__name__", ""),
-)
-def test_a_planted_bug_is_found(plant, reason, monkeypatch):
-    plant(monkeypatch)
-    expect(Symptom(reason), run, SEEDS)

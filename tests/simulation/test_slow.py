@@ -7,14 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from random import Random
-from unittest import mock
 
 import pytest
 
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN
-from tests.plants import expect
 from tests.settings import amount
-from tests.simulation.slow.planted import PLANTED
 from tests.simulation.slow.traffic import walking_traffic
 from tests.simulation.slow.world import SlowWorld
 from tests.simulation.traffic import draw_splits
@@ -23,18 +19,10 @@ from tests.simulation.world import Machines, World
 SLOW_SEEDS = amount("SIMULATION_SEEDS", 5)
 FAULTY_SEEDS = amount("SIMULATION_SEEDS", 4)
 SEEDS_PER_TEST = 5
-SEEDS_UNTIL_FOUND = 30
 
 
 def run_slowly(seed: int) -> None:
     SlowWorld(seed).run()
-
-
-def run_beside_a_light_load(seed: int) -> None:
-    """Only the first transactions may be heavy. A later one would pause its sender's load, and so make room."""
-    world = SlowWorld(seed)
-    with mock.patch("tests.simulation.slow.traffic.HEAVY_GAS", (HEAVY_GAS_MIN - 1,)):
-        world.run()
 
 
 def run_with_faults(seed: int) -> None:
@@ -56,20 +44,8 @@ def test_no_valid_transaction_fails_or_starves_in_a_slow_cluster(first: int) -> 
     run_from(first, SLOW_SEEDS, run_slowly)
 
 
-def test_a_gas_limit_of_most_of_a_block_gets_room_beside_a_light_load() -> None:
-    run_beside_a_light_load(PLANTED["keeps no gas for a turn"].first_seed)
-
-
 @pytest.mark.parametrize("first", range(0, FAULTY_SEEDS, SEEDS_PER_TEST))
 def test_walks_get_the_results_of_a_plain_chain_despite_crashes_and_splits(
     first: int,
 ) -> None:
     run_from(first, FAULTY_SEEDS, run_with_faults)
-
-
-@pytest.mark.parametrize("bug", PLANTED)
-def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    patch, symptom, first = PLANTED[bug]
-    patch.plant(monkeypatch)
-    run = run_beside_a_light_load if bug == "keeps no gas for a turn" else run_slowly
-    expect(symptom, run, range(first, first + SEEDS_UNTIL_FOUND))

@@ -9,17 +9,13 @@ from random import Random
 
 import pytest
 
-from tests.plants import expect
 from tests.settings import amount
-from tests.simulation.sabotage_rows import ROW_PATCHES
-from tests.simulation.symptoms import ROW_SYMPTOMS
 from tests.simulation.tokens import token_traffic
 from tests.simulation.traffic import draw_splits
 from tests.simulation.world import Machines, Outcome, World
 
 SEEDS = amount("SIMULATION_SEEDS", 30)
 SEEDS_PER_TEST = 15
-SEEDS_UNTIL_FOUND = 200
 
 
 def run(seed: int) -> Outcome:
@@ -35,9 +31,3 @@ def test_no_token_is_lost_or_made(first: int) -> None:
         except Exception as error:
             error.add_note(f"seed {seed}")
             raise
-
-
-@pytest.mark.parametrize("bug", ROW_PATCHES)
-def test_a_planted_bug_is_found(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    ROW_PATCHES[bug].plant(monkeypatch)
-    expect(ROW_SYMPTOMS[bug], run, range(SEEDS_UNTIL_FOUND))

@@ -98,6 +98,12 @@ class World:
     """Whether every waiting payment must soon be executed. One in the pool of a backup replica never is."""
     sends_every_ms = (30, 300)
     """How often a client may send what has no receipt yet."""
+    min_epochs_ms = (0, 50, 500)
+    heartbeats_ms = (0, 0, 5_000)
+    pieces = (2, 5, 1_000)
+    """How many entries are swept at once. Of these and the three above, each run draws one."""
+    reads = 0.2
+    """The share of root blocks after which a client reads from a dormant shard."""
     liveness_ms = LIVENESS_MS
     keys = ()
     """The producer and the owner of the genesis file."""
@@ -139,8 +145,8 @@ class World:
             traffic = with_beggars(traffic, greed) if is_free else traffic
         self.genesis: Final = genesis_of(
             traffic.shard_count,
-            self.random.choice((0, 50, 500)),
-            self.random.choice((0, 0, 5_000)),
+            self.random.choice(self.min_epochs_ms),
+            self.random.choice(self.heartbeats_ms),
             traffic.groups,
             shuffle or SHUFFLES[seed % 2],
             is_free=is_free,
@@ -155,8 +161,7 @@ class World:
         self._build(traffic)
         self.clients: Final = Clients(self, traffic.to_send, Random(f"gateways {seed}"))
         apart = Random(f"operator {seed}")
-        self.piece: Final = max(apart.choice((2, 5, 1_000)), traffic.piece_min)
-        """How many entries are swept at once."""
+        self.piece: Final = max(apart.choice(self.pieces), traffic.piece_min)
         self._operator: Final = Operator(self, traffic.splits, apart, insists=insists)
         self._halves: Final = Halves(self)
         self._clock: Final = WallClock(self, Random(f"clock {seed}"))

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from cluster.master.etcd import Access, Etcd, encode
 from quarkparsec.errors import Unavailable
-from quarkparsec.root.root_log import LAST, LEADER
+from quarkparsec.root.root_log import FIRST, LAST, LEADER
 from tests.serializability.violation import require
 
 if TYPE_CHECKING:
@@ -30,6 +30,12 @@ class _Value(NamedTuple):
     value: str
     created: int
     lease: str
+
+
+class EtcdWrite(NamedTuple):
+    """A master's request to change the root log."""
+
+    begins_log: bool
 
 
 class Members:
@@ -136,6 +142,9 @@ class Link(Etcd):
             raise Unavailable("etcd doesn't answer")
         if path != "kv/txn" or not body["compare"]:
             return carry_out()
+        puts = [name for name in (FIRST, LAST) if any(_is_put(it, name) for it in body["success"])]
+        if puts and not self._world.reaches_etcd(EtcdWrite(FIRST in puts), carry_out):
+            raise Unavailable("etcd doesn't answer")
         if random.random() < faults.repetition:
             carry_out()  # the first answer was lost, so the client asks again
         if random.random() < faults.late / 2:

@@ -10,6 +10,7 @@ Transactions, clients, splits, changes of rules and checkers are those of `tests
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from random import Random
 from typing import Any, Final, NamedTuple
@@ -37,7 +38,7 @@ from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults, draw_faults
 from tests.simulation.process import Process
 from tests.simulation.replicas.disasters import Disasters
-from tests.simulation.replicas.etcd import NOBODY, Link, Members
+from tests.simulation.replicas.etcd import NOBODY, EtcdWrite, Link, Members
 from tests.simulation.replicas.master import Master
 from tests.simulation.replicas.replica import Replica
 from tests.simulation.replicas.slave import Slave
@@ -85,6 +86,7 @@ class ReplicatedWorld(World):
         splits: Splits | None = None,
         *,
         may_change_rules: bool = True,
+        traffic: Traffic | None = None,
     ) -> None:
         """Arguments that are missing are drawn."""
         self.machines: Final = machines or Machines()
@@ -95,9 +97,8 @@ class ReplicatedWorld(World):
         splits = splits or self.chance.choice((NO_SPLITS, NO_SPLITS, Splits(1, 1), Splits(2, 1)))
         drawn = faults or _softened(draw_faults(self.chance))
         self.disasters: Final = Disasters(self, self.chance)
-        super().__init__(
-            seed, self.machines, drawn, _short(seed, splits), may_change_rules=may_change_rules
-        )
+        traffic = traffic or _short(seed, splits)
+        super().__init__(seed, self.machines, drawn, traffic, may_change_rules=may_change_rules)
         self._safety_events = SAFETY_EVENTS * (1 + splits.times)
 
     def _build(self, traffic: Traffic) -> None:
@@ -140,6 +141,10 @@ class ReplicatedWorld(World):
         for shard_id, group in enumerate(topology.groups):
             leader = self.slaves[group.leader].replica(ShardId(shard_id))
             self.shards[ShardId(shard_id)] = leader
+
+    def reaches_etcd(self, write: EtcdWrite, carry_out: Callable[[], Any]) -> bool:
+        """Whether a request is on its way now. Only a script keeps one back."""
+        return True
 
     # --- processes
 

@@ -1,9 +1,9 @@
-"""Planted bugs that make valid transactions fail or starve, each with its symptom and a seed that shows it soon."""
+"""Planted bugs that make valid transactions fail or starve."""
 
 from __future__ import annotations
 
 from functools import partial
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 from unittest.mock import patch
 
 from quarkparsec.root.schedule import Pace
@@ -12,16 +12,7 @@ from quarkparsec.shard.candidate import Kind
 from quarkparsec.shard.lanes.tickets import decider, submitter
 from quarkparsec.shard.lanes.tickets.decider import Decider
 from quarkparsec.shard.lanes.tickets.task import Task
-from tests.plants import Symptom
 from tests.simulation.sabotage_lanes import Patch
-
-STARVES: Final = Symptom("a transaction starves")
-
-
-class Planted(NamedTuple):
-    patch: Patch
-    symptom: Symptom
-    first_seed: int = 0
 
 
 def _gives_up(self: Decider, task: Task, loan: Any) -> Any:
@@ -39,13 +30,9 @@ def _keeps_no_gas(self: Pace, *arguments: Any) -> Any:
 
 _RUN, _RUN_CALL, _SLOW_WORK = Decider._run, decider.run_in_call, Pace.slow_work
 
-PLANTED: Final = {
-    "gives up instead of taking a turn": Planted(
-        Patch(Decider, "_run", _gives_up), Symptom("a transaction is given up")
-    ),
-    "drops whatever a batch doesn't finish": Planted(
-        Patch(submitter, "SETBACKS_MAX", 0), Symptom("a valid transaction is dropped")
-    ),
-    "gives no turns": Planted(Patch(Pace, "_next_turn", lambda *_: None), STARVES, 2),
-    "keeps no gas for a turn": Planted(Patch(Pace, "slow_work", _keeps_no_gas), STARVES, 178),
+TURN_PATCHES: Final = {
+    "gives up instead of taking a turn": Patch(Decider, "_run", _gives_up),
+    "drops whatever a batch doesn't finish": Patch(submitter, "SETBACKS_MAX", 0),
+    "gives no turns": Patch(Pace, "_next_turn", lambda *_: None),
+    "keeps no gas for a turn": Patch(Pace, "slow_work", _keeps_no_gas),
 }

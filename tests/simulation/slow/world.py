@@ -47,8 +47,9 @@ class SlowWorld(World):
     sends_every_ms = (500,)
     liveness_ms = 3_600_000
 
-    def __init__(self, seed: int, slowness: Slowness | None = None) -> None:
-        random = Random(f"walks {seed}")
+    def __init__(
+        self, seed: int, slowness: Slowness | None = None, traffic: Traffic | None = None
+    ) -> None:
         self.slowness: Final = slowness or draw_slowness(seed)
         self.progress: Final = Progress()
         self._processor: Final = Processor()
@@ -57,16 +58,20 @@ class SlowWorld(World):
         self._last_block_ms = 0
         self._counted: Final[dict[Process, int]] = {}
         """The last root block whose waits were counted in each shard."""
-        traffic, drawing = walking_traffic(random, NO_SPLITS, ROW)
+        traffic = traffic or self._draw_load(Random(f"walks {seed}"))
         self._rows: Final = traffic.to_send
         self._shard_count: Final = traffic.shard_count
+        super().__init__(seed, Machines(), Faults(), traffic)
+
+    def _draw_load(self, random: Random) -> Traffic:
+        traffic, drawing = walking_traffic(random, NO_SPLITS, ROW)
         going_on = random.sample(drawing.people, len(drawing.people) // 2)
         kinds = random.choice((drawing.walks, drawing.kinds, [random.choice(drawing.kinds)]))
-        self._going_on: Final = {each: random.choice(kinds) for each in going_on}
-        self._awaited: Final = [
-            self._rows[each.recipient][-1] for each in drawing.people if each not in going_on
+        self._going_on = {each: random.choice(kinds) for each in going_on}
+        self._awaited = [
+            traffic.to_send[each.recipient][-1] for each in drawing.people if each not in going_on
         ]
-        super().__init__(seed, Machines(), Faults(), traffic)
+        return traffic
 
     def _build(self, traffic: Traffic) -> None:
         super()._build(traffic)

@@ -1,0 +1,1 @@
+"""Scripted scenarios on the simulated cluster. `scene` has their vocabulary, the other modules the scripts."""
