@@ -5,6 +5,7 @@ A large genesis file takes seconds or minutes. So a thread does this, and the sl
 
 from __future__ import annotations
 
+import asyncio
 import threading
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -14,6 +15,7 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.splitting import open_database
 from cluster.identity import Identity
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.errors import QuarkparsecError
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.shard_state import is_created
 from quarkparsec.types import ShardId
@@ -44,3 +46,16 @@ def open_filled(path: Path, genesis: Genesis, shard_id: ShardId, sharers: int = 
                 open_shard(store, genesis, shard_id)
         on_failure.pop_all()
     return store
+
+
+async def open_in_thread(path: Path, genesis: Genesis, shard_id: ShardId) -> LevelDBStore:
+    """Like `open_filled`. If it is cancelled, it ends only once the database is closed, and free for the next."""
+    opening = asyncio.get_running_loop().run_in_executor(
+        None, open_filled, path, genesis, shard_id
+    )
+    try:
+        return await asyncio.shield(opening)
+    except asyncio.CancelledError:
+        with suppress(QuarkparsecError):  # the next one to open it will meet that again
+            (await opening).close()
+        raise

@@ -24,7 +24,7 @@ from typing import Final
 from cluster.disk.shard_folders import ShardFolders
 from cluster.limits import DISK_LOOK_MS
 from cluster.slave.backup_shard import BackupShard
-from cluster.slave.first_state import open_filled
+from cluster.slave.first_state import open_in_thread
 from cluster.slave.shard_copy import SendRequest, ShardCopy
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Incompatible, PrunedHistory, QuarkparsecError, Unavailable
@@ -139,7 +139,7 @@ class Replica:
         Raises the error that stopped the machine.
         """
         path = self._folders.shard(self._shard_id)
-        store = await asyncio.to_thread(open_filled, path, self._genesis, self._shard_id)
+        store = await open_in_thread(path, self._genesis, self._shard_id)
         with contextlib.ExitStack() as on_failure:
             on_failure.callback(store.close)
             shard = BackupShard(

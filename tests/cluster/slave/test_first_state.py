@@ -37,3 +37,28 @@ def test_the_loop_runs_while_the_shards_are_built(tmp_path, monkeypatch):
             await until(lambda: set(registry.led) == set(registry.shards))
 
     asyncio.run(scene())
+
+
+def test_a_cancelled_opening_ends_only_once_the_database_is_free(tmp_path, monkeypatch):
+    genesis, path = make_identity(tmp_path).genesis, tmp_path / "shard"
+    path.mkdir()
+    has_begun, may_end = threading.Event(), threading.Event()
+    monkeypatch.setattr(
+        first_state, "open_shard", lambda *_: has_begun.set() or may_end.wait(PATIENCE_S)
+    )
+
+    async def scene():
+        opening = asyncio.create_task(first_state.open_in_thread(path, genesis, 0))
+        try:
+            await until(has_begun.is_set)
+            opening.cancel()
+            await asyncio.sleep(0)
+            await asyncio.sleep(0)
+            assert not opening.done()
+        finally:
+            may_end.set()
+        await asyncio.wait([opening])
+        assert opening.cancelled()
+        first_state.open_filled(path, genesis, 0).close()
+
+    asyncio.run(scene())
