@@ -33,7 +33,7 @@ SOURCES: Final = {
     ),
     "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),
     "gas": Source("--slowest 8", {"gas": PagePart(without=("", "ns/gas", "error"))}),
-    "distant": Source("--transactions 500", {"distant": PagePart()}),
+    "distant": Source("--transactions 300", {"distant": PagePart()}),
     "cross-shard": Source(
         "--probes 0",
         {
@@ -71,7 +71,7 @@ SOURCES: Final = {
         "--rounds 2 --transactions 1280 --only v2 --only safes", {"routers": PagePart()}
     ),
     "spread": Source(
-        "--slaves 1 --slaves 4 --slaves 8 --transactions 1500", {"spread": PagePart()}
+        "--slaves 1 --slaves 4 --slaves 8 --transactions 1000", {"spread": PagePart()}
     ),
     "index": Source("--transactions 10000", {"index": PagePart()}),
     "aged": Source(
@@ -86,8 +86,8 @@ SOURCES: Final = {
 }
 """In the order in which they run."""
 
-SLOW: Final = ("aged",)
-"""What the report runs only if it is asked to."""
+SLOW: Final = ("index", "aged")
+"""What the report runs only if it is asked to. Together they take almost as long as all others."""
 
 PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)
 
