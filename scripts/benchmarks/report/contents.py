@@ -35,10 +35,10 @@ SOURCES: Final = {
     "gas": Source("--slowest 8", {"gas": PagePart(without=("", "ns/gas", "error"))}),
     "distant": Source("--transactions 300", {"distant": PagePart()}),
     "cross-shard": Source(
-        "--probes 0",
+        "--probes 0 --only shares --only hot-spots",
         {
             "shares": PagePart(("payments",), ("committed/s", "p50 / p99, ms")),
-            "calls": PagePart(("calls", "hot"), ("of the first rate", "p50 / p99, ms")),
+            "hot-spots": PagePart(("hot",), ("of the first rate", "p50 / p99, ms")),
         },
     ),
     "replication": Source(
@@ -46,7 +46,7 @@ SOURCES: Final = {
         {"replication": PagePart(without=("committed/s",))},
     ),
     "reshard": Source(
-        "--accounts 20000 --transactions 80000 --normal-s 3 --settle-s 0",
+        "--accounts 20000 --transactions 120000 --normal-s 3 --settle-s 0",
         {
             "split": PagePart(
                 without=(
