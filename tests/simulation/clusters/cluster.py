@@ -20,10 +20,13 @@ from tests.simulation.halves import Halves
 from tests.simulation.network import Network
 from tests.simulation.process import Process
 from tests.simulation.scenery import SLAVES
+from tests.simulation.world import World
 
 
 class Cluster:
     """To its processes, this is the world. The clock, the faults and the random numbers are those of `stage`."""
+
+    reads = World.reads
 
     def __init__(self, stage, name, sources, trusted=None, disks=None):
         """`disks`: the master's and the shards', unless it begins at genesis."""
