@@ -19,6 +19,7 @@ from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark
 from benchmarks.workloads.applications import APPLICATIONS
 from cluster.disk.leveldb import LevelDBStore
+from quarkparsec.errors import InvalidInput
 from quarkparsec.index.indexer import Indexer
 from quarkparsec.index.segments import INDEX, read_segments
 from quarkparsec.index.steps import finish
@@ -74,6 +75,8 @@ def _measure(results: Results, name: str, transactions: int) -> Cost:
         spent_s, count, history_bytes, index_bytes = map(
             sum, zip(*map(_index, folder.glob("data/*/shard-*/CURRENT")), strict=True)
         )
+    if not count:
+        raise InvalidInput("the index takes no batch that is so small; raise --transactions")
     own_us = US_PER_S * spent_s / count
     return Cost(
         cpu_us(results.check(name, load)), own_us, history_bytes / count, index_bytes / count
