@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Sequence
 
 import pytest
@@ -34,6 +33,7 @@ from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Slot
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.queries import BlockEnvironment, ReadOnlyCall, SimpleCall
 from tests.calls.cluster_in_memory import first_stores, genesis_with, message
+from tests.cluster.steady_loop import run_steadily
 from tests.runners.assembler import assemble, returning
 from tests.spies import spy
 
@@ -98,7 +98,7 @@ class Slave:
             isinstance(query, Get) and query.key.startswith(STORAGE)
         ):
             self.queries.append(query)
-        return asyncio.run(sandbox._read(self.store, query))[0]
+        return run_steadily(sandbox._read(self.store, query))[0]
 
 
 @pytest.fixture(autouse=True)

@@ -2,7 +2,8 @@
 
 Its clock only advances while nothing is left to do, and never beyond the next timer. So timers fire in their order,
 each after all the work that the one before it has caused, even if the process stands still in between. That holds for
-peers that share the loop and talk over loopback, but not for threads and other processes.
+peers that share the loop and talk over loopback, but not for threads and other processes. For those, the clock is at
+least never faster than the real one.
 """
 
 from __future__ import annotations
@@ -10,7 +11,9 @@ from __future__ import annotations
 import asyncio
 import selectors
 from collections.abc import Coroutine
-from typing import Any, Final
+from typing import Any, Final, TypeVar
+
+Result = TypeVar("Result")
 
 
 class _Selector(selectors.DefaultSelector):
@@ -34,7 +37,7 @@ class _SteadyLoop(asyncio.SelectorEventLoop):
         return self._waits.idle_s
 
 
-def run_steadily(work: Coroutine[Any, Any, None]) -> None:
+def run_steadily(work: Coroutine[Any, Any, Result]) -> Result:
     """Run a scene like `asyncio.run`, on a loop whose clock ignores the pauses of this process."""
     with asyncio.Runner(loop_factory=_SteadyLoop) as runner:
-        runner.run(work)
+        return runner.run(work)

@@ -27,6 +27,7 @@ from tests.cluster.one_loop import (
     running,
     transfer,
 )
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble, deploying
 from tests.system.attacks.forging import typed
@@ -49,7 +50,7 @@ def play(
         async with running(identity) as (router, admission):
             await scene(ClusterNode(identity, router, admission, "0"))
 
-    asyncio.run(on_stage())
+    run_steadily(on_stage())
 
 
 async def mined(node: ClusterNode, *raws: bytes) -> list[MinedTransaction]:

@@ -16,6 +16,7 @@ from cluster.driver import Driver, clock_ahead_ms, now_ms
 from quarkparsec.effects import JobDone, Persist, Persisted, Run, Send, Stopwatch, Tick, WakeAt
 from quarkparsec.errors import Corrupt, InvariantBroken, Rejected, Unavailable
 from quarkparsec.store import MemoryStore
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
@@ -85,7 +86,7 @@ class FullStore(MemoryStore):
 
 
 def play(scene: Callable[[], Coroutine[Any, Any, None]]) -> None:
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.fixture

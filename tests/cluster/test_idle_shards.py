@@ -13,6 +13,7 @@ from quarkparsec.root import schedule
 from tests.cluster.gateway.node_scenes import ENDLESS_MS, HOME, ask, send
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 IDLE = 3
@@ -111,4 +112,4 @@ def test_a_client_that_waits_for_a_receipt_ends_the_lingering(tmp_path, monkeypa
             sent = await admission.submit([transfer(ALICE, BOB, 2 + it) for it in range(count)])
             assert await waits.committed(sent[0].transaction_hash, HOME, 1_000 * PATIENCE_S)
 
-    asyncio.run(scene())
+    run_steadily(scene())

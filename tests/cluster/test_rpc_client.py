@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -16,6 +15,7 @@ from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, UNAVAILABLE
 from tests.cluster.free_port import free_port
+from tests.cluster.steady_loop import run_steadily
 from tests.system.hosts.network import Network, address
 
 ERRORS = {"refuse": SERVER_ERROR, "wait": UNAVAILABLE}
@@ -44,7 +44,7 @@ def with_client(use: Callable[[RpcClient], Awaitable[Any]]) -> Any:
         async with TestServer(application) as server, aiohttp.ClientSession() as session:
             return await use(RpcClient(session, str(server.make_url("/"))))
 
-    return asyncio.run(scene())
+    return run_steadily(scene())
 
 
 def test_results_are_in_the_order_of_the_calls() -> None:

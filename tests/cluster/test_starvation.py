@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -19,6 +18,7 @@ from quarkparsec.shard.txpool import starvation
 from quarkparsec.wire.member_status import Measurements, ReadMeasurements
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, running, transfer
+from tests.cluster.steady_loop import run_steadily
 
 
 def test_health_status_and_metrics_tell_of_a_starving_transaction_until_it_runs(
@@ -49,4 +49,4 @@ def test_health_status_and_metrics_tell_of_a_starving_transaction_until_it_runs(
                 assert waits == {"0": False, "2": True}
             await until(lambda: page(node, "/health", "").status == 200)
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -1,12 +1,11 @@
 """A gateway puts the shards' bodies in the order of blocks and participants, and halves a range that is too large."""
 
-import asyncio
-
 import pytest
 
 from quarkparsec.errors import TooManyResults
 from quarkparsec.following.range_assembly import read_range
 from quarkparsec.wire.network import SignedRoots
+from tests.cluster.steady_loop import run_steadily
 
 PARTICIPANTS = {1: (0, 1), 2: (), 3: (1,), 4: (0,)}
 
@@ -34,18 +33,18 @@ class Cluster:
 
 
 def test_bodies_are_ordered_by_block_and_participant():
-    found = asyncio.run(read_range(Cluster(bodies_max=2), 1, 4))
+    found = run_steadily(read_range(Cluster(bodies_max=2), 1, 4))
     assert found.bodies == [[b"1.0", b"1.1"], [], [b"3.1"], [b"4.0"]]
 
 
 def test_a_range_that_is_too_large_is_halved():
-    assert asyncio.run(read_range(Cluster(bodies_max=1), 1, 4)).roots == [b"root 1", b"root 2"]
+    assert run_steadily(read_range(Cluster(bodies_max=1), 1, 4)).roots == [b"root 1", b"root 2"]
 
 
 def test_a_single_block_that_is_too_large_is_an_error():
     with pytest.raises(TooManyResults):
-        asyncio.run(read_range(Cluster(bodies_max=0), 1, 4))
+        run_steadily(read_range(Cluster(bodies_max=0), 1, 4))
 
 
 def test_there_is_no_range_after_the_last_block():
-    assert asyncio.run(read_range(Cluster(bodies_max=2), 5, 4)) is None
+    assert run_steadily(read_range(Cluster(bodies_max=2), 5, 4)) is None

@@ -1,10 +1,10 @@
 """Two peers show each other their successions, page by page and within a limit."""
 
-import asyncio
 from types import SimpleNamespace
 
 from quarkparsec.following.tenure_exchange import PAGES_MAX, exchange
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from tests.cluster.steady_loop import run_steadily
 
 
 class Peer:
@@ -24,11 +24,11 @@ class Peer:
 def test_the_peer_that_is_behind_gets_all_pages_in_order():
     count = 2 * SUCCESSIONS_AT_ONCE + 3
     ahead, behind = Peer(count), Peer(1)
-    asyncio.run(exchange(ahead, count, behind, 1))
+    run_steadily(exchange(ahead, count, behind, 1))
     assert (ahead.shown, behind.shown) == ([], list(range(2, count + 1)))
 
 
 def test_an_endless_proof_is_cut_off():
     ours = Peer(0)
-    asyncio.run(exchange(ours, 0, Peer(2**60), 2**60))
+    run_steadily(exchange(ours, 0, Peer(2**60), 2**60))
     assert len(ours.shown) == PAGES_MAX * SUCCESSIONS_AT_ONCE

@@ -87,6 +87,7 @@ from quarkparsec.wire.development import Settings
 from quarkparsec.wire.queries import StoredFilter, Submission, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
+from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.headers import GWEI, SHARD_COUNT, root_block, shard_header
 from tests.jsonrpc.memory_network import MemoryNetwork
 from tests.jsonrpc.memory_shard import MemoryShard
@@ -541,7 +542,7 @@ class Door:
             nullcontext(),
             subscriber=self.subscriber,
         )
-        return asyncio.run(self.service.handle(body, client))
+        return run_steadily(self.service.handle(body, client))
 
     def exchange(self, message: object) -> Any:
         """The parsed answer to a message or batch; None for silence."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from itertools import accumulate
 
 import orjson
@@ -12,6 +11,7 @@ import rlp
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.pubsub.log_pages import find_pages
+from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.cluster import ALICE, Did, Door, MemoryCluster, sign, transfer_log
 
 SHARDS = (3, 0, 3, 3, 1, 0, 3)
@@ -70,7 +70,7 @@ def test_searches_filters_and_subscriptions_have_the_logs_of_the_receipts(door, 
     logs = [log for each in door.request("eth_getBlockReceipts", "0x1") for log in each["logs"]]
     assert door.request("eth_getLogs", {"fromBlock": "0x0"}) == logs
     everything = LogFilter(frozenset(), ())
-    pages, _ = asyncio.run(find_pages(cluster, cluster.head(), [everything]))[everything]
+    pages, _ = run_steadily(find_pages(cluster, cluster.head(), [everything]))[everything]
     assert [orjson.loads(log) for page in pages for log in page.reports(everything)] == logs
     name = door.request("eth_newFilter", {})
     later = [each._replace(raw=sign(nonce=10 + n)) for n, each in enumerate(DONE)]

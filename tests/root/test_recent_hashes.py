@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -21,6 +20,7 @@ from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch
 from quarkparsec.wire.development import Settings
 from quarkparsec.wire.envelope import Message
+from tests.cluster.steady_loop import run_steadily
 from tests.root.two_shards import GENESIS, HOME, Driven
 
 HEAD = 8_300
@@ -59,5 +59,5 @@ def test_a_copy_far_behind_gets_the_whole_history(store: MemoryStore, tmp_path: 
         return read_root(store, chain, Directory(store, GENESIS), query)
 
     copy = ShardCopy(GENESIS, HOME, None, tmp_path, ask, ask)
-    hashes = asyncio.run(copy._root_hashes(BlockReplayer(GENESIS, HOME, behind), Epoch(HEAD)))
+    hashes = run_steadily(copy._root_hashes(BlockReplayer(GENESIS, HOME, behind), Epoch(HEAD)))
     assert hashes == chain.hashes(HEAD - 8_191, HEAD)

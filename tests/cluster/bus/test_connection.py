@@ -444,4 +444,4 @@ def test_a_request_is_answered_at_once_unless_that_fails_or_an_earlier_one_is_op
             assert await peer.request(quick) == quick
             waiting.cancel()
 
-    asyncio.run(scene())
+    run_steadily(scene())

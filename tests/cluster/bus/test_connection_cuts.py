@@ -8,6 +8,7 @@ import pytest
 
 from cluster.bus.connection import Credentials, listen, stay_connected
 from tests.cluster.bus.peers import GENESIS, MASTER, SECRET, SLAVE, Recorder
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 from tests.system.hosts.network import CLIENT, Network, address
 
@@ -37,4 +38,4 @@ def test_a_cut_in_one_direction_ends_a_connection_until_it_is_healed(
         server.close()
 
     with Network(1) as network:
-        asyncio.run(scenario(network))
+        run_steadily(scenario(network))

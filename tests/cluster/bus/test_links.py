@@ -14,6 +14,7 @@ from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import Follow
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.bus.peers import LOOPBACK, Recorder, credentials, listening
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 GATEWAY = Peer(Role.GATEWAY, "gateway")
@@ -30,7 +31,7 @@ def between(slave: Peer, scene: Callable[[PeerLink, Recorder], Awaitable[None]])
             await scene(link, service)
             connection.close()
 
-    asyncio.run(play())
+    run_steadily(play())
 
 
 def test_a_slave_gets_requests_and_notices() -> None:

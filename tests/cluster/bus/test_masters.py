@@ -16,6 +16,7 @@ from quarkparsec.wire.root_queries import Leading
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.bus.peers import SLAVE, credentials
 from tests.cluster.free_port import free_port
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
@@ -101,4 +102,4 @@ def test_the_highest_term_counts_however_often_others_are_found() -> None:
         following.cancel()
         await asyncio.gather(following, return_exceptions=True)
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -6,6 +6,7 @@ import asyncio
 
 from cluster.bus.open_requests import OpenRequests
 from quarkparsec.wire.queries import Nothing
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
@@ -24,4 +25,4 @@ def test_only_requests_that_are_late_and_unanswered_are_given_up() -> None:
             await asyncio.gather(short, longer)
         assert late == [2, 80]
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -29,6 +29,7 @@ from quarkparsec.wire.development import (
 from quarkparsec.wire.queries import Admit, Submission
 from tests.cluster.devnet import ORDINARY
 from tests.cluster.one_loop import ALICE, BOB, transfer
+from tests.cluster.steady_loop import run_steadily
 
 CHANGE = ChangeAccount(AccountChange(Recipient(bytes(20)), ShardKey(0), balance=b"\1"))
 
@@ -51,7 +52,7 @@ def apply(identity, *orders):
                 await host.ask("master-0", order)
             return RootStore(disks.root).head_number()
 
-    return asyncio.run(work())
+    return run_steadily(work())
 
 
 def test_only_blocks_wait_for_the_minimum_time_between_them(tmp_path, monkeypatch):
@@ -105,7 +106,7 @@ def test_waiting_transactions_outlive_a_restart_but_not_a_revert_or_a_drop(tmp_p
         return [killed_after(each) for each in orders]
 
     apply(identity, admit(kept), admit(dropped), TakeSnapshot(), admit(reverted))
-    assert asyncio.run(work()) == [[kept, dropped, reverted], [kept, dropped], [kept]]
+    assert run_steadily(work()) == [[kept, dropped, reverted], [kept, dropped], [kept]]
 
 
 def test_what_a_revert_has_put_back_is_saved_at_once(tmp_path):
@@ -121,4 +122,4 @@ def test_what_a_revert_has_put_back_is_saved_at_once(tmp_path):
                 host.answer("master-0", order)
             assert raw in (tmp_path / JOURNAL_FILE).read_bytes()
 
-    asyncio.run(work())
+    run_steadily(work())

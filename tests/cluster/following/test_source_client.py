@@ -1,6 +1,5 @@
 """A source gets the secrets of its own URL and no others, and no error repeats them."""
 
-import asyncio
 import os
 from base64 import b64encode
 
@@ -12,6 +11,7 @@ from cluster.following.source_client import SourceClient
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
 from tests.cluster.free_port import free_port
+from tests.cluster.steady_loop import run_steadily
 from tests.system.followers.sources import serving
 
 ANSWER = {"id": 0, "result": 7}
@@ -35,7 +35,7 @@ def poll(url):
         finally:
             await client.close()
 
-    return asyncio.run(ask())
+    return run_steadily(ask())
 
 
 def recording(seen):

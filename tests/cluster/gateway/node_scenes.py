@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from cluster.gateway.cluster_node import ClusterNode
 from quarkparsec.types import Hash32
 from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
+from tests.cluster.steady_loop import run_steadily
 
 
 def ask(folder: Path, scene: Callable[[ClusterNode], Awaitable[None]]) -> None:
@@ -19,7 +19,7 @@ def ask(folder: Path, scene: Callable[[ClusterNode], Awaitable[None]]) -> None:
         async with running(identity) as (router, admission):
             await scene(ClusterNode(identity, router, admission, "test"))
 
-    asyncio.run(run())
+    run_steadily(run())
 
 
 HOME, OTHER = "192.0.2.1", "192.0.2.2"

@@ -26,6 +26,7 @@ from tests.cluster.one_loop import (
     running,
     transfer,
 )
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 from tests.system.attacks.forging import typed
 
@@ -45,7 +46,7 @@ def test_each_transaction_of_a_batch_gets_its_own_result(tmp_path: Path) -> None
         async with running(make_identity(tmp_path)) as (_, admission):
             return await admission.submit(raws)
 
-    verdicts = asyncio.run(scene())
+    verdicts = run_steadily(scene())
     taken = [keccak(raw) for raw in good]
     assert isinstance(verdicts[0], InvalidInput)
     assert [each.transaction_hash for each in verdicts[1:11] + verdicts[12:22]] == taken
@@ -67,7 +68,7 @@ def test_transactions_over_the_limit_are_unavailable_at_once(
         async with running(make_identity(tmp_path)) as (_, admission):
             return await admission.submit(raws)
 
-    verdicts = asyncio.run(scene())
+    verdicts = run_steadily(scene())
     assert [each.transaction_hash for each in verdicts[:3]] == [keccak(raw) for raw in raws[:3]]
     assert all(isinstance(verdict, Unavailable) for verdict in verdicts[3:])
 
@@ -80,7 +81,7 @@ def test_without_a_connection_to_the_cluster_a_transaction_is_unavailable(tmp_pa
             await admit(admission, transfer(ALICE, BOB))
         admission.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_single_transaction_does_not_wait_behind_batches(
@@ -98,7 +99,7 @@ def test_a_single_transaction_does_not_wait_behind_batches(
             assert not isinstance(alone, Exception)
             assert isinstance(batch[-1], Rejected)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.fixture
@@ -126,7 +127,7 @@ def test_while_batches_pause_a_single_transaction_gets_in_and_its_block_ends_the
             await admit(admission, raws[0])
             assert not any(isinstance(each, Exception) for each in await paused)
 
-    asyncio.run(asyncio.wait_for(scene(), PATIENCE_S))
+    run_steadily(asyncio.wait_for(scene(), PATIENCE_S))
 
 
 @pytest.mark.usefixtures("strict_backpressure")
@@ -142,7 +143,7 @@ def test_batches_never_pause_on_a_development_chain(tmp_path: Path) -> None:
                 verdicts = await admission.submit(raws[:2]) + await admission.submit(raws[2:])
             assert not any(isinstance(each, Exception) for each in verdicts)
 
-    asyncio.run(asyncio.wait_for(scene(), PATIENCE_S))
+    run_steadily(asyncio.wait_for(scene(), PATIENCE_S))
 
 
 def test_a_request_is_answered_while_another_of_its_batch_waits_for_a_slave(
@@ -171,4 +172,4 @@ def test_a_request_is_answered_while_another_of_its_batch_waits_for_a_slave(
             may_answer.set()
             assert not isinstance((await waiting)[0], Exception)
 
-    asyncio.run(asyncio.wait_for(scene(), PATIENCE_S))
+    run_steadily(asyncio.wait_for(scene(), PATIENCE_S))

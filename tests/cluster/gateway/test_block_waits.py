@@ -20,6 +20,7 @@ from tests.chain.blocks import root_block, summary
 from tests.cluster.gateway.node_scenes import ENDLESS_MS, HOME, OTHER, ask, send
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import make_identity, running
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
@@ -78,7 +79,7 @@ def with_still_chain(
             router.root.hear(NetworkStatus(follows=follows))
             await scene(ClusterNode(identity, router, admission, "test"), router.root)
 
-    asyncio.run(run())
+    run_steadily(run())
 
 
 @pytest.fixture

@@ -51,6 +51,7 @@ from tests.cluster.one_loop import (
     running,
     until_started,
 )
+from tests.cluster.steady_loop import run_steadily
 from tests.runners.assembler import assemble
 from tests.system.attacks.forging import typed
 
@@ -153,7 +154,7 @@ def test_a_transaction_that_was_reported_as_refused_is_not_kept_for_resubmission
             assert admission.admitted_ms(keccak(first)) is None
             assert admission.admitted_ms(keccak(second)) is not None
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_no_gateway_offers_cleared_transactions_again(tmp_path: Path) -> None:
@@ -189,7 +190,7 @@ def test_no_gateway_offers_cleared_transactions_again(tmp_path: Path) -> None:
                 links.cancel()
                 entrance.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_the_limits_reach_the_slaves_and_the_gateway_waits_for_them(
@@ -211,4 +212,4 @@ def test_the_limits_reach_the_slaves_and_the_gateway_waits_for_them(
             with pytest.raises(Rejected, match=r"allowance \(1000000\); the node's --rpc.gascap"):
                 await node.estimate_gas(endless, START)
 
-    asyncio.run(scene())
+    run_steadily(scene())

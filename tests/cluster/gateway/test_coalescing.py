@@ -10,6 +10,7 @@ from cluster.gateway import coalescing
 from cluster.gateway.coalescing import Coalescer
 from cluster.limits import BATCH_MAX, BATCH_WAIT_MS
 from quarkparsec.errors import Unavailable
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
@@ -56,12 +57,12 @@ def test_each_route_gets_one_message_and_each_asker_what_was_answered() -> None:
         ]
         assert post.sent == [("a", [1, 13]), ("b", [2, 0])]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_batch_has_a_limit() -> None:
     post = Post()
-    asyncio.run(post.batches.request(("a", each) for each in range(BATCH_MAX + 1)))
+    run_steadily(post.batches.request(("a", each) for each in range(BATCH_MAX + 1)))
     assert [len(items) for _, items in post.sent] == [BATCH_MAX, 1]
 
 
@@ -78,7 +79,7 @@ def test_a_batch_is_withdrawn_only_when_its_last_asker_leaves() -> None:
         await asyncio.sleep(0)
         return len(post.sent)
 
-    assert [asyncio.run(answered(leaving)) for leaving in (1, 2)] == [1, 0]
+    assert [run_steadily(answered(leaving)) for leaving in (1, 2)] == [1, 0]
 
 
 @pytest.mark.usefixtures("patient")
@@ -91,7 +92,7 @@ def test_queries_gather_while_a_batch_is_away_and_none_is_asked_twice() -> None:
         assert post.left == [[1], [2, 3]]
         assert not post.batches._queues
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.usefixtures("patient")
@@ -102,7 +103,7 @@ def test_a_full_batch_does_not_wait() -> None:
         await post.ask_slowly(*range(BATCH_MAX + 1))
         assert list(map(len, post.left)) == [1, BATCH_MAX]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_slow_batch_delays_the_next_one_only_for_a_moment() -> None:
@@ -114,7 +115,7 @@ def test_a_slow_batch_delays_the_next_one_only_for_a_moment() -> None:
         await asyncio.sleep(0)
         assert post.left == [[1], [2]]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.usefixtures("patient")
@@ -132,7 +133,7 @@ def test_a_query_can_be_asked_again_whenever_its_asker_has_left(turns: int) -> N
         async with asyncio.timeout(PATIENCE_S):
             assert await post.batches.request([("slow", 2)]) == {2: 4}
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_lone_query_leaves_at_once_and_those_that_meet_it_gather() -> None:
@@ -144,4 +145,4 @@ def test_a_lone_query_leaves_at_once_and_those_that_meet_it_gather() -> None:
         assert await askers == [2, 4, 6]
         assert post.left == [[1], [2, 3]]
 
-    asyncio.run(scene())
+    run_steadily(scene())

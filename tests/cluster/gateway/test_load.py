@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 from types import SimpleNamespace
 
 import pytest
 
 from cluster.gateway.load import LOAD_S, SAMPLED_BLOCKS_MAX, recent_transactions
+from tests.cluster.steady_loop import run_steadily
 
 DAY_S = 86_400
 
@@ -39,11 +39,11 @@ class Chain:
 @pytest.mark.parametrize(("per_minute", "load"), [(1, [0, 10, 1]), (3_000, [0, 27_050, 2_951])])
 def test_the_load_is_that_of_the_last_ten_minutes(per_minute, load):
     chain = Chain(per_minute)
-    found = asyncio.run(recent_transactions(chain, chain.block(DAY_S // 60 * per_minute)))
+    found = run_steadily(recent_transactions(chain, chain.block(DAY_S // 60 * per_minute)))
     assert found == pytest.approx(load, rel=0.01)
     assert chain.read < SAMPLED_BLOCKS_MAX + 30
 
 
 def test_a_new_chain_has_no_load():
     chain = Chain(1)
-    assert asyncio.run(recent_transactions(chain, chain.block(0))) == [0, 0, 0]
+    assert run_steadily(recent_transactions(chain, chain.block(0))) == [0, 0, 0]

@@ -36,6 +36,7 @@ from tests.cluster.one_loop import (
     running,
     transfer,
 )
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble, returning
 from tests.spies import spy
@@ -116,7 +117,7 @@ def test_cached_and_fresh_reads_agree_after_every_block(tmp_path: Path) -> None:
                 await compare(node, without_caches(identity, router, admission))
             assert (await node.account_info(USERS[0], node.head().number)).nonce == 2
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_only_a_contract_away_from_home_needs_the_directory(tmp_path: Path) -> None:
@@ -135,7 +136,7 @@ def test_only_a_contract_away_from_home_needs_the_directory(tmp_path: Path) -> N
             assert all(account_infos[each].balance for each in USERS)
             assert list(router.placement.known(asked)) == [PLACED]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def play(tmp_path: Path, program: str, scene) -> None:
@@ -148,7 +149,7 @@ def play(tmp_path: Path, program: str, scene) -> None:
         async with running(identity) as (router, admission):
             await scene(ClusterNode(identity, router, admission, "0"), router, admission)
 
-    asyncio.run(on_stage())
+    run_steadily(on_stage())
 
 
 CALL = CallMessage(USERS[0], PLACED, Gas(3_000_000))

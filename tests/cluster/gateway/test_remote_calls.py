@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import Any, TypeVar
@@ -39,6 +38,7 @@ from tests.cluster.one_loop import (
     running,
     transfer,
 )
+from tests.cluster.steady_loop import run_steadily
 from tests.runners.assembler import assemble, returning
 from tests.simulation.contracts import labelled
 from tests.system.attacks.forging import GWEI
@@ -76,7 +76,7 @@ def play(
         async with running(make_identity(folder, alloc, **chain)) as (router, _):
             return await scene(RemoteCalls(router))
 
-    return asyncio.run(on_stage())
+    return run_steadily(on_stage())
 
 
 def words(output: bytes) -> list[int]:
@@ -270,4 +270,4 @@ def test_an_estimate_holds_in_this_second_and_the_next(tmp_path: Path, monkeypat
             chosen = BlockOverrides(timestamp=head.header.timestamp + (test == "LT"))
             assert await estimate(1, overrides=Overrides(block=chosen))
 
-    asyncio.run(scene())
+    run_steadily(scene())

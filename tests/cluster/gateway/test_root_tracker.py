@@ -242,7 +242,7 @@ def test_a_request_waits_for_the_block_that_another_process_of_the_port_has_hear
         await request
         assert is_led(behind)
 
-    asyncio.run(run())
+    run_steadily(run())
 
 
 def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and_waits_only_once(
@@ -259,7 +259,7 @@ def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and
         behind.hear(RootCommitted(root_block(8, summary(0)).encode()))
         assert is_led(behind)
 
-    asyncio.run(run())
+    run_steadily(run())
 
 
 @pytest.mark.parametrize(("masters", "gateways"), [(1, 1), (1, 2), (2, 1), (2, 2)])

@@ -39,6 +39,7 @@ from tests.cluster.one_loop import (
     running,
     transfer,
 )
+from tests.cluster.steady_loop import run_steadily
 from tests.system.attacks.forging import typed
 
 IDENTITY_PRECOMPILE = Recipient(bytes(19) + b"\x04")
@@ -71,7 +72,7 @@ def test_accounts_live_at_home(tmp_path: Path) -> None:
             for one in (NOBODY, recipient_of(BOB)):
                 assert known[one] == Location(home_key(one), is_contract=False)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_transaction_goes_to_its_senders_shard_with_the_key_of_its_target(
@@ -90,7 +91,7 @@ def test_a_transaction_goes_to_its_senders_shard_with_the_key_of_its_target(
             sent = await router.submissions([decode_transaction(raw) for raw in (far, call)], 4)
             assert [each.shard_id for each in sent] == [2, 0]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize("contract_key", ["home", "common"])
@@ -112,7 +113,7 @@ def test_a_creation_gets_the_key_of_the_first_contract_in_its_access_list(
             assert await targets(router, creation(ALICE, *too_many, PLACED)) == found[1:2]
             assert await targets(router, creation(ALICE, *too_many[1:], PLACED)) == found[:1]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize("contract_key", ["home", "common"])
@@ -136,7 +137,7 @@ def test_a_call_of_a_contract_that_runs_everywhere_gets_its_key_like_a_creation(
                 (key,) = await router.keys_of_calls([wanted])
                 assert key == target.to_key
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 OTHER, OTHER_KEY = Recipient(b"\x66" * 20), ShardKey(7)
@@ -181,7 +182,7 @@ def test_a_creation_follows_the_first_anchor_that_it_mentions(tmp_path: Path) ->
             ):
                 assert await key_of_creation(router, data, *names) == key, (data, names)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(
@@ -197,7 +198,7 @@ def test_on_other_chains_neither_mentions_nor_the_listed_sender_count(
             assert await key_of_creation(router, b"\x00", ALICE_AT) == key
             assert await key_of_creation(router, b"\x00", ALICE_AT, PLACED) == PLACED_KEY
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(("code", "leader"), [(b"\x00", BOB), (deployable(b""), ALICE)])
@@ -214,7 +215,7 @@ def test_a_pending_contract_is_followed_unless_it_is_in_lua(
             router.placement.remember([(decode_transaction(made), ShardKey(first.to_key))])
             assert await key_of_creation(router, data) == key
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize("hangs", [False, True])
@@ -238,7 +239,7 @@ def test_a_contract_is_passed_over_until_its_shard_has_answered_once(
             assert await key_of_creation(router, with_arguments(PLACED)) == PLACED_KEY
             assert await key_while_down(router) == PLACED_KEY
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_an_admitted_creation_can_be_called_before_it_is_in_a_block(
@@ -262,7 +263,7 @@ def test_an_admitted_creation_can_be_called_before_it_is_in_a_block(
             router.placement.remember([(decode_transaction(far), ShardKey(1))])
             assert likely(router, far) == ["slave-0", "slave-1"]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_contract_is_found_under_any_key_and_a_user_only_under_the_named_one(
@@ -286,7 +287,7 @@ def test_a_contract_is_found_under_any_key_and_a_user_only_under_the_named_one(
             assert await nonce(NOBODY, None) == 1
             assert await nonce(NOBODY, home_key(NOBODY) + 1) is None
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_slave_only_answers_valid_queries_about_its_shards(tmp_path: Path) -> None:
@@ -309,7 +310,7 @@ def test_a_slave_only_answers_valid_queries_about_its_shards(tmp_path: Path) -> 
             with pytest.raises(InvalidInput, match="malformed query"):
                 await slaves.request(holder, QueryRequest(2, 4, b"\xc0"), Response)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_misdirected_query_is_repeated_with_the_new_topology(
@@ -334,7 +335,7 @@ def test_a_misdirected_query_is_repeated_with_the_new_topology(
 
             return await router.settled(attempt)
 
-    assert asyncio.run(scene()) == "found"
+    assert run_steadily(scene()) == "found"
     assert [each.topology for each in attempts] == [1, 2]
 
 
@@ -351,7 +352,7 @@ def test_a_misdirected_query_fails_without_a_new_topology(
             with pytest.raises(Unavailable, match="shards are being moved"):
                 await router.settled(attempt)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_router_without_connections_is_unavailable(tmp_path: Path) -> None:
@@ -366,4 +367,4 @@ def test_a_router_without_connections_is_unavailable(tmp_path: Path) -> None:
         with pytest.raises(Unavailable):
             await router.locate([NOBODY])
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -20,6 +20,7 @@ from quarkparsec.wire.network import NetworkStatus, SourceStatus
 from quarkparsec.wire.session import Role
 from tests.cluster.metrics.queries import Scrape
 from tests.cluster.one_loop import make_identity
+from tests.cluster.steady_loop import run_steadily
 
 
 def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
@@ -46,7 +47,7 @@ def test_a_crowd_shares_one_survey_even_before_any_master_was_reached(
             await answer(b"", client._replace(add_bytes=lambda _: False))
         return first
 
-    found = Scrape(asyncio.run(scene()).decode())
+    found = Scrape(run_steadily(scene()).decode())
     assert (found.total("chain_up"), found.by("process", "process_up")) == (0, {"alone": 1})
     assert found.by("process", "followers") == {"alone": 2}
     assert not found.by("", "following"), "only a master knows the role"

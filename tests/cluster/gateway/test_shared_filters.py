@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import cast
 
 import pytest
@@ -13,6 +12,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import FilterResponse, ReadFilter, StoredFilter, WriteFilter, Written
+from tests.cluster.steady_loop import run_steadily
 
 NAMES = ["slave-0", "slave-1", "slave-2"]
 
@@ -43,11 +43,13 @@ def filters_at(holders: Holders) -> SharedFilters:
 
 
 def write(filters: SharedFilters, version: int, value: bytes = b"") -> bool:
-    return asyncio.run(filters.write(WriteFilter(b"filter", "home", StoredFilter(version, value))))
+    return run_steadily(
+        filters.write(WriteFilter(b"filter", "home", StoredFilter(version, value)))
+    )
 
 
 def read(filters: SharedFilters) -> StoredFilter | None:
-    return asyncio.run(filters.read(b"filter"))
+    return run_steadily(filters.read(b"filter"))
 
 
 def test_a_filter_outlives_either_of_its_slaves() -> None:

@@ -19,6 +19,7 @@ from cluster.master.process import run_master
 from cluster.slave.process import run_slave
 from tests.cluster.free_port import free_port
 from tests.cluster.one_loop import ALICE, BOB, make_identity, settled, transfer
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 ON_SLAVE_0, ON_SLAVE_1 = "0x" + "00" * 20, "0x" + "00" * 19 + "01"
@@ -79,7 +80,7 @@ def play(folder: Path, scene: Callable[[Starting], Awaitable[None]]) -> None:
             finally:
                 await cluster.stop()
 
-    asyncio.run(run())
+    run_steadily(run())
 
 
 @pytest.fixture(autouse=True)
@@ -124,8 +125,8 @@ def test_the_wait_ends_with_what_is_missing(
     async def scene(cluster: Starting) -> None:
         assert await cluster.ask("eth_blockNumber") == "the gateway has not reached the master yet"
         cluster.start("master-0")
-        while await cluster.ask("eth_blockNumber") != "0x0":
-            pass
+        while await cluster.ask("eth_blockNumber") != "0x0":  # noqa: ASYNC110 - a client polls
+            await asyncio.sleep(0.01)
         assert await cluster.ask("eth_getCode", ON_SLAVE_0) == "slave-0 can't be reached"
 
     play(tmp_path, scene)

@@ -33,6 +33,7 @@ from quarkparsec.wire.queries import (
 from quarkparsec.wire.session import Role
 from tests.cluster.bus.peers import Recorder
 from tests.cluster.one_loop import ALICE, CAROL, make_identity, settled, transfer, until_connected
+from tests.cluster.steady_loop import run_steadily
 
 Found = TypeVar("Found")
 
@@ -107,7 +108,7 @@ def find(
 ) -> FoundTransaction | None:
     """Search for CALL once. `remembered`: whether this gateway has admitted it."""
 
-    return asyncio.run(_search(TransactionSearch.find, folder, *slaves, remembered=remembered))
+    return run_steadily(_search(TransactionSearch.find, folder, *slaves, remembered=remembered))
 
 
 def find_status(
@@ -115,7 +116,7 @@ def find_status(
 ) -> FoundStatus | None:
     """Search the slaves for a transaction's status."""
     look = TransactionSearch.find_status
-    return asyncio.run(_search(look, folder, *slaves, remembered=remembered))
+    return run_steadily(_search(look, folder, *slaves, remembered=remembered))
 
 
 async def _search(

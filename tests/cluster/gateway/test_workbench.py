@@ -10,6 +10,7 @@ import pytest
 from cluster.gateway.workbench import Workbench
 from cluster.limits import LARGE_PIECES_MAX
 from quarkparsec.errors import Unavailable
+from tests.cluster.steady_loop import run_steadily
 
 
 def test_small_work_runs_at_once_while_large_work_waits() -> None:
@@ -28,4 +29,4 @@ def test_small_work_runs_at_once_while_large_work_waits() -> None:
         assert await bench.do(threading.get_ident, is_large=True) != threading.get_ident()
         bench.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())

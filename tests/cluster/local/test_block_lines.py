@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 from collections.abc import Iterable
 
@@ -11,6 +10,7 @@ from rich.console import Console
 
 from cluster.local import block_lines
 from cluster.local.block_lines import BLOCK_LINES_MAX, Block, BlockLines, follow_blocks
+from tests.cluster.steady_loop import run_steadily
 
 
 def blocks(numbers: Iterable[int], transactions: int = 2) -> list[Block]:
@@ -55,5 +55,5 @@ def test_lines_go_on_after_a_development_chain_has_gone_back(monkeypatch) -> Non
         return blocks(range(after + 1, head + 1))
 
     with pytest.raises(EOFError):
-        asyncio.run(follow_blocks(console, 8, read_blocks))
+        run_steadily(follow_blocks(console, 8, read_blocks))
     assert re.findall(r"block (\d+)", console.export_text()) == ["9", "4"]

@@ -12,6 +12,7 @@ import pytest
 from cluster.exit_status import ProcessExit
 from cluster.local.readiness import Readiness, StartFailures
 from quarkparsec.errors import Rejected, Unavailable
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 ALL = {"slaves": [{"name": "slave-0", "connected": True}], "shards": [{}, {}]}
@@ -49,14 +50,14 @@ def test_missing_parts_are_named(
     admin: Mapping[str, Any], public: Mapping[str, Any], missing: str
 ) -> None:
     readiness: Any = Readiness(Port(admin), Port(public))  # type: ignore[arg-type]
-    assert asyncio.run(readiness.wait(0)) == missing
+    assert run_steadily(readiness.wait(0)) == missing
 
 
 def test_another_cluster_on_the_same_ports_is_not_mistaken_for_this_one() -> None:
     """The other cluster serves the same chain, but refuses this cluster's token."""
     other_cluster = Port({}, Rejected("malformed token"))
     readiness = Readiness(other_cluster, Port(BALANCES))  # type: ignore[arg-type]
-    assert asyncio.run(readiness.wait(0)) == "the master is not responding"
+    assert run_steadily(readiness.wait(0)) == "the master is not responding"
     assert readiness.cluster is None
 
 
@@ -75,7 +76,7 @@ def outcome(ends: Mapping[str, list[ProcessExit]], timeout_s: float, *, has_mast
     admin = Port({"admin_status": ALL | {"slaves": slaves}} if has_master else {})
     readiness = Readiness(admin, Port(BALANCES))  # type: ignore[arg-type]
     try:
-        return asyncio.run(
+        return run_steadily(
             asyncio.wait_for(readiness.wait(timeout_s, failures=failures), PATIENCE_S)
         )
     except Unavailable as error:

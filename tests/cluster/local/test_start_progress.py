@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import io
 from collections.abc import Iterable
 from typing import Any
@@ -15,6 +14,7 @@ from cluster.local.readiness import Readiness
 from cluster.local.start_progress import PROGRESS_LINE_MS, StartProgress
 from cluster.progress import StageProgress
 from quarkparsec.errors import Unavailable
+from tests.cluster.steady_loop import run_steadily
 
 TIMEOUT_S = 2.5
 
@@ -42,7 +42,7 @@ class SlowMaster:
 
     def wait(self) -> str:
         waiting = Readiness(self, self)  # type: ignore[arg-type]
-        return asyncio.run(waiting.wait(TIMEOUT_S, lambda: self._progress.advanced_s))
+        return run_steadily(waiting.wait(TIMEOUT_S, lambda: self._progress.advanced_s))
 
 
 @pytest.mark.parametrize(

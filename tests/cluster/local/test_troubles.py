@@ -16,6 +16,7 @@ from cluster.local.troubles import Troubles
 from quarkparsec.errors import Corrupt
 from quarkparsec.shard.failure import judge
 from quarkparsec.types import ShardId
+from tests.cluster.steady_loop import run_steadily
 
 
 def view(chain: str | None = None, away: str = "", **shards: str) -> dict[str, Any]:
@@ -66,7 +67,7 @@ def test_a_lasting_problem_and_its_end_are_each_reported_once(
         with pytest.raises(asyncio.CancelledError):
             await Troubles(Console(file=written), Path("/data")).follow(read_view)
 
-    asyncio.run(scene())
+    run_steadily(scene())
     assert written.getvalue().splitlines() == said
 
 

@@ -23,6 +23,7 @@ from quarkparsec.wire.session import Role
 from tests.cluster.devnet import ORDINARY
 from tests.cluster.free_port import free_port
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, running, settled, transfer
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 HOST = "127.0.0.1"
@@ -43,9 +44,9 @@ def test_the_chain_goes_on_after_one_slave_has_taken_the_port_of_another(tmp_pat
             return router.slaves.topology.slaves
 
     identity = make_identity(tmp_path)
-    asyncio.run(pay(identity, 0))
+    run_steadily(pay(identity, 0))
     moved = with_ports(identity, free_port(), identity.config.slaves[0].port)
-    assert asyncio.run(pay(moved, 1)) == moved.config.places()
+    assert run_steadily(pay(moved, 1)) == moved.config.places()
 
 
 class Port:
@@ -87,7 +88,7 @@ def test_an_address_is_only_replaced_if_it_no_longer_works(
         for server in servers:
             server.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
     assert recorded == ([SlavePlace("slave-0", HOST, new)] if moves else [])
 
 
@@ -101,6 +102,6 @@ def test_a_development_chain_takes_the_addresses_of_the_file(tmp_path: Path) -> 
 
     DataDirectory(tmp_path).prepare(ORDINARY._replace(dev=True))
     identity = load_identity(tmp_path / CONFIG_FILE)
-    asyncio.run(open_chain(identity))
+    run_steadily(open_chain(identity))
     moved = with_ports(identity, *(free_port() for _ in identity.config.slaves))
-    assert asyncio.run(open_chain(moved)) == moved.config.places()
+    assert run_steadily(open_chain(moved)) == moved.config.places()

@@ -19,6 +19,7 @@ from quarkparsec.wire.session import Role
 from tests.cluster.bus.peers import Recorder
 from tests.cluster.moving_cluster import running, until
 from tests.cluster.one_loop import make_identity
+from tests.cluster.steady_loop import run_steadily
 
 
 def test_a_gateway_hears_who_is_there_and_what_the_replicas_do(tmp_path: Path) -> None:
@@ -40,7 +41,7 @@ def test_a_gateway_hears_who_is_there_and_what_the_replicas_do(tmp_path: Path) -
                 )
             )
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(
@@ -58,4 +59,4 @@ def test_a_report_of_another_kind_of_process_ends_its_connection(
             stranger.notify(report)
             await asyncio.wait_for(stranger.lost.wait(), 10)
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -29,6 +29,7 @@ from tests.cluster.bus.peers import Recorder
 from tests.cluster.free_port import free_port
 from tests.cluster.moving_cluster import MovingCluster, running, until
 from tests.cluster.one_loop import make_identity
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 NEW = "slave-2"
@@ -76,7 +77,7 @@ def test_a_slave_joins_takes_a_shard_and_leaves_again(tmp_path: Path) -> None:
             with pytest.raises(Removed, match="slave-2 was removed from the cluster"):
                 await process
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize("order", [MoveShard(2, "slave-1"), RemoveSlave("slave-0"), Reshard(8)])
@@ -98,7 +99,7 @@ def test_an_order_waits_for_a_shard_that_is_held_for_a_handover(tmp_path, monkey
             await until(lambda: not master.moves.mover.under_way)
             assert machine.head.shard_count == 8 or cluster.holders[2] == "slave-1"
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 async def refusal(cluster: MovingCluster, operation: AddSlave) -> QuarkparsecError:
@@ -148,7 +149,7 @@ def test_a_slave_that_does_not_fit_is_refused_with_a_clear_message(
             if flaw != "absent":
                 server.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_name_or_address_that_is_taken_is_refused_without_connecting(tmp_path: Path) -> None:
@@ -161,7 +162,7 @@ def test_a_name_or_address_that_is_taken_is_refused_without_connecting(tmp_path:
             place = await refusal(cluster, AddSlave(NEW, taken.host, taken.port))
             assert "another slave already listens on" in str(place)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> None:
@@ -177,7 +178,7 @@ def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> N
             assert not process.done()
             assert (await cluster.master.moves.handle(ReadMoves())).moves == []
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monkeypatch):
@@ -195,7 +196,7 @@ def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monke
             master.driver.run(lambda: machine.release(now_ms(), 1))
             assert (await moving, cluster.holders[2]) == ("", "slave-1")
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_move_goes_on_after_its_shards_leader_has_handed_over(tmp_path, monkeypatch):
@@ -227,4 +228,4 @@ def test_a_move_goes_on_after_its_shards_leader_has_handed_over(tmp_path, monkey
             assert moves.mover.statuses[-1].move.source == "slave-1"
             assert master.machine.topology.groups[2].replicas == (NEW, "slave-1")
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -30,6 +30,7 @@ from tests.cluster import one_loop
 from tests.cluster.bus.peers import Recorder
 from tests.cluster.moving_cluster import running, until
 from tests.cluster.one_loop import ALICE, CAROL, admit, make_identity, transfer
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 UNKNOWN_SLAVE = "slave-7"
@@ -76,7 +77,7 @@ def test_an_unknown_slave_is_refused_but_stays_connected(tmp_path: Path) -> None
             assert cluster.master.machine.topology == before
             assert not unknown.lost.is_set()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_slave_cannot_give_orders_but_can_read_what_copies_need(tmp_path: Path) -> None:
@@ -90,7 +91,7 @@ def test_a_slave_cannot_give_orders_but_can_read_what_copies_need(tmp_path: Path
             hashes = await slave.request(ReadRootHashes(head.number, head.number))
             assert hashes == RootHashes([head.hash])
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_messages_of_an_unknown_slave_are_dropped(
@@ -114,7 +115,7 @@ def test_messages_of_an_unknown_slave_are_dropped(
                     slave.notify(message)
                 await until(lambda: set(said) <= set(heard))
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_few_unknown_slaves_may_wait_and_only_one_per_name(tmp_path: Path) -> None:
@@ -134,7 +135,7 @@ def test_few_unknown_slaves_may_wait_and_only_one_per_name(tmp_path: Path) -> No
             open_ones = [one for one in (*unknown_slaves, again) if not one.lost.is_set()]
             assert len(open_ones) == STRANGE_SLAVES_MAX
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_master_with_a_full_disk_reports_it_and_continues_when_there_is_room(
@@ -162,7 +163,7 @@ def test_a_master_with_a_full_disk_reports_it_and_continues_when_there_is_room(
             await until(lambda: router.root.head().number > before)
             assert router.root.trouble.chain == ""
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_master_whose_folder_is_gone_stops_leading(tmp_path: Path) -> None:
@@ -174,4 +175,4 @@ def test_a_master_whose_folder_is_gone_stops_leading(tmp_path: Path) -> None:
             with pytest.raises(Corrupt, match="moved or deleted"):
                 cluster.master.driver.failed.result()
 
-    asyncio.run(scene())
+    run_steadily(scene())

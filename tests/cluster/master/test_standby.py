@@ -26,6 +26,7 @@ from tests.chain.blocks import header, root_block, summary
 from tests.cluster.free_port import free_port
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import RunningEtcd
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 pytestmark = pytest.mark.slow
@@ -109,7 +110,7 @@ def test_a_chain_made_by_one_master_is_copied_and_continued(
                 said = await until_logged(caplog, "master-1 l")
 
     extend(identity, "master-0", BLOCKS)
-    asyncio.run(scene())
+    run_steadily(scene())
     with closing(LevelDBStore(identity.folder / "master-1")) as database:
         assert RootStore(database).term() >= 2
     assert blocks(identity, "master-1") == blocks(identity, "master-0")
@@ -134,7 +135,7 @@ def test_an_emptied_disk_is_filled_again(
                 shutil.rmtree(identity.folder / "master-1")
 
     extend(identity, "master-0", 10)
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.usefixtures("_lasting_lease")
@@ -150,7 +151,7 @@ def test_a_damaged_chain_is_put_aside_and_copied_from_the_others(
     for name in ("master-0", "master-1"):
         extend(identity, name, 10)
     (identity.folder / "master-1" / "CURRENT").write_text("nonsense")
-    asyncio.run(scene())
+    run_steadily(scene())
     assert len(blocks(identity, "master-1")) == 11
     assert (identity.folder / "master-1.damaged" / "CURRENT").read_text() == "nonsense"
 
@@ -169,7 +170,7 @@ def test_a_chain_with_other_blocks_is_never_overwritten(
     extend(identity, "master-0", 10)
     extend(identity, "master-1", 5, extra=b"another past")
     before = blocks(identity, "master-1")
-    asyncio.run(scene())
+    run_steadily(scene())
     assert blocks(identity, "master-1") == before
 
 
@@ -189,7 +190,7 @@ def test_a_lost_log_is_refilled_from_the_newest_master(
             await until_logged(caplog, "master-0 leads in term")
 
     extend(identity, "master-0", 10)
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_one_master_goes_on_alone_and_others_can_join_it_again(
@@ -218,4 +219,4 @@ def test_one_master_goes_on_alone_and_others_can_join_it_again(
                 )
         assert len(blocks(identity, "master-1")) == 11
 
-    asyncio.run(scene())
+    run_steadily(scene())

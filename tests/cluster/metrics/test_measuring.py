@@ -9,6 +9,7 @@ import pytest
 from cluster.metrics.measuring import measure_peer
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.wire.envelope import Message
+from tests.cluster.steady_loop import run_steadily
 
 
 @pytest.mark.parametrize("error", [InvalidInput(), Rejected(), Unavailable()])
@@ -16,8 +17,8 @@ def test_a_peer_that_refuses_has_measured_nothing(error: Exception) -> None:
     async def request(_: Message) -> Message:
         raise error
 
-    assert asyncio.run(measure_peer(request, 1_000)) == []
+    assert run_steadily(measure_peer(request, 1_000)) == []
 
 
 def test_nobody_waits_for_a_silent_peer() -> None:
-    assert asyncio.run(measure_peer(lambda _: asyncio.Future(), 1)) is None
+    assert run_steadily(measure_peer(lambda _: asyncio.Future(), 1)) is None

@@ -29,6 +29,7 @@ from tests.cluster.sandboxed import (
     fresh_store,
     no_other_shard,
 )
+from tests.cluster.steady_loop import run_steadily
 from tests.runners.assembler import assemble, returning
 from tests.state.words import new_account
 
@@ -62,7 +63,7 @@ def play(
             calls.close()
             await settled()
 
-    asyncio.run(on_stage())
+    run_steadily(on_stage())
 
 
 async def number(calls: Calls, shard: Any, client: str) -> int:

@@ -11,6 +11,7 @@ from cluster.slave.calls import FETCHES_MAX, LoopCalls
 from quarkparsec.calls.small_calls import SmallCalls
 from quarkparsec.wire.queries import Nothing, QueryRequest
 from tests.cluster.sandboxed import CHAIN, SEVEN, creation, fresh_store, no_other_shard
+from tests.cluster.steady_loop import run_steadily
 
 CALL_S = 0.002
 
@@ -39,7 +40,7 @@ def test_calls_take_no_longer_than_the_slave_has_been_idle(
     calls, store, count = LoopCalls(CHAIN, no_other_shard), fresh_store(), 0
     clock["wall"] += 3_600
     for _ in range(100):
-        count += asyncio.run(calls.answer(store, creation(SEVEN))) is not None
+        count += run_steadily(calls.answer(store, creation(SEVEN))) is not None
         clock["wall"] += idle_s + busy_s
         clock["cpu"] += busy_s
     assert count in answered
@@ -55,4 +56,4 @@ def test_only_a_few_calls_wait_for_other_shards(monkeypatch) -> None:
         await asyncio.sleep(0)
         assert sum(not each.done() for each in tasks) == FETCHES_MAX
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -1,6 +1,5 @@
 """A slave goes on answering while it builds its shards from a large genesis file."""
 
-import asyncio
 import threading
 from contextlib import closing
 
@@ -9,6 +8,7 @@ from cluster.slave.process import Slave
 from quarkparsec.root.topology import first_topology
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import make_identity
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
@@ -36,7 +36,7 @@ def test_the_loop_runs_while_the_shards_are_built(tmp_path, monkeypatch):
                 may_end.set()
             await until(lambda: set(registry.led) == set(registry.shards))
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_cancelled_opening_ends_only_once_the_database_is_free(tmp_path, monkeypatch):
@@ -61,4 +61,4 @@ def test_a_cancelled_opening_ends_only_once_the_database_is_free(tmp_path, monke
         assert opening.cancelled()
         first_state.open_filled(path, genesis, 0).close()
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -7,6 +7,7 @@ from contextlib import closing
 from cluster.genesis_file import DEVNET, load_genesis
 from cluster.slave import journal_file
 from cluster.slave.journal_file import JournalFile
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
@@ -32,4 +33,4 @@ def test_saving_at_once_waits_for_the_write_under_way(tmp_path, monkeypatch):
         await saving
 
     with closing(JournalFile(tmp_path, load_genesis(DEVNET), tuple)) as journal:
-        asyncio.run(scene(journal))
+        run_steadily(scene(journal))

@@ -22,6 +22,7 @@ from quarkparsec.wire.lanes import LaneMessages, Prepare, Submit, Submitted
 from quarkparsec.wire.session import Role
 from tests.cluster.bus.peers import Recorder
 from tests.cluster.one_loop import make_identity
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 ROUND: Final = Round(Epoch(3), 1, 0)
@@ -100,7 +101,7 @@ def test_messages_between_two_slaves_arrive_in_order(
             assert [each for each in heard_by_one if each in many] == many
             assert set(map(str, heard_by_zero)) == {str(message(3, 0))}
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_messages_within_a_slave_arrive_after_the_current_step(
@@ -117,7 +118,7 @@ def test_messages_within_a_slave_arrive_after_the_current_step(
             await asyncio.sleep(0)
             assert heard == [message(0, 2, 1), message(2, 0, 2)]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_messages_to_a_slave_that_is_away_are_lost_and_later_ones_arrive(
@@ -132,7 +133,7 @@ def test_messages_to_a_slave_that_is_away_are_lost_and_later_ones_arrive(
                     await say_until_heard(zero, message(0, 1, number), heard)
                     assert message(0, 1, 1) not in heard
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_message_that_is_too_large_for_a_frame_arrives_in_parts(
@@ -158,7 +159,7 @@ def test_a_message_that_is_too_large_for_a_frame_arrives_in_parts(
             submissions = [one for part in heard for one in part.items if isinstance(one, Submit)]
             assert [one.number for one in submissions] == list(range(count))
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(
@@ -183,4 +184,4 @@ def test_a_peer_that_may_not_send_lane_messages_is_disconnected(
                 await connection.lost.wait()
             assert heard == []
 
-    asyncio.run(scene())
+    run_steadily(scene())

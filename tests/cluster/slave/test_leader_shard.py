@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 
 import msgspec
@@ -19,6 +18,7 @@ from quarkparsec.state.journal import Fault
 from quarkparsec.types import home_key
 from tests.cluster.one_loop import ALICE, BOB, transfer
 from tests.cluster.slave.lone_leader import GENESIS, SHARD, join_of, open_leader_shard
+from tests.cluster.steady_loop import run_steadily
 from tests.system.attacks.forging import typed
 
 HOME = home_key(recipient_of(BOB))
@@ -33,7 +33,7 @@ def test_a_new_shard_has_the_genesis_balances(tmp_path: Path) -> None:
         await shard.reached(0)
         shard.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_shard_asks_to_join_when_it_starts(tmp_path: Path) -> None:
@@ -43,7 +43,7 @@ def test_a_shard_asks_to_join_when_it_starts(tmp_path: Path) -> None:
         assert (join.shard_id, join.genesis_hash) == (SHARD, GENESIS.hash)
         shard.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_reopened_shard_has_the_same_state(tmp_path: Path) -> None:
@@ -55,7 +55,7 @@ def test_a_reopened_shard_has_the_same_state(tmp_path: Path) -> None:
         assert second.state.root == root
         second.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_database_in_use_is_unavailable(tmp_path: Path) -> None:
@@ -65,7 +65,7 @@ def test_a_database_in_use_is_unavailable(tmp_path: Path) -> None:
             open_leader_shard(tmp_path)
         first.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_another_chains_database_is_corrupt(tmp_path: Path) -> None:
@@ -76,7 +76,7 @@ def test_another_chains_database_is_corrupt(tmp_path: Path) -> None:
         with pytest.raises(Corrupt):
             open_leader_shard(tmp_path, other)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_valid_transaction_enters_the_pool_and_an_invalid_one_is_refused(tmp_path: Path) -> None:
@@ -91,7 +91,7 @@ def test_a_valid_transaction_enters_the_pool_and_an_invalid_one_is_refused(tmp_p
         assert not shard.driver.failed.done()
         shard.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_waiting_for_a_block_that_does_not_come_times_out(
@@ -106,7 +106,7 @@ def test_waiting_for_a_block_that_does_not_come_times_out(
                 await waits
         shard.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_every_fault_is_logged_and_counted(tmp_path: Path, caplog) -> None:
@@ -122,6 +122,6 @@ def test_every_fault_is_logged_and_counted(tmp_path: Path, caplog) -> None:
         shard.close()
 
     errors = MemoryError(), KeyError(7), ExecutionFault("no arena")
-    asyncio.run(scene())
+    run_steadily(scene())
     assert tuple(each.exc_info[1] for each in caplog.records if each.exc_info) == errors
     assert f"transaction 0x{'02' * 32}" in caplog.text

@@ -20,6 +20,7 @@ from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 from tests.cluster.moving_cluster import MovingCluster, running, until
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, transfer
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 BOB_ADDRESS = recipient_of(BOB)
@@ -64,7 +65,7 @@ def test_a_shard_moves_with_its_blocks_and_continues_there(tmp_path: Path) -> No
             await until(lambda: folders(tmp_path / "slave-0") == ["shard-0000"])
             assert folders(tmp_path / "slave-1") == ["shard-0001", "shard-0002", "shard-0003"]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_payments_and_reads_continue_while_a_shard_moves_there_and_back(tmp_path: Path) -> None:
@@ -85,7 +86,7 @@ def test_payments_and_reads_continue_while_a_shard_moves_there_and_back(tmp_path
                 while await balance(cluster) != first + paid:  # noqa: ASYNC110 - nobody tells
                     await asyncio.sleep(0.02)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_the_transactions_in_the_pool_move_with_their_shard(tmp_path: Path) -> None:
@@ -102,7 +103,7 @@ def test_the_transactions_in_the_pool_move_with_their_shard(tmp_path: Path) -> N
                 while await balance(cluster) != first + 4:  # noqa: ASYNC110 - nobody tells
                     await asyncio.sleep(0.02)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(
@@ -131,7 +132,7 @@ def test_a_move_that_fails_leaves_everything_as_it_was(
             await pay(cluster, 0)
             await until(lambda: height(cluster) > 0)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_wrong_copy_is_discarded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -145,7 +146,7 @@ def test_a_wrong_copy_is_discarded(tmp_path: Path, monkeypatch: pytest.MonkeyPat
             assert "the copy doesn't match the root chain" in await cluster.move(2, "slave-1")
             await until(lambda: folders(tmp_path / "slave-1") == ["shard-0001", "shard-0003"])
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_only_one_move_or_split_runs_at_a_time(tmp_path: Path) -> None:
@@ -165,4 +166,4 @@ def test_only_one_move_or_split_runs_at_a_time(tmp_path: Path) -> None:
                     master.moves.begin(Move(ShardId(0), "slave-1"))
             await split
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -27,6 +27,7 @@ from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, make_identity
 from tests.cluster.slave.first_slave import GATEWAY, Asker
+from tests.cluster.steady_loop import run_steadily
 from tests.system.attacks.forging import typed
 
 SHARD = ShardId(2)
@@ -111,7 +112,7 @@ def played(**chain):
                     await scene.start()
                     await story(scene)
 
-            asyncio.run(play())
+            run_steadily(play())
 
         return test
 

@@ -38,6 +38,7 @@ from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, CAROL, make_identity, transfer
 from tests.cluster.slave.first_slave import GATEWAY, Asker, open_slave
+from tests.cluster.steady_loop import run_steadily
 
 NOWHERE = bytes(32)
 
@@ -68,7 +69,7 @@ def test_a_slave_opens_the_shards_of_the_saved_topology_while_the_master_is_away
         assert list(again.registry.led) == [0, 2]
         again.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_transaction_is_not_reported_as_unknown_while_a_corrupt_shard_is_down(
@@ -87,7 +88,7 @@ def test_a_transaction_is_not_reported_as_unknown_while_a_corrupt_shard_is_down(
                 await slave.handle(GATEWAY, ask(NOWHERE, 0))
         slave.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_search_returns_the_epochs_of_the_shards_and_waits_for_the_requested_one(
@@ -109,7 +110,7 @@ def test_a_search_returns_the_epochs_of_the_shards_and_waits_for_the_requested_o
             await search(slave, NOWHERE, 4)
         slave.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_an_admitted_transaction_has_a_status(
@@ -133,7 +134,7 @@ def test_an_admitted_transaction_has_a_status(
         assert await status(slave, bytes(32)) is None
         slave.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_shard_that_gets_a_second_replica_keeps_its_waiting_transactions(
@@ -158,7 +159,7 @@ def test_a_shard_that_gets_a_second_replica_keeps_its_waiting_transactions(
         assert waiting == [keccak(raw)]
         slave.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 async def status(slave: Slave, transaction_hash: bytes) -> FoundStatus | None:
@@ -175,7 +176,7 @@ def test_a_half_that_another_slave_holds_is_elsewhere(tmp_path: Path) -> None:
         assert elsewhere == [True, False, False]  # the topology doesn't have shard 4 yet
         slave.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 LANE = LaneMessages(ShardId(1), ShardId(0), Round(Epoch(1), 1, 0), 2, (Prepare(0, 0),))
@@ -202,7 +203,7 @@ def test_messages_of_a_slave_that_is_not_in_the_topology_are_rejected(
         assert heard == [LANE]
         slave.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_slaves_may_only_ask_each_other_for_copies(tmp_path: Path) -> None:
@@ -214,4 +215,4 @@ def test_slaves_may_only_ask_each_other_for_copies(tmp_path: Path) -> None:
             await slave.handle(FELLOW, Admit(4, []))
         slave.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())

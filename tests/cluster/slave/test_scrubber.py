@@ -13,6 +13,7 @@ from cluster.slave.backup_shard import BackupShard
 from cluster.slave.maintenance.scrubber import SCRUB_ROWS, Scrubber, read_on
 from quarkparsec.errors import Corrupt
 from tests.cluster.slave.lone_leader import GENESIS, SHARD
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 from tests.system.faults.damage import flip
 
@@ -57,7 +58,7 @@ def test_a_damaged_replica_stops_and_a_whole_one_goes_on(tmp_path: Path, is_dama
         for shard in (whole, other):
             shard.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 async def until(holds: Callable[[], bool]) -> None:

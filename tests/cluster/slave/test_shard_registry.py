@@ -18,6 +18,7 @@ from quarkparsec.wire.epoch import Down, Invite, JoinAttempt
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import make_identity
 from tests.cluster.slave.first_slave import open_slave
+from tests.cluster.steady_loop import run_steadily
 
 LUCKY, UNLUCKY = ShardId(0), ShardId(2)
 
@@ -51,7 +52,7 @@ def play(folder: Path, scene: Callable[[Scene], object]) -> None:
             finally:
                 played.slave.close()
 
-    asyncio.run(run())
+    run_steadily(run())
 
 
 def test_only_the_shard_with_a_damaged_database_stops_and_it_reports_why(tmp_path: Path) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -12,6 +11,7 @@ from quarkparsec.errors import Corrupt
 from quarkparsec.root.topology import SlavePlace, first_topology
 from tests.cluster.one_loop import make_identity
 from tests.cluster.slave.first_slave import open_slave
+from tests.cluster.steady_loop import run_steadily
 
 TOPOLOGY = first_topology((SlavePlace("slave-0", "127.0.0.1", 1),), 4)
 
@@ -48,4 +48,4 @@ def test_a_slave_with_a_damaged_topology_waits_for_the_masters(tmp_path: Path) -
         assert set(slave.registry.led) == set(slave.registry.shards)
         slave.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())

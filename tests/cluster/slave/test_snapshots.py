@@ -18,6 +18,7 @@ from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.epoch import Join, Welcome
 from quarkparsec.wire.moves import MoveId
 from tests.cluster.slave.lone_leader import GENESIS, SHARD, join_of, open_leader_shard
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
@@ -48,5 +49,5 @@ def test_a_shard_is_only_copied_after_it_has_joined(tmp_path: Path) -> None:
         return rows
 
     copied = MemoryStore()
-    copied.write(dict(unpack_rows(asyncio.run(scene()).packed)), sync=True)
+    copied.write(dict(unpack_rows(run_steadily(scene()).packed)), sync=True)
     assert BlockReplayer(GENESIS, SHARD, copied).root.epoch == 0

@@ -14,6 +14,7 @@ from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.tables import ACCOUNT, ACCOUNT_NODE
 from quarkparsec.store import prefix_stop
 from quarkparsec.types import Hash32, ShardId
+from tests.cluster.steady_loop import run_steadily
 from tests.simulation.scenery import genesis_of
 
 GENESIS = genesis_of(1, 0, 0)
@@ -33,7 +34,7 @@ def first(store: LevelDBStore, table: bytes) -> tuple[bytes, bytes]:
 
 def test_a_correct_database_passes(tmp_path: Path) -> None:
     root = make(tmp_path / "copy")
-    asyncio.run(verify(tmp_path / "copy", root))
+    run_steadily(verify(tmp_path / "copy", root))
 
 
 @pytest.mark.parametrize("table", [ACCOUNT, ACCOUNT_NODE])
@@ -44,13 +45,13 @@ def test_a_missing_row_is_found(tmp_path: Path, table: bytes) -> None:
     store.write({key: None}, sync=True)
     store.close()
     with pytest.raises(Corrupt, match="trie node"):
-        asyncio.run(verify(tmp_path / "copy", root))
+        run_steadily(verify(tmp_path / "copy", root))
 
 
 def test_a_wrong_state_root_is_found(tmp_path: Path) -> None:
     make(tmp_path / "copy")
     with pytest.raises(Corrupt, match="the accounts give state root"):
-        asyncio.run(verify(tmp_path / "copy", Hash32(b"\x01" * 32)))
+        run_steadily(verify(tmp_path / "copy", Hash32(b"\x01" * 32)))
 
 
 def test_cancelling_the_check_ends_its_process(tmp_path: Path) -> None:
@@ -63,5 +64,5 @@ def test_cancelling_the_check_ends_its_process(tmp_path: Path) -> None:
         with pytest.raises(asyncio.CancelledError):
             await waiting
 
-    asyncio.run(scene())
+    run_steadily(scene())
     LevelDBStore(tmp_path / "copy").close()  # it isn't open any more

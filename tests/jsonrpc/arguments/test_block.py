@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Tag, parse_block, parse_height, resolve_epoch
 from quarkparsec.jsonrpc.rpc_error import RpcError
+from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.cluster import Door, MemoryCluster
 
 HASH = "0x" + "ab" * 32
@@ -65,12 +64,12 @@ def test_wrong_objects_are_refused(value: object) -> None:
 def test_every_way_to_name_the_head_resolves_to_it(cluster: MemoryCluster) -> None:
     head = cluster.head()
     for block in (Tag.LATEST, Tag.PENDING, head.number, head.hash):
-        assert asyncio.run(resolve_epoch(cluster, block)) == head.number
+        assert run_steadily(resolve_epoch(cluster, block)) == head.number
 
 
 def test_an_older_block_resolves_to_its_number(cluster: MemoryCluster) -> None:
     for block in (1, cluster.roots[1].hash):
-        assert asyncio.run(resolve_epoch(cluster, block)) == 1
+        assert run_steadily(resolve_epoch(cluster, block)) == 1
 
 
 @pytest.mark.parametrize(
@@ -80,7 +79,7 @@ def test_state_of_an_unknown_block_is_an_error(
     cluster: MemoryCluster, block: int | bytes, words: str
 ) -> None:
     with pytest.raises(RpcError, match=f"^{words}$"):
-        asyncio.run(resolve_epoch(cluster, block))
+        run_steadily(resolve_epoch(cluster, block))
 
 
 def test_an_unknown_block_itself_is_null(door: Door) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import Any
 
 import orjson
@@ -11,6 +10,7 @@ import pytest
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.pubsub.log_pages import find_pages
 from quarkparsec.types import Recipient
+from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.cluster import TOKEN, TRANSFER, Did, Door, MemoryCluster, sign, transfer_log
 
 OTHER = Recipient(b"\x99" * 20)
@@ -30,7 +30,7 @@ def test_the_logs_of_a_block_are_those_that_a_search_finds(
     )
     for block in cluster.roots:
         filters = [EVERYTHING, OF_TOKEN, OF_OTHER]
-        found = asyncio.run(find_pages(cluster, block, filters))
+        found = run_steadily(find_pages(cluster, block, filters))
         for each in filters:
             query: dict[str, Any] = {"fromBlock": hex(block.number), "toBlock": hex(block.number)}
             if each is not EVERYTHING:
@@ -46,4 +46,4 @@ def test_nobody_is_asked_for_a_block_without_logs(
 ) -> None:
     monkeypatch.setattr(cluster, "request_all", None)
     block = cluster.seal({0: [Did(sign(nonce=6))]})
-    assert asyncio.run(find_pages(cluster, block, [EVERYTHING])) == {}
+    assert run_steadily(find_pages(cluster, block, [EVERYTHING])) == {}

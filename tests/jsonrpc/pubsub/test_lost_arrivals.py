@@ -1,6 +1,5 @@
 """A poll for pending transactions finds in the blocks what a stopped slave has forgotten."""
 
-import asyncio
 from types import SimpleNamespace
 
 import pytest
@@ -10,6 +9,7 @@ from quarkparsec.errors import PrunedHistory, Unavailable
 from quarkparsec.jsonrpc.pubsub import lost_arrivals
 from quarkparsec.jsonrpc.pubsub.lost_arrivals import SEARCHED_BLOCKS_MAX, with_lost_arrivals
 from quarkparsec.wire.queries import ArrivalsResponse, IncomingTransaction
+from tests.cluster.steady_loop import run_steadily
 
 SENDER = bytes(20)
 RUNNING, RESTARTED = ArrivalsResponse([], 200, 100), ArrivalsResponse([], 400, 300)
@@ -24,7 +24,7 @@ class Poller:
         assert self.poll(10, RUNNING) == []
 
     def poll(self, head, answer):
-        new = asyncio.run(with_lost_arrivals(self, head, self._place, {"slave-0": answer}))
+        new = run_steadily(with_lost_arrivals(self, head, self._place, {"slave-0": answer}))
         self._place = new.place
         return [int(raw) for raw, _ in new.entries]
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import orjson
 import pytest
 
@@ -14,6 +12,7 @@ from quarkparsec.jsonrpc.pubsub.reports import (
 )
 from quarkparsec.types import Hash32
 from quarkparsec.wire.network import NetworkStatus, SourceStatus
+from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign
 
 
@@ -29,22 +28,22 @@ def test_a_course_ends_when_the_transaction_is_committed_or_refused(
 ) -> None:
     sent = door.request("eth_sendRawTransaction", "0x" + sign(nonce=6).hex())
     transaction_hash = Hash32(bytes.fromhex(sent[2:]))
-    before = asyncio.run(course_report(cluster, transaction_hash))
+    before = run_steadily(course_report(cluster, transaction_hash))
     assert (orjson.loads(before.encoded)["stage"], before.is_final) == ("admitted", False)
     cluster.seal({0: [Did(sign(nonce=6))]})
-    after = asyncio.run(course_report(cluster, transaction_hash))
+    after = run_steadily(course_report(cluster, transaction_hash))
     assert (orjson.loads(after.encoded)["stage"], after.is_final) == ("committed", True)
     assert orjson.loads(after.encoded) == door.request("qp_getTransactionStatus", sent)
 
 
 def test_an_unknown_transaction_may_still_arrive(cluster: MemoryCluster) -> None:
-    assert asyncio.run(course_report(cluster, Hash32(bytes(32)))) == (b"null", False)
+    assert run_steadily(course_report(cluster, Hash32(bytes(32)))) == (b"null", False)
 
 
 def test_a_new_block_is_no_notifications_about_the_cluster(cluster: MemoryCluster) -> None:
-    before = asyncio.run(cluster_report(cluster))
+    before = run_steadily(cluster_report(cluster))
     cluster.seal({0: [Did(sign(nonce=6))]})
-    assert asyncio.run(cluster_report(cluster)) == before
+    assert run_steadily(cluster_report(cluster)) == before
     assert orjson.loads(before.encoded)["shards"][1]["slave"] == "slave-1"
 
 
@@ -57,7 +56,7 @@ def test_a_follower_reports_trouble_but_not_its_progress(
         source = SourceStatus("https://rpc.example", highest, 0, trouble, is_current=True)
         status = NetworkStatus(follows=True, sources=(source,), highest=highest)
         monkeypatch.setattr(cluster, "cluster_view", lambda: view._replace(network=status))
-        return asyncio.run(cluster_report(cluster)).encoded
+        return run_steadily(cluster_report(cluster)).encoded
 
     before = report(100)
     cluster.seal({0: [Did(sign(nonce=6))]})

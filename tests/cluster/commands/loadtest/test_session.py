@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import pytest
 from aiohttp.test_utils import TestServer
 from aiohttp.web import Application
@@ -21,6 +19,7 @@ from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient
 from tests.cluster.commands.loadtest.small_node import SmallNode
+from tests.cluster.steady_loop import run_steadily
 
 TRANSFERS = Transfers()
 FUNDED = [Wallet(key) for key in derive_keys(TEST_MNEMONIC, 10)]
@@ -56,7 +55,7 @@ def _load(
             )
             return await run_load_test(plan, funded, Progress(disable=True))
 
-    return asyncio.run(run())
+    return run_steadily(run())
 
 
 @pytest.mark.parametrize("shard_count", [1, 4])

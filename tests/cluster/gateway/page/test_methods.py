@@ -14,6 +14,7 @@ from cluster.gateway.page.methods import SharedHistory, SourceShelf
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
 from quarkparsec.gateway.solidity_metadata import ipfs_hash
+from tests.cluster.steady_loop import run_steadily
 
 
 def build(source: str, copies: int = 1) -> tuple[bytes, list[str]]:
@@ -72,4 +73,4 @@ def test_a_crowd_shares_one_reading_of_the_past_and_latecomers_get_a_new_one() -
         crowd = await asyncio.gather(*(history.get() for _ in range(3)))
         return orjson.dumps([*crowd, await history.get()])
 
-    assert asyncio.run(scene()) == b"[0,0,0,1]"
+    assert run_steadily(scene()) == b"[0,0,0,1]"

@@ -13,6 +13,7 @@ from quarkparsec.jsonrpc.limits import LOG_PAGE_BYTES
 from quarkparsec.jsonrpc.pubsub.kinds import Logs
 from tests.cluster.gateway.port.live_cluster import LiveCluster
 from tests.cluster.gateway.port.slow_client import Client, outbox_to
+from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.cluster import Did, sign, transfer_log
 from tests.patience import PATIENCE_S
 
@@ -64,4 +65,4 @@ def test_a_client_that_does_not_read_costs_one_page_and_holds_up_nobody(
         assert len(sleeper.unread) < 2 * LOG_PAGE_BYTES
         publisher.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())

@@ -11,6 +11,7 @@ from cluster.gateway.port import outbox as outbox_module
 from cluster.limits import HTTP_PIECE_BYTES, UNREAD_NOTIFICATION_BYTES_MAX
 from quarkparsec.jsonrpc.quotas import MemoryBudget
 from tests.cluster.gateway.port.slow_client import Client, outbox_to
+from tests.cluster.steady_loop import run_steadily
 
 
 def test_notifications_is_held_back_until_nobody_holds_them() -> None:
@@ -39,7 +40,7 @@ def test_notifications_never_interrupt_a_long_answer() -> None:
         assert received.count(b"a") == 4 * HTTP_PIECE_BYTES
         assert b"a" not in received[first:]
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_client_that_does_not_read_an_answer_is_disconnected(
@@ -47,7 +48,7 @@ def test_a_client_that_does_not_read_an_answer_is_disconnected(
 ) -> None:
     monkeypatch.setattr(outbox_module, "HTTP_PIECE_TIMEOUT_MS", 30)
     client = Client()
-    asyncio.run(outbox_to(client).respond(b"a" * HTTP_PIECE_BYTES))
+    run_steadily(outbox_to(client).respond(b"a" * HTTP_PIECE_BYTES))
     assert client.is_gone
 
 
@@ -64,7 +65,7 @@ def test_a_client_that_does_not_read_its_notifications_is_disconnected(is_held: 
         outbox.tell(b"1")
         assert client.is_gone
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_unread_notifications_take_budget_until_they_are_read(
@@ -86,4 +87,4 @@ def test_unread_notifications_take_budget_until_they_are_read(
         for outbox in outboxes:
             outbox.close()
 
-    asyncio.run(scene())
+    run_steadily(scene())

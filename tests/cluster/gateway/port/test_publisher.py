@@ -13,6 +13,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.queries.query import Query
 from quarkparsec.wire.network import NetworkStatus
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
+from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.cluster import TOKEN, Did, sign, transfer_log
 
 
@@ -22,7 +23,7 @@ def run(scene: Callable[[LiveCluster, str], Coroutine[Any, Any, None]]) -> None:
         async with asyncio.timeout(60), serving(cluster) as url:
             await scene(cluster, url)
 
-    asyncio.run(serve())
+    run_steadily(serve())
 
 
 def seal_log(cluster: LiveCluster, amount: int) -> None:

@@ -18,6 +18,7 @@ from quarkparsec.jsonrpc.policy import AccessPolicy
 from quarkparsec.jsonrpc.quotas import MemoryBudget
 from quarkparsec.types import Address, Recipient, ShardKey
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
+from tests.cluster.steady_loop import run_steadily
 
 PAGE = "https://wallet.example"
 NONCE = "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=="
@@ -30,7 +31,7 @@ def run(scene: Callable[[LiveCluster, str], Coroutine[Any, Any, None]]) -> None:
         async with asyncio.timeout(60), serving(cluster, policy) as url:
             await scene(cluster, url)
 
-    asyncio.run(serve())
+    run_steadily(serve())
 
 
 def test_requests_and_batches_are_answered_as_over_http() -> None:

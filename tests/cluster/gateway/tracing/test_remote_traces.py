@@ -31,6 +31,7 @@ from tests.cluster.one_loop import (
     make_identity,
     running,
 )
+from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble
 from tests.system.attacks.forging import typed
@@ -80,7 +81,7 @@ def play(folder: Path, scene: Callable[[Chain], Awaitable[None]], **chain: Any) 
         async with running(identity) as (router, admission):
             await scene(Chain(ClusterNode(identity, router, admission, "test")))
 
-    asyncio.run(run())
+    run_steadily(run())
 
 
 def call(key: bytes, to: bytes, nonce: int, data: bytes = b"") -> bytes:

@@ -10,6 +10,7 @@ import pytest
 from cluster.gateway.tracing import revert_data
 from cluster.gateway.tracing.revert_data import REVERT_BYTES_MAX, RevertData
 from quarkparsec.errors import PrunedHistory, Unavailable
+from tests.cluster.steady_loop import run_steadily
 
 BLOCK = SimpleNamespace(hash=b"block")
 OUTPUTS = {b"first": b"why", b"silent": b"", b"long": bytes(REVERT_BYTES_MAX + 1)}
@@ -41,7 +42,7 @@ def test_one_run_serves_all_transactions_of_a_block():
         assert await shard.find(*OUTPUTS, can_pay=False) == {b"first": b"why"}
         assert shard.runs == 1
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 def test_a_slow_run_goes_on_for_the_next_request(monkeypatch):
@@ -54,7 +55,7 @@ def test_a_slow_run_goes_on_for_the_next_request(monkeypatch):
         shard.is_done.set()
         assert (await shard.find(b"first"), shard.runs) == ({b"first": b"why"}, 1)
 
-    asyncio.run(scene())
+    run_steadily(scene())
 
 
 @pytest.mark.parametrize(("error", "runs"), [(Unavailable("away"), 2), (PrunedHistory("gone"), 1)])
@@ -64,4 +65,4 @@ def test_only_a_passing_error_is_tried_again(error, runs):
         assert [await shard.find(b"first") for _ in range(2)] == [{}, {}]
         assert shard.runs == runs
 
-    asyncio.run(scene())
+    run_steadily(scene())

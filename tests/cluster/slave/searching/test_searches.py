@@ -1,12 +1,12 @@
 """A slave ends a page of a search by its clock."""
 
-import asyncio
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 from cluster.slave.searching import searches
 from cluster.slave.searching.time_slices import TimeSlices
 from quarkparsec.limits import SEARCH_PAGE_MS
+from tests.cluster.steady_loop import run_steadily
 
 
 def test_a_slow_lookup_leaves_a_page_all_its_time_for_reading(monkeypatch):
@@ -26,4 +26,4 @@ def test_a_slow_lookup_leaves_a_page_all_its_time_for_reading(monkeypatch):
 
     monkeypatch.setattr(searches, "search", search)
     monkeypatch.setattr(searches, "monotonic", lambda: clock.ms / 1000)
-    assert asyncio.run(page()) == 5
+    assert run_steadily(page()) == 5

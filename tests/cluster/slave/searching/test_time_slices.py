@@ -7,6 +7,7 @@ import pytest
 
 from cluster.slave.searching import time_slices
 from cluster.slave.searching.time_slices import TimeSlices
+from tests.cluster.steady_loop import run_steadily
 
 
 @pytest.fixture(autouse=True)
@@ -27,7 +28,7 @@ def test_short_work_does_not_wait_for_long_work_to_end():
         return await asyncio.gather(slices.run(work("L", 5, done)), slices.run(work("s", 2, done)))
 
     done = []
-    assert asyncio.run(both()) == ["L", "s"]
+    assert run_steadily(both()) == ["L", "s"]
     assert "".join(done) == "LsLsLLL"
 
 
@@ -47,5 +48,5 @@ def test_work_that_is_cancelled_is_closed_and_lets_other_work_go_on():
         await slices.run(work("b", 1, done))
 
     done = []
-    asyncio.run(cancel())
+    run_steadily(cancel())
     assert done == ["a", "a", "closed", "b"]

@@ -1,12 +1,12 @@
 """Blocks, time and snapshots are the owner's, with the arguments as the tools send them."""
 
-import asyncio
 from unittest.mock import AsyncMock
 
 import pytest
 
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.wire.development import SetLogging, SetMining
+from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.methods.development.asking import (
     STRANGERS,
     balance,
@@ -109,7 +109,7 @@ def test_blocks_come_at_an_interval(chain):
 )
 def test_hardhats_interval_is_in_milliseconds_and_anvils_in_seconds(method, given):
     owner = AsyncMock()
-    assert asyncio.run(DEVELOPMENT_METHODS[method].run(owner, given)) is True
+    assert run_steadily(DEVELOPMENT_METHODS[method].run(owner, given)) is True
     assert owner.order.await_args.args == (SetMining(interval_ms=5_000),)
 
 
@@ -117,7 +117,7 @@ def test_hardhats_interval_is_in_milliseconds_and_anvils_in_seconds(method, give
 @pytest.mark.parametrize("is_on", [False, True])
 def test_logging_is_turned_on_and_off(method, is_on):
     owner = AsyncMock()
-    assert asyncio.run(DEVELOPMENT_METHODS[method].run(owner, is_on)) is True
+    assert run_steadily(DEVELOPMENT_METHODS[method].run(owner, is_on)) is True
     assert owner.order.await_args.args == (SetLogging(is_on),)
 
 
