@@ -22,7 +22,7 @@ from quarkparsec.chain.legs import Credit, WriteSet
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.shard.checks.legs import Executed, LegAgreement
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.copies import account_of
 from quarkparsec.types import ShardId, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 

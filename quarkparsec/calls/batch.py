@@ -97,8 +97,7 @@ def _explain(
     scene: Scene, first: CallMessage, out_of_time: Callable[[], bool]
 ) -> tuple[CallResult, Predictor]:
     """Run a call, and find the slots of similar ones from what it uses and hashes."""
-    hashed = scene.journal.hashed = {}
-    (result,) = scene.run((first,), out_of_time)
-    scene.journal.hashed = None
+    hashed: dict[int, bytes] = {}
+    (result,) = scene.run((first,), out_of_time, hashed)
     used = [key for key in sorted(result.accessed) if is_slot(key)]
     return result, predictor(first, used if len(used) <= READ_AHEAD_WORDS_MAX else (), hashed)

@@ -1,9 +1,6 @@
 """The accounts of all shards after one epoch, as one state. So a call finds everything, wherever it runs.
 
-A shard knows its own accounts, and where some contracts of others live. For any other account, its home is asked,
-which has the account or knows where the contract lives:
-
-    this shard ──▶ the account's home ──▶ the contract's shard
+Each account is looked for in this shard first, and then where that refers to (`state.resolving`).
 
 An account that a call names with a shard key is a user's account under that key, unless it is a contract: that is the
 same under every key.
@@ -18,6 +15,8 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.runners.block_context import STUB_HASH
 from quarkparsec.state.account import Account
+from quarkparsec.state.copies import account_of
+from quarkparsec.state.resolving import next_key, resolve
 from quarkparsec.state.view import ShardView
 from quarkparsec.state.visibility import is_contract
 from quarkparsec.types import Address, Epoch, Hash32, Recipient, ShardKey, Slot, home_key
@@ -77,14 +76,18 @@ class ClusterState:
         return self._here.code(code_hash) if code is None else code
 
     def _where_it_lives(self, recipient: Recipient) -> Account | None:
-        home = home_key(recipient)
-        copy = Lend(recipient, home, self._epoch).lent_by(self._here)
-        if copy.is_reference and not copy.account:
-            copy = self._lent(recipient, home, with_code=True)
-        if copy.is_reference:  # whoever knows where a contract lives also has its code
-            reference = Account.decode(copy.account)
-            is_stub = reference.code_hash == STUB_HASH  # except before a migration
-            copy = self._lent(recipient, reference.shard_key, with_code=is_stub)
+        copy = Lend(recipient, home_key(recipient), self._epoch).lent_by(self._here)
+
+        def ask(key: ShardKey) -> EntryCopy:
+            nonlocal copy
+            # Whoever knows where a contract lives also has its code, except before a migration.
+            reference = account_of(copy)
+            with_code = reference is None or reference.code_hash == STUB_HASH
+            copy = self._lent(recipient, key, with_code=with_code)
+            return copy
+
+        if copy.is_reference:
+            resolve(recipient, next_key(recipient, account_of(copy)), ask)
         return _account_in(copy)
 
     def _lent(self, recipient: Recipient, key: ShardKey, *, with_code: bool) -> EntryCopy:

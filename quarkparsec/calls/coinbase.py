@@ -17,7 +17,7 @@ from quarkparsec.calls.tracers.state import BalanceAndNonce, TracedState
 from quarkparsec.calls.transfer_parties import TransferParties
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.copies import account_of
 from quarkparsec.types import Address, home_key
 
 
@@ -39,7 +39,7 @@ class PastCoinbase:
     def account(self, parties: TransferParties | None) -> tuple[BalanceAndNonce, bytes]:
         """The account and its code before the next transaction. `parties` if that is a transfer."""
         address, journal = self._address, self._draft.journal
-        if journal.owns(address.shard_key):
+        if self._draft.state.shard.owns(address.shard_key):
             entry, owed = journal.entry(address.recipient), parties.owed(address) if parties else 0
             return BalanceAndNonce(entry.balance + owed, entry.nonce), journal.code(
                 address.recipient
@@ -48,7 +48,7 @@ class PastCoinbase:
         if parties and shard_id in self._participants:
             return balance_and_nonce_of(parties.recipient(address)), self._code
         # Earlier transactions of the open call may have changed what that has borrowed.
-        borrowed = TracedState(journal).balance_and_nonce(address.recipient)
+        borrowed = TracedState(self._draft.state).balance_and_nonce(address.recipient)
         return borrowed or self._others.at(address), self._code
 
     @cached_property

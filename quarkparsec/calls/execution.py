@@ -57,12 +57,10 @@ class Scene:
         self.state: Final = ClusterState(
             view, Epoch(query.environment.epoch), lend, transaction.named
         )
-        self.journal: Final = Journal(self.state, EVERYWHERE)
-        self.journal.history = block.history_contract()
+        self.working: Final = block.working_state(self.state, EVERYWHERE)
+        self.journal: Final = self.working.journal
         if transaction.named:
-            here = Journal(view, view.place)
-            here.history = self.journal.history
-            check_target(here, transaction, block.fork)
+            check_target(block.working_state(view, view.place), transaction, block.fork)
         self.block: Final = override(self.journal, block, query.overrides, transaction.named)
         self.rules = rules_in(self.block)
         self._free_block: Final = self.block._replace(base_fee=Wei(0))
@@ -73,11 +71,14 @@ class Scene:
         return decode_call(call).with_fee_cap(self.block.base_fee)
 
     def run(
-        self, calls: Sequence[CallMessage], out_of_time: Callable[[], bool]
+        self,
+        calls: Sequence[CallMessage],
+        out_of_time: Callable[[], bool],
+        hashed: dict[int, bytes] | None = None,
     ) -> Iterator[CallResult]:
         """Run one call, or several that pay no fees. Raises OutOfTime, Rejected, and the errors of reading."""
         block = self.block if calls[0].max_fee_per_gas else self._free_block
-        return call_each(self.journal, calls, block, out_of_time, self.rules)
+        return call_each(self.journal, calls, block, out_of_time, self.rules, hashed)
 
 
 def estimate(

@@ -13,8 +13,8 @@ from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.state.borrowed_accounts import account_of
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.copies import account_of
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Hash32, ShardId, ShardKey
 from quarkparsec.wire.traces import ReplayStorage, TraceTransactions
@@ -60,11 +60,13 @@ class PastEpoch:
             self._blocks[shard_id] = self._ask(ReadBlock(shard_id, self.number))
         return self._blocks[shard_id]
 
-    def start_of(self, shard_id: ShardId) -> tuple[Journal, BlockContext]:
+    def start_of(self, shard_id: ShardId) -> tuple[WorkingState, BlockContext]:
         """The state and the context in which a shard's block runs again."""
         block, shard = self.block(shard_id), self.before.shard(ShardKey(shard_id))
         context = block_of(self._chain, self._reader, environment_in(block, self._shard_count))
-        return Journal(_ReplayedState(shard, block, self.after), shard.place), context
+        return context.working_state(
+            _ReplayedState(shard, block, self.after), shard.place
+        ), context
 
 
 class _ReplayedState:

@@ -25,7 +25,7 @@ from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.replay import run_lanes
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import RESERVED_BYTE
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.copies import account_of
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Address, Epoch, Lane, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.borrowing import EntryCopy
@@ -95,7 +95,8 @@ class ReferredAccounts:
     def _address(self, recipient: Recipient) -> Address | None:
         if recipient in PRECOMPILES[self._draft.context.fork] or recipient == HISTORY_ADDRESS:
             return Address(recipient, home_key(recipient))
-        return self._draft.journal.referred(recipient)
+        reference = self._draft.state.borrowed.reference(recipient)
+        return None if reference is None else Address(recipient, reference.shard_key)
 
     def _at_both_ends(self, address: Address) -> tuple[BalanceAndNonce, BalanceAndNonce, bool]:
         """An account before and after the block, and whether its code can pay."""

@@ -56,8 +56,12 @@ from quarkparsec.runners.validity import (
     NonceTooLow,
     check_nonce,
 )
-from quarkparsec.state.history_contract import HISTORY_ADDRESS
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.history_contract import (
+    HISTORY_ADDRESS,
+    HISTORY_CODE,
+    HISTORY_NONCE,
+    slot_of_block,
+)
 from quarkparsec.store import Reader
 from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import Epoch, Gas, Hash32, ShardKey, Wei
@@ -174,7 +178,6 @@ class _Simulation:
         gas_cap: int,
     ) -> None:
         """`committed`: what the first block inherits."""
-        self.journal: Final = Journal(state, EVERYWHERE)
         self._query: Final = query
         self._out_of_time: Final = out_of_time
         parent = Header.decode(query.parent)
@@ -183,7 +186,7 @@ class _Simulation:
         self._block = committed._replace(
             block_hash=lambda number: self._hashes.get(number) or committed.block_hash(number)
         )
-        self.journal.history = self._block.history_contract()
+        self.journal: Final = self._block.working_state(state, EVERYWHERE).journal
         self._base_fee = from_amount(query.base_fee)
         """The base fee of the next block, if gas isn't free."""
         changes = [RuleChange.from_item(rlp.decode(each)) for each in query.upcoming]
@@ -202,10 +205,12 @@ class _Simulation:
             precompiles=None,
         )
         block = self._with_due_change(block, planned.overrides.block.number)
-        self.journal.history = self.journal.history or block.history_contract()
+        if block.history_since and not self._block.history_since:
+            self._deploy_history_contract()
         block = override(self.journal, block, planned.overrides)
-        if self.journal.history:
-            self.journal.history.advance(block.number)
+        if block.history_since:
+            parent = {slot_of_block(block.number - 1): int.from_bytes(self._parent_hash, "big")}
+            self.journal.assume_storage(HISTORY_ADDRESS, parent, is_all=False)
         calls: list[SimulatedCall] = []
         gas_used = 0
         for each in planned.calls:
@@ -217,6 +222,13 @@ class _Simulation:
         moved = next_base_fee(block.base_fee, header.gas_used, block.header_gas_limit)
         self._base_fee = within_rules(moved, decode_rules(self._query.environment.rules))
         return SimulatedBlock(header.encode(), tuple(calls))
+
+    def _deploy_history_contract(self) -> None:
+        """The fork brings it in the middle of the simulation, so it is an ordinary contract here."""
+        journal = self.journal
+        journal.assume_code(HISTORY_ADDRESS, HISTORY_CODE)
+        journal.assume_storage(HISTORY_ADDRESS, {}, is_all=True)
+        journal.set_nonce(HISTORY_ADDRESS, journal.nonce(HISTORY_ADDRESS) or HISTORY_NONCE)
 
     def _with_due_change(self, block: BlockContext, number: int | None) -> BlockContext:
         """Apply the change of rules that is recorded for a block number, if there is one."""

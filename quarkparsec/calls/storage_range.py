@@ -27,7 +27,7 @@ from quarkparsec.runners.evm import world
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import Reader
 from quarkparsec.types import Epoch, Lane
 from quarkparsec.wire.traces import Cut, ListStorage, ReplayStorage, StorageWords, Word
@@ -71,11 +71,11 @@ def replay_storage(
         return StorageWords(_changed_at(draft, block, query.until, query.holders, out_of_time))
     for _ in islice(_in_time(run_lanes(draft, block), out_of_time), query.until + 1):
         pass
-    lent = draft.journal.returned() if draft.journal.keeps_borrowed else ()
+    lent = draft.state.borrowed.returned() if draft.state.borrowed.is_in_leg else ()
     borrowed = [
         word for copy in lent if copy.recipient.startswith(query.holders) for word in copy.slots
     ]
-    own = _changed(draft.journal, query.holders)
+    own = _changed(draft.state, query.holders)
     return StorageWords(own, tuple(borrowed), _cut_before(block, query.until))
 
 
@@ -96,9 +96,9 @@ def _changed_at(
     last = [None, *earlier][-1]
     found: list[list[Word]] = []
 
-    def watch(journal: Journal, leg: TicketLeg | None) -> None:
+    def watch(state: WorkingState, leg: TicketLeg | None) -> None:
         if leg is last:
-            found.append(_changed(journal, holders))
+            found.append(_changed(state, holders))
 
     for _ in _in_time(run_lanes(draft, block, watch), out_of_time):
         if found:
@@ -106,8 +106,8 @@ def _changed_at(
     return found[0]
 
 
-def _changed(journal: Journal, holders: bytes) -> list[Word]:
-    changes = (each for at, each in journal.changes().items() if at.startswith(holders))
+def _changed(state: WorkingState, holders: bytes) -> list[Word]:
+    changes = (each for at, each in state.changes().items() if at.startswith(holders))
     return [(slot, scalar_bytes(word)) for each in changes for slot, word in each.storage.items()]
 
 

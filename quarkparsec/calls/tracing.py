@@ -105,7 +105,7 @@ def trace_call(
     journal.begin_transaction(wanted.frame_key)
     tracer, trial = tracer_for(_limited(query.options, chain)), Trial(Gas(0), out_of_time)
     try:
-        state = TracedState(journal, coinbase=Coinbase(block.coinbase))
+        state = TracedState(scene.working, coinbase=Coinbase(block.coinbase))
         done = run_traced(state, transaction, block, terms, trial, tracer)
     except OutOfTime as error:
         raise trace_timed_out(chain.limits, query.options) from error
@@ -188,14 +188,15 @@ class _Replay:
     def trace(self, position: int, due: Due) -> Trace:
         """Trace the transaction that runs next. Its own changes are undone."""
         transaction, frame_key, trial = due.signed
-        journal, context = self._draft.journal, self._draft.context
+        working, context = self._draft.state, self._draft.context
         if self._parties and due.lane is Lane.TRANSFERS:
-            self._parties.catch_up(journal, transaction)
-        journal.begin_transaction(frame_key, transaction.named, self._borrowed(due))
-        terms = check(journal, transaction, context, self._draft.gas_left)
+            self._parties.catch_up(working, transaction)
+        working.journal.begin_transaction(frame_key, transaction.named)
+        working.borrowed.begin_loan(self._borrowed(due))
+        terms = check(working, transaction, context, self._draft.gas_left)
         tracer = tracer_for(self._query.options)
         trial = trial._replace(out_of_time=self._out_of_time)
-        state = TracedState(journal, self._others, self._coinbase_at(position, due))
+        state = TracedState(working, self._others, self._coinbase_at(position, due))
         outcome = run_traced(state, transaction, context, terms, trial, tracer)
         if not (isinstance(outcome, Done) and _agree(outcome, self._receipts[position])):
             raise Corrupt(f"the transaction has another result than in its receipt: {outcome}")
@@ -240,7 +241,7 @@ class _Replay:
         """What the transaction sees of other shards."""
         transaction, frame_key, _ = due.signed
         to = transaction.to
-        if due.lane is not Lane.TRANSFERS or to is None or self._draft.journal.owns(frame_key):
+        if due.lane is not Lane.TRANSFERS or to is None or self._draft.state.shard.owns(frame_key):
             return due.borrowed
         if self._parties:
             return (self._parties.recipient(Address(to, frame_key)),)

@@ -25,7 +25,7 @@ from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.state.account import Account
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Nonce, Recipient, ShardId, ShardKey, Wei, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
 
@@ -60,12 +60,12 @@ class TransferParties:
         else:
             self._sent[shard_of(frame_key, self._place.shard_count), transfer.to] += transfer.value
 
-    def catch_up(self, journal: Journal, transfer: Transaction) -> None:
+    def catch_up(self, state: WorkingState, transfer: Transaction) -> None:
         """Credit the two parties of the next transfer with what they have been sent here so far."""
         for party in (transfer.sender, transfer.to):
             if party in self._keys:
                 address = Address(party, self._keys.pop(party))
-                journal.credit(address, self._owed.pop(address))
+                state.credit(address, self._owed.pop(address))
 
     def owed(self, address: Address) -> int:
         """What earlier transfers have sent to an account of this shard, and the journal doesn't have yet."""

@@ -15,8 +15,8 @@ from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, malformed_as
 from quarkparsec.root.store import AMENDMENT
 from quarkparsec.state.account import UNSEALED_ROOT, Account
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
+from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.tables import account_key, code_key, storage_key
 from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Address, Nonce, ShardKey, Wei
@@ -32,10 +32,10 @@ class Amendment(msgspec.Struct, frozen=True, array_like=True):
     copy: EntryCopy
 
 
-def amended(journal: Journal, change: AccountChange) -> EntryCopy:
+def amended(shard: ShardReader, change: AccountChange) -> EntryCopy:
     """A shard's entry with the new values. If it only refers to a contract, it takes only the code."""
     recipient, shard_key = change.recipient, change.shard_key
-    held = journal.lend(Address(recipient, shard_key), (), with_code=False)
+    held = shard.lend(Address(recipient, shard_key), (), with_code=False)
     if held.account:
         account = Account.decode(held.account)
     else:

@@ -46,10 +46,10 @@ from quarkparsec.shard.candidate import Candidate, Invalid, candidates_of
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.readers.shard import StateSource
 from quarkparsec.state.spreading import by_part
 from quarkparsec.state.view import StateView
-from quarkparsec.state.visible_accounts import StateSource
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import Overlay, WriteBatch
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire import development as wire
@@ -163,7 +163,7 @@ class DevChain:
         rules = self.pools.of_shard[shard_id].rules
         check_admissible(transaction, rules)  # a wrong chain id is the better reason
         if transaction.to_key is not None:
-            check_target(self._journal(shard_id), transaction, rules.fork)
+            check_target(self._working(shard_id), transaction, rules.fork)
 
     def _add(self, candidate: Candidate) -> None:
         transaction, shard_id = candidate.transaction, self.pools.shard_of(candidate)
@@ -383,12 +383,12 @@ class DevChain:
             if change.code is not None:  # shards that refer to the contract have its code, too
                 shards = map(ShardId, range(self.head.shard_count))
                 referring = [
-                    each for each in shards if self._journal(each).contract(change.recipient)
+                    each for each in shards if self._working(each).shard.contract(change.recipient)
                 ]
                 keys += [home_key(change.recipient), *map(ShardKey, referring)]
             by_shard = {shard_of(key, self.head.shard_count): key for key in reversed(keys)}
             found += [
-                Amendment(key, amended(self._journal(shard_id), change))
+                Amendment(key, amended(self._working(shard_id).shard, change))
                 for shard_id, key in by_shard.items()
             ]
         self.databases.root.write(
@@ -457,12 +457,11 @@ class DevChain:
             return self.databases.states[shard_id]
         return StateView(Overlay(self.databases.stores[shard_id], rows), None)
 
-    def _journal(self, shard_id: ShardId) -> Journal:
+    def _working(self, shard_id: ShardId) -> WorkingState:
         """The accounts as the next block finds them."""
-        journal = Journal(self._source(shard_id), self.databases.states[shard_id].place)
-        if since := self._rules.history_since:
-            journal.history = HistoryContract(since, self.head.number + 1, self.block_hash)
-        return journal
+        since, place = self._rules.history_since, self.databases.states[shard_id].place
+        history = HistoryContract(since, self.head.number + 1, self.block_hash) if since else None
+        return WorkingState(self._source(shard_id), place, history)
 
     def _shard_of(self, key: ShardKey) -> ShardId:
         return shard_of(key, self.head.shard_count)

@@ -35,7 +35,7 @@ from quarkparsec.shard.lanes.legs import (
     sweep,
 )
 from quarkparsec.shard.lanes.opening import BlockHash, open_block
-from quarkparsec.state.account import Account
+from quarkparsec.state.resolving import resolve
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import (
     Address,
@@ -114,7 +114,7 @@ class Sequencer:
         printed = len(self._printed)
         for _ in range(RUNS_MAX):
             del self._printed[printed:]
-            lender = _Lender(self._draft_at, draft.journal.owns, places)
+            lender = _Lender(self._draft_at, draft.state.shard.owns, places)
             # The sender's account stands in for whatever this shard has of the same recipient.
             sender = lender.account(transaction.sender, transaction.origin_key)
             try:
@@ -139,7 +139,7 @@ class Sequencer:
         self._position += 1
         include_in_call(draft, transaction, outcome)
         end_call(draft, Call(self._position, self._position, lender.borrowed()))
-        self._give_back(lender, draft.journal.returned())
+        self._give_back(lender, draft.state.borrowed.returned())
         self._participants.add(shard_id)
         self._gas_left, self.count = self._gas_left - outcome.gas_used, self.count + 1
         if not outcome.status:
@@ -204,7 +204,7 @@ class Sequencer:
     def _coinbase_shard(self) -> ShardId:
         """The shard where the coinbase lives. Its home takes part, too, because only that can tell an audit so."""
         coinbase = self._opening.context.coinbase
-        contract = self._draft_at(home_key(coinbase)).journal.contract(coinbase)
+        contract = self._draft_at(home_key(coinbase)).state.shard.contract(coinbase)
         shard_id = self._shard_of(home_key(coinbase) if contract is None else contract.shard_key)
         self._participants.update((shard_id, self._shard_of(home_key(coinbase))))
         return shard_id
@@ -213,8 +213,10 @@ class Sequencer:
         shard_id = self._shard_of(key)
         draft = self._drafts.get(shard_id)
         if draft is None:
-            state = self._states[shard_id]
-            draft = self._drafts[shard_id] = BlockDraft(state.journal(), self._opening.context)
+            state, context = self._states[shard_id], self._opening.context
+            draft = self._drafts[shard_id] = BlockDraft(
+                context.working_state(state, state.place), context
+            )
             sweep(draft, state)
         return draft
 
@@ -242,17 +244,16 @@ class _Lender:
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> EntryCopy | None:
         key = self._places.get(recipient, home_key(recipient)) if shard_key is None else shard_key
-        if recipient in self._copies or self._is_own(key):
+        if recipient in self._copies:
             return None
-        copy = self._lend(recipient, key)
-        if (
-            copy.is_reference
-            and copy.account
-            and not self._is_own(lives := Account.decode(copy.account).shard_key)
-        ):
-            key, copy = lives, self._lend(recipient, lives)
-        self.keys[recipient], self._copies[recipient], self._words[recipient] = key, copy, {}
-        return copy
+        found = resolve(
+            recipient, key, lambda at: None if self._is_own(at) else self._lend(recipient, at)
+        )
+        if found is None:
+            return None
+        self.keys[recipient], self._copies[recipient] = found
+        self._words[recipient] = {}
+        return found.copy
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
         """Always true, so that a row credit is added at once, and the next transaction sees it."""
@@ -287,6 +288,6 @@ class _Lender:
         *,
         with_code: bool = False,
     ) -> EntryCopy:
-        return self._draft_at(key).journal.lend(
+        return self._draft_at(key).state.shard.lend(
             Address(recipient, key), slots, with_code=with_code
         )

@@ -37,9 +37,9 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.entry import EntryChange
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_sweep
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import (
@@ -90,7 +90,7 @@ class _BlockRun:
         )
         header, root_hash = block.header, BlockStore(reader).root_hash
         context = open_block_again(rules, header.parent_hash, block, 1, root_hash).context
-        self._draft: Final = BlockDraft(Journal(self.edits, _EVERYTHING), context)
+        self._draft: Final = BlockDraft(context.working_state(self.edits, _EVERYTHING), context)
         """A draft that only makes the receipts: each transaction has a journal of its own."""
 
     def lanes(self) -> list[Receipt]:
@@ -183,29 +183,29 @@ class _BlockRun:
         transaction = decode_transaction(entry.raw, entry.sender)
         shown = _Shown(self, entry.frame_key, entry.sender)
         shown.lend(transaction, money, endowments)
-        journal, outcome = self._run(shown, transaction, is_debit)
-        if found := shown.hidden & {each.recipient for each in journal.newborn}:
+        state, outcome = self._run(shown, transaction, is_debit)
+        if found := shown.hidden & {each.recipient for each in state.journal.newborn}:
             shown.reveal(found)  # a new contract sees the money that has waited for it
-            journal, outcome = self._run(shown, transaction, is_debit)
+            state, outcome = self._run(shown, transaction, is_debit)
         if not isinstance(outcome, Done):
             raise Rejected(f"a transaction can't run: {outcome}")
         self._draft.include(transaction, shown.key, outcome)
-        self.edits.codes.update(journal.codes)
-        for recipient, change in journal.changes().items():
+        self.edits.codes.update(state.shard.codes)
+        for recipient, change in state.changes().items():
             holder = self.holder(recipient, shown.key)
             self.edits.accounts[holder] = self._after(shown, transaction, recipient, change)
             self.edits.words.setdefault(holder, {}).update(change.storage)
 
     def _run(
         self, shown: _Shown, transaction: Transaction, is_debit: bool
-    ) -> tuple[Journal, Outcome]:
-        journal, context = Journal(shown, _EVERYTHING), self._draft.context
-        journal.begin_transaction(shown.key)
+    ) -> tuple[WorkingState, Outcome]:
+        state, context = WorkingState(shown, _EVERYTHING), self._draft.context
+        state.journal.begin_transaction(shown.key)
         terms = gas_terms(transaction, context)  # the block is committed, so it was valid
         if is_debit:
-            return journal, debit(journal, transaction, terms)
+            return state, debit(state.journal, transaction, terms)
         transaction = _as_authorized(transaction, shown.key)
-        return journal, the_evm()(journal, transaction, context, terms, FIRST_TRIAL)
+        return state, the_evm()(state.journal, transaction, context, terms, FIRST_TRIAL)
 
     def _after(
         self, shown: _Shown, transaction: Transaction, recipient: Recipient, change: EntryChange

@@ -21,8 +21,8 @@ from quarkparsec.queries.query import (
 from quarkparsec.queries.shard import Shard
 from quarkparsec.runners.block_context import STUB
 from quarkparsec.state.account import Account, Spread
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.proof import Proof
+from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.state.visibility import seen_under
 from quarkparsec.types import Address, Epoch, Hash32, Nonce, Recipient, ShardKey, Slot
@@ -207,7 +207,7 @@ class Lend(AccountQuery[EntryCopy, EntryCopy], frozen=True):
     def lent_by(self, view: ShardView) -> EntryCopy:
         """The answer from a state that is at hand."""
         address = Address(self.recipient, self.shard_key)
-        return Journal(view, view.place).lend(address, self.slots, with_code=self.with_code)
+        return ShardReader(view, view.place).lend(address, self.slots, with_code=self.with_code)
 
     def read(self, sent: EntryCopy) -> EntryCopy:
         return sent

@@ -9,6 +9,10 @@ from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.rules import LATEST_REVISION, RUNS_ANYWHERE, USUAL_PERMISSIONS, Permissions
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.history_contract import HistoryContract
+from quarkparsec.state.missing import StaleCopies
+from quarkparsec.state.place import Place
+from quarkparsec.state.readers.shard import StateSource
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Gas, Hash32, Recipient, Wei
 
 STUB: Final = bytes.fromhex("600080fd")
@@ -78,8 +82,14 @@ class BlockContext(NamedTuple):
         """Whether tips can't follow the coinbase to another shard, as before the first true block."""
         return not self.cluster_gas_limit
 
+    @property
     def history_contract(self) -> HistoryContract | None:
-        """The history contract, for the journal on which this block runs; None if the block doesn't have it."""
-        if not self.history_since:
-            return None
-        return HistoryContract(self.history_since, self.number, self.block_hash)
+        """The history contract as this block sees it; None if the block doesn't have it."""
+        since = self.history_since
+        return HistoryContract(since, self.number, self.block_hash) if since else None
+
+    def working_state(
+        self, source: StateSource, place: Place, stale: StaleCopies | None = None
+    ) -> WorkingState:
+        """What this block runs on."""
+        return WorkingState(source, place, self.history_contract, stale)

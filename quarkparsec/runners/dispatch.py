@@ -21,6 +21,8 @@ from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.runners.validity import GasLimitReached, GasTerms, check
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.readers.borrowed import Lender
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Gas, ShardKey
 from quarkparsec.wire.borrowing import EntryCopy
 
@@ -34,7 +36,7 @@ def the_evm() -> Callable[[Journal, Transaction, BlockContext, GasTerms, Trial],
 
 
 def execute(
-    journal: Journal,
+    state: WorkingState,
     transaction: Transaction,
     frame_key: ShardKey,
     block: BlockContext,
@@ -47,9 +49,10 @@ def execute(
     left of the block's gas limit, by default all of it.
     """
     left = block.gas_limit if gas_left is None else gas_left
+    journal = state.journal
     journal.begin_transaction(frame_key, transaction.named)
     try:
-        terms = check(journal, transaction, block, left)
+        terms = check(state, transaction, block, left)
     except (Rejected, KeysNeeded) as obstacle:
         return _not_run(obstacle)
     recipient = transaction.to
@@ -62,21 +65,29 @@ def execute(
 
 
 def execute_ticketed(
-    journal: Journal,
+    state: WorkingState,
     transaction: Transaction,
     frame_key: ShardKey,
     block: BlockContext,
     gas_left: int,
     borrowed: Iterable[EntryCopy],
     trial: Trial = FIRST_TRIAL,
+    lender: Lender | None = None,
 ) -> Outcome:
-    """Like `execute`, but `rollback(0)` on the journal undoes the whole transaction."""
-    journal.begin_transaction(frame_key, transaction.named, borrowed)
+    """Like `execute`, but `rollback(0)` on the journal undoes the whole transaction.
+
+    `lender` gives copies beyond the `borrowed` ones when the run asks for them.
+    """
+    state.journal.begin_transaction(frame_key, transaction.named)
+    state.borrowed.begin_loan(borrowed, lender)
     try:
-        terms = check(journal, transaction, block, gas_left)
+        terms = check(state, transaction, block, gas_left)
     except (Rejected, KeysNeeded) as obstacle:
         return _not_run(obstacle)
-    return the_evm()(journal, transaction, block, terms, trial)
+    else:
+        return the_evm()(state.journal, transaction, block, terms, trial)
+    finally:
+        state.borrowed.end_loan()
 
 
 def _not_run(obstacle: Rejected | KeysNeeded) -> Failed | NeedKeys:

@@ -31,6 +31,8 @@ class Trial(NamedTuple):
     """What the entry of an old block says."""
     out_of_time: OutOfTime | None = None
     """The time limit of a trace. In a block, only gas limits the run."""
+    hashed: dict[int, bytes] | None = None
+    """Gets the pairs of words that the run hashes, by their hashes (`prediction`)."""
 
 
 FIRST_TRIAL: Final = Trial()

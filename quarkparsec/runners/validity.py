@@ -25,6 +25,7 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Gas, ShardKey, Wei
 
 
@@ -58,14 +59,14 @@ class GasTerms(Struct, frozen=True, gc=False):
 
 
 def check(
-    journal: Journal, transaction: Transaction, block: BlockContext, gas_left: int
+    state: WorkingState, transaction: Transaction, block: BlockContext, gas_left: int
 ) -> GasTerms:
     """Check a transaction in the journal's open transaction. Raises Rejected and KeysNeeded."""
-    sender = journal.entry(transaction.sender)
+    sender = state.journal.entry(transaction.sender)
     if transaction.nonce != sender.nonce:
         check_nonce(transaction, sender.nonce)
     if sender.code_hash != EMPTY_HASH and impersonated_in(transaction.raw) != transaction.sender:
-        _check_sender_code(journal, sender, block)
+        _check_sender_code(state.journal, sender, block)
     if transaction.max_fee_per_gas < block.base_fee:
         raise _fee_cap_too_low(transaction, block)
     cost = transaction.gas_limit * transaction.max_fee_per_gas + transaction.value
@@ -75,7 +76,7 @@ def check(
     if sender.balance < cost:
         raise insufficient_funds(sender, sender.balance, transaction.from_key, cost)
     if transaction.to_key is not None:
-        check_target(journal, transaction, block.fork)
+        check_target(state, transaction, block.fork)
     if transaction.gas_limit > gas_left:
         raise GasLimitReached(f"gas limit reached: have {gas_left}, want {transaction.gas_limit}")
     return gas_terms(transaction, block)
@@ -111,14 +112,14 @@ def is_meant(sender: Entry, from_key: ShardKey | None) -> bool:
     return from_key is None or (sender.exists and sender.shard_key == from_key)
 
 
-def check_target(journal: Journal, transaction: Transaction, fork: Fork) -> None:
+def check_target(state: WorkingState, transaction: Transaction, fork: Fork) -> None:
     """Raise Rejected if `to` can't have the explicit key that the transaction names."""
     to, to_key = transaction.to, transaction.to_key
-    if to is None or to_key is None or not journal.owns(to_key):
+    if to is None or to_key is None or not state.shard.owns(to_key):
         return
-    if journal.runs_code(to) or to in PRECOMPILES[fork]:
+    if state.runs_code(to) or to in PRECOMPILES[fork]:
         return
-    key = journal.key_of(Address(to, to_key))
+    key = state.shard.key_of(Address(to, to_key))
     if key != to_key:
         raise Rejected(
             f"no account under key {to_key:#010x}: 0x{to.hex()} has key {key:#010x} in this shard"

@@ -216,7 +216,7 @@ class ShardMachine:
         if not self.shard_state.place.owns(transaction.origin_key):
             raise Rejected(f"the account 0x{transaction.sender.hex()} is in another shard")
         check_admissible(transaction, self.pool.rules)  # a wrong chain id is the better reason
-        check_target(self._chain.journal(), transaction, self.pool.rules.fork)
+        check_target(self._chain.working_state(), transaction, self.pool.rules.fork)
 
     # --- joining
 

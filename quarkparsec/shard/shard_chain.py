@@ -32,8 +32,8 @@ from quarkparsec.shard.lanes.opening import open_block, open_block_again
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state.history_contract import HistoryContract, oldest_in_history
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import ShardState
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import Reader, Store, WriteBatch
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 from quarkparsec.wire import epoch as wire
@@ -120,13 +120,12 @@ class ShardChain:
         is_crowded = last is not None and 2 * last.gas_used > last.gas_limit
         return begin_round(event, opening, self.state, pool, self.hints, is_crowded=is_crowded)
 
-    def journal(self) -> Journal:
+    def working_state(self) -> WorkingState:
         """The accounts as the next block finds them."""
-        journal, head = self.state.journal(), self.root_head
-        if head.rules is not None and head.rules.history_since:
-            since = head.rules.history_since
-            journal.history = HistoryContract(since, head.next_epoch, self.blocks.root_hash)
-        return journal
+        head, history = self.root_head, None
+        if head.rules is not None and (since := head.rules.history_since):
+            history = HistoryContract(since, head.next_epoch, self.blocks.root_hash)
+        return WorkingState(self.state, self.state.place, history)
 
     def replay(self, block: ShardBlock) -> BuiltBlock:
         """Execute the block after the last one again. Raises Corrupt."""

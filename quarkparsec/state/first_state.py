@@ -111,7 +111,7 @@ def settle_state(store: Store, epoch: Epoch, last_block: Epoch) -> Hash32:
             f"the state after block {epoch} has storage without an account, or lacks a code"
         )
     # Codes have no history. One that the shard borrowed later does no harm, unless it is portable: knowing such a
-    # code leaves a reference (`Journal.keep_codes`).
+    # code leaves a reference (`WorkingState.end_leg`).
     known = store.snapshot().scan(CODE, prefix_stop(CODE))
     write_in_pieces(
         store, ((key, None) for key, code in known if is_portable(code) and key not in codes)

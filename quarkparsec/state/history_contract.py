@@ -7,8 +7,8 @@ shard has those, so a call needs no other shard. Only its balance is stored, in 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Final
+from collections.abc import Callable
+from typing import Final, NamedTuple
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt
@@ -36,42 +36,26 @@ def block_in_slot(since: int, number: int, slot: Slot) -> int | None:
     return found if index < HISTORY_WINDOW and found >= oldest_in_history(since, number) else None
 
 
-class HistoryContract:
+def slot_of_block(number: int) -> Slot:
+    """The slot that holds the hash of a block."""
+    return Slot((number % HISTORY_WINDOW).to_bytes(32, "big"))
+
+
+class HistoryContract(NamedTuple):
     """The contract as the transactions of one block see it."""
 
-    def __init__(
-        self, since: int, number: int, block_hash: Callable[[int], Hash32 | None]
-    ) -> None:
-        """`since`: the first block that has the contract. `number`: the block that runs."""
-        self._since = since
-        self._number = number
-        self._block_hash: Final = block_hash
-        self.code = HISTORY_CODE
-        """The contract's code. Only a call can assume another one."""
-        self.code_hash = HISTORY_CODE_HASH
-        self.written: Final[dict[Slot, int]] = {}
-        """Words that a call assumes, or that the system address has written. They are never stored."""
+    since: int
+    """The first block that has the contract."""
+    number: int
+    """The block that runs."""
+    block_hash: Callable[[int], Hash32 | None]
 
     def word(self, slot: Slot) -> int:
         """The word in a slot. Raises Corrupt if its hash is missing: 0 would be another result than elsewhere."""
-        if slot in self.written:
-            return self.written[slot]
-        number = block_in_slot(self._since, self._number, slot)
+        number = block_in_slot(self.since, self.number, slot)
         if number is None:
             return 0
-        block_hash = self._block_hash(number)
+        block_hash = self.block_hash(number)
         if block_hash is None:
             raise Corrupt(f"the hash of root block {number} is missing")
         return int.from_bytes(block_hash, "big")
-
-    def assume(self, words: Mapping[Slot, int], *, is_all: bool) -> None:
-        """Take these words for those of their slots. If they are all, the other slots are empty."""
-        if is_all:
-            self._since = self._number + 1
-            self.written.clear()
-        self.written.update(words)
-
-    def advance(self, number: int) -> None:
-        """Begin the next block of a simulation, which writes the hash of its parent."""
-        self._number = number
-        self.written.pop(Slot(((number - 1) % HISTORY_WINDOW).to_bytes(32, "big")), None)

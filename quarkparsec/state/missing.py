@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from quarkparsec.cache import Cache
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.state.account import Account, delegate_of
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.copies import account_of
 from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire.borrowing import EntryCopy, Need, is_code
 

@@ -29,7 +29,6 @@ from quarkparsec.progress import Track, untracked
 from quarkparsec.state import history
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.entry import EntryChange, GenesisEntry
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.rewinding import rewind_state
 from quarkparsec.state.saved_tries import Saving, TrieSaver
@@ -64,6 +63,7 @@ from quarkparsec.state.tables import (
 )
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visibility import seen_in
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import Reader, Store, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import (
@@ -219,23 +219,19 @@ class ShardState:
 
     # --- epochs
 
-    def journal(self) -> Journal:
-        """A new journal on top of the head."""
-        return Journal(self, self.place)
-
     def next_piece(self) -> Piece:
         """The entries that the next epoch sweeps."""
         return next_piece(self._store, self.place, self.sweep)
 
-    def seal(self, journal: Journal, epoch: Epoch, piece: Piece | None = None) -> SealedState:
-        """The state after the changes of `journal` and the sweep of `piece`. Has no side effects."""
+    def seal(self, working: WorkingState, epoch: Epoch, piece: Piece | None = None) -> SealedState:
+        """The state after the changes of `working` and the sweep of `piece`. Has no side effects."""
         invariant(epoch > self.head, "epochs only go up", epoch=epoch, head=self.head)
         piece = piece or no_piece(self.sweep)
-        changes = journal.changes()
+        changes = working.changes()
         sealing = Sealing(self._store, self._nodes)
         root, accounts = sealing.run(self.root, changes, self._rewrites(changes, piece))
-        codes = _deployed(changes, journal.codes)
-        codes |= {code_hash: journal.codes[code_hash] for code_hash in journal.borrowed_codes}
+        codes = _deployed(changes, working.shard.codes)
+        codes |= {each: working.shard.codes[each] for each in working.borrowed_codes}
         batch = sealing.batch
         for code_hash, code in codes.items():
             if self._store.get(code_key(code_hash)) is None:

@@ -22,6 +22,7 @@ from quarkparsec.state.history import (
     value_as_of,
 )
 from quarkparsec.state.place import Place
+from quarkparsec.state.readers.shard import StateSource
 from quarkparsec.state.stored import (
     decode_account,
     decode_word,
@@ -33,7 +34,6 @@ from quarkparsec.state.stored import (
 )
 from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, code_key, storage_key
 from quarkparsec.state.visibility import seen_in
-from quarkparsec.state.visible_accounts import StateSource
 from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardKey, Slot, home_key
 

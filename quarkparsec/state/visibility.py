@@ -5,13 +5,13 @@ also have entries of others, which are *foreign*:
 
 - A *reference* says where a contract lives, and what its code is. The home of a contract's address has one, so
   whoever looks for the contract finds it, and nobody can create another one there. Code never changes, so any shard
-  with a reference can run it. A shard that borrows a contract's code keeps one, too (`Journal.keep_codes`).
+  with a reference can run it. A shard that borrows a contract's code keeps one, too (`WorkingState.end_leg`).
 - Of a user, only the nonce is left, so that no old transaction is accepted again.
 
 After a split, both halves have all entries. Those whose keys belong to the other half are visible only in this
 reduced form, until the sweep (`sweeping`) stores that form.
 
-The shard's entry of an account decides, together with the account's home:
+The shard's entry of an account decides, together with the account's home (`readers.shard`):
 
     entry in this shard                            the account
     with a key of this shard, at home              lives here
@@ -26,35 +26,14 @@ The shard's entry of an account decides, together with the account's home:
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.state.account import Account, delegate_of
-from quarkparsec.state.entry import Entry
 from quarkparsec.state.place import Place
-from quarkparsec.types import Hash32, ShardKey, Wei, home_key
+from quarkparsec.types import Hash32, ShardKey, Wei
 
 CodeOf = Callable[[Hash32], bytes]
 """The code with this hash."""
-
-
-class Residence:
-    """The rules for one shard."""
-
-    def __init__(self, place: Place) -> None:
-        self.owns: Final[Callable[[ShardKey], bool]] = place.owns
-
-    def is_resident(self, row: Entry, is_delegated: Callable[[Entry], bool]) -> bool:
-        """Whether the account lives here. `is_delegated`: whether a user's code is a delegation (EIP-7702)."""
-        home = home_key(row.recipient)
-        if self.owns(home):
-            return row.shard_key == home or not row.exists or self.owns(row.shard_key)
-        return row.exists and row.has_code and self.owns(row.shard_key) and not is_delegated(row)
-
-    def is_reference(self, row: Entry) -> bool:
-        """Whether the entry says where a contract lives."""
-        is_foreign = row.exists and not self.owns(row.shard_key)
-        return is_foreign and (row.has_code or self.owns(home_key(row.recipient)))
 
 
 def seen_in(place: Place, account: Account, code_of: CodeOf) -> Account | None:

@@ -15,8 +15,8 @@ from quarkparsec.queries.shard import Shard
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import home_key, shard_of
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
@@ -195,9 +195,9 @@ def _run(holdings, transaction, context):
     for at, one in holdings.items():
         words = {slot: word for slot, word in one.storage.items() if word}
         state.put(at, one.balance, one.nonce, one.code, words, home_key(at))
-    journal = Journal(state, Place(0, 1))
-    done = execute(journal, transaction, home_key(transaction.sender), context)
-    state.absorb(journal)
+    working = WorkingState(state, Place(0, 1))
+    done = execute(working, transaction, home_key(transaction.sender), context)
+    state.absorb(working)
     return done, {at: holding_of(state, at) for at in state.accounts}
 
 

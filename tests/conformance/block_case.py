@@ -18,8 +18,8 @@ from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import Gas, Recipient, ShardId, Wei, home_key
 from tests.conformance.state_case import credit_coinbase
@@ -95,7 +95,7 @@ def run(case: BlockCase) -> Ended:
     for recipient, holding in case.holdings.items():
         storage, key = dict(holding.storage), home_key(Recipient(recipient))
         state.put(recipient, holding.balance, holding.nonce, holding.code, storage, key)
-    journal = Journal(state, Place(ShardId(0), 1))
+    working = WorkingState(state, Place(ShardId(0), 1))
     included: list[tuple[Transaction, Receipt]] = []
     rejected = []
     used = 0
@@ -105,14 +105,14 @@ def run(case: BlockCase) -> Ended:
         except (InvalidInput, Rejected):
             rejected.append(index)
             continue
-        done = execute(journal, transaction, KEY, block, GAS_LIMIT - used)
+        done = execute(working, transaction, KEY, block, GAS_LIMIT - used)
         if not isinstance(done, Done):
             rejected.append(index)
             continue
-        credit_coinbase(journal, COINBASE, done.tip)
+        credit_coinbase(working, COINBASE, done.tip)
         used += done.gas_used
         included.append((transaction, _receipt(transaction, done, used)))
-    state.absorb(journal)
+    state.absorb(working)
     return _ended(state, tuple(rejected), included)
 
 

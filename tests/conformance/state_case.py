@@ -22,9 +22,9 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.state.account import Spread
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.spreading import by_part, gather
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
 from tests.runners.dict_state import DictState, storage_root
 
@@ -158,22 +158,22 @@ def run(case: StateCase) -> Result:
     state, block = case.state(), case.block()
     try:
         transaction = case.transaction()
-        journal = Journal(state, Place(ShardId(0), 1))
-        done = execute(journal, transaction, KEY, block)
+        working = WorkingState(state, Place(ShardId(0), 1))
+        done = execute(working, transaction, KEY, block)
     except (Rejected, InvalidInput) as error:
         return Result(plain_root(state), hash_logs(()), error)
     if not isinstance(done, Done):
         return Result(plain_root(state), hash_logs(()), Rejected(str(done)))
-    credit_coinbase(journal, block.coinbase, done.tip)
-    state.absorb(journal)
+    credit_coinbase(working, block.coinbase, done.tip)
+    state.absorb(working)
     return Result(plain_root(state), hash_logs(done.logs), None)
 
 
-def credit_coinbase(journal: Journal, coinbase: Recipient, tip: int) -> None:
+def credit_coinbase(working: WorkingState, coinbase: Recipient, tip: int) -> None:
     """Even a zero tip touches the coinbase, and so deletes an empty one (EIP-161)."""
-    journal.begin_transaction(KEY)
-    journal.add_balance(coinbase, tip)
-    journal.end_transaction()
+    working.journal.begin_transaction(KEY)
+    working.journal.add_balance(coinbase, tip)
+    working.journal.end_transaction()
 
 
 def hash_logs(logs: tuple[Log, ...]) -> Hash32:

@@ -19,8 +19,8 @@ from eth_keys import keys
 from quarkparsec.chain.transaction import AccessList, Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.dispatch import execute
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Recipient, ShardId, Slot
 from tests.runners.assembler import assemble
 from tests.runners.scene import CHAIN_ID, COINBASE, ETHER, KEY, Scene
@@ -64,14 +64,14 @@ class Ours:
     def __init__(self, contracts: Mapping[bytes, bytes]) -> None:
         self.contracts = contracts
         self.scene = Scene(base_fee=0)
-        self.scene.journal = Journal(self.scene.state, Place(ShardId(0), 1))
+        self.scene.working = WorkingState(self.scene.state, Place(ShardId(0), 1))
         self.scene.state.put(SENDER, ETHER)
         for recipient, code in contracts.items():
             self.scene.contract(Recipient(recipient), code)
 
     def send(self, sending: Sending) -> Ending:
         done = ended(
-            execute(self.scene.journal, self._transaction(sending), KEY, self.scene.block)
+            execute(self.scene.working, self._transaction(sending), KEY, self.scene.block)
         )
         watched = [Recipient(recipient) for recipient in self.contracts]
         return Ending(

@@ -26,6 +26,7 @@ from tests.reshard.scenery import (
 from tests.reshard.shards import Shards
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
+from tests.state.opening import working_on
 
 COUNTS = assemble("0 SLOAD 1 ADD 0 SSTORE STOP")
 
@@ -82,13 +83,13 @@ def test_every_shard_refuses_every_old_transaction_throughout_the_sweep(
 
 def check_refused(shards: Shards, shard_id: ShardId, transaction: Transaction) -> None:
     """The sender's shard refuses it under any key, and the others need the sender's account first."""
-    journal = shards.states[shard_id].journal()
+    working = working_on(shards.states[shard_id])
     free = shards.context()._replace(base_fee=Wei(0))
     is_origin = shard_of(transaction.origin_key, shards.count) == shard_id
     for key in (*KEYS, home_key(transaction.sender)):
-        outcome = execute(journal, transaction, key, free)
+        outcome = execute(working, transaction, key, free)
         assert isinstance(outcome, Failed if is_origin else (Failed, NeedKeys))
-    assert journal.changes() == {}
+    assert working.changes() == {}
 
 
 @pytest.mark.parametrize("most", [0, 1_000])
@@ -126,6 +127,6 @@ def test_only_one_half_can_execute_a_waiting_transaction() -> None:
     able = [
         shard_id
         for shard_id, state in shards.states.items()
-        if isinstance(execute(state.journal(), transaction, ShardKey(1), free), Done)
+        if isinstance(execute(working_on(state), transaction, ShardKey(1), free), Done)
     ]
     assert able == [ShardId(1)]

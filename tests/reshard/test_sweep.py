@@ -33,6 +33,7 @@ from tests.reshard.scenery import CONTRACTS, RICH, at, entries
 from tests.reshard.shards import GENESIS_HASH, Shards
 from tests.reshard.signing import Wish
 from tests.runners.assembler import assemble
+from tests.state.opening import working_on
 
 STORES = assemble("0 CALLDATALOAD DUP1 SSTORE 0 SLOAD 1 ADD 0 SSTORE STOP")
 """Each call stores one more word."""
@@ -140,7 +141,10 @@ def test_a_rollback_doesnt_affect_the_sweep() -> None:
     shards.split()
     state = shards.states[ShardId(0)]
     with patch.object(sweeping, "SWEEP_ENTRIES_MAX", 2):
-        quiet, tried = (BlockDraft(state.journal(), shards.context()) for _ in range(2))
+        quiet, tried = (
+            BlockDraft(shards.context().working_state(state, state.place), shards.context())
+            for _ in range(2)
+        )
         for draft in (quiet, tried):
             sweep(draft, state)
         tried.journal.begin_transaction(ShardKey(0))
@@ -149,7 +153,7 @@ def test_a_rollback_doesnt_affect_the_sweep() -> None:
                 tried.journal.add_balance(who, 1)
         tried.journal.rollback(0)
         sealed = [
-            state.seal(draft.journal, Epoch(shards.epoch + 1), draft.swept)
+            state.seal(draft.state, Epoch(shards.epoch + 1), draft.swept)
             for draft in (quiet, tried)
         ]
     assert sealed[0].batch == sealed[1].batch
@@ -188,11 +192,11 @@ def test_new_storage_is_not_mixed_with_garbage_at_the_same_address() -> None:
     store, state = shards.stores[ShardId(0)], shards.states[ShardId(0)]
     assert len(rows(store, storage_prefix(who))) == 2
     with patch.object(pruning, "GARBAGE_ROWS_MAX", 1):
-        journal = state.journal()
-        journal.credit(Address(who, ShardKey(2)), 9)
-        journal.begin_transaction(ShardKey(2), (Address(who, ShardKey(2)),))
-        journal.set_storage(who, Slot(bytes(32)), 7)
-        sealed = state.seal(journal, Epoch(shards.epoch + 1))
+        working = working_on(state)
+        working.credit(Address(who, ShardKey(2)), 9)
+        working.journal.begin_transaction(ShardKey(2), (Address(who, ShardKey(2)),))
+        working.journal.set_storage(who, Slot(bytes(32)), 7)
+        sealed = state.seal(working, Epoch(shards.epoch + 1))
         store.write(sealed.batch, sync=False)
         state.commit(sealed)
     assert [row for _, row in rows(store, storage_prefix(who))] == [b"\x07"]

@@ -9,7 +9,7 @@ from trie import HexaryTrie
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.state.account import Account
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Slot, Wei
 
 
@@ -49,10 +49,10 @@ class DictState:
             Nonce(nonce), Wei(balance), storage_root(slots), code_hash, ShardKey(shard_key)
         )
 
-    def absorb(self, journal: Journal) -> None:
+    def absorb(self, working: WorkingState) -> None:
         """Apply a journal's changes, as at the end of an epoch."""
-        self.codes.update(journal.codes)
-        for recipient, change in journal.changes().items():
+        self.codes.update(working.shard.codes)
+        for recipient, change in working.changes().items():
             slots = self.slots.setdefault(recipient, {})
             if change.drops_storage:
                 slots.clear()

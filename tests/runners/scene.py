@@ -14,7 +14,9 @@ from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Outcome
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.missing import StaleCopies
 from quarkparsec.state.place import Place
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
 from tests.runners.dict_state import DictState
 
@@ -53,10 +55,17 @@ class Scene:
     base_fee: int = BASE_FEE
     permissions: Permissions = USUAL_PERMISSIONS
     state: DictState = field(default_factory=DictState)
+    stale: StaleCopies | None = None
 
     def __post_init__(self) -> None:
         self.state.put(SENDER, ETHER)
-        self.journal = Journal(self.state, Place(ShardId(self.shard_id), self.shard_count))
+        self.working = WorkingState(
+            self.state, Place(ShardId(self.shard_id), self.shard_count), stale=self.stale
+        )
+
+    @property
+    def journal(self) -> Journal:
+        return self.working.journal
 
     @property
     def block(self) -> BlockContext:
@@ -105,7 +114,7 @@ class Scene:
         return Transaction(**(values | fields))
 
     def outcome(self, to: Recipient | None, key: ShardKey = KEY, **fields: Any) -> Outcome:
-        return execute(self.journal, self.transaction(to, **fields), key, self.block)
+        return execute(self.working, self.transaction(to, **fields), key, self.block)
 
     def execute(self, to: Recipient | None, key: ShardKey = KEY, **fields: Any) -> Done:
         """Execute a transaction that must be in the block and needs no other shard."""

@@ -40,11 +40,11 @@ def test_a_transfer_has_the_same_result_as_in_the_evm(
     transaction: Transaction = fast.transaction(
         to, value=value, data=data, max_priority_fee_per_gas=tip
     )
-    terms = check(fast.journal, transaction, fast.block, 30_000_000)
+    terms = check(fast.working, transaction, fast.block, 30_000_000)
     assert is_transfer(fast.journal, transaction, to, fast.block)
     quick = transfer(fast.journal, transaction, to, terms)
     assert quick == run_in_evm(slow.journal, transaction, slow.block, terms)
-    assert fast.journal.changes() == slow.journal.changes()
+    assert fast.working.changes() == slow.working.changes()
 
 
 def test_a_payee_with_another_home_is_only_paid_here_under_an_explicit_key() -> None:
@@ -54,7 +54,7 @@ def test_a_payee_with_another_home_is_only_paid_here_under_an_explicit_key() -> 
     places = {(need.recipient, need.shard_key) for need in outcome.needs}
     assert places == {(ELSEWHERE, home_key(ELSEWHERE))}
     stage.execute(ELSEWHERE, value=3, from_key=KEY, to_key=OTHER_KEY)
-    change = stage.journal.changes()[ELSEWHERE].account
+    change = stage.working.changes()[ELSEWHERE].account
     assert change is not None
     assert (change.balance, change.shard_key) == (3, OTHER_KEY)
 
@@ -71,7 +71,7 @@ def test_a_transfer_costs_its_sender_the_value_and_the_fees() -> None:
 def test_sending_nothing_to_a_new_address_creates_no_entry() -> None:
     stage = scene()
     stage.execute(NOBODY)
-    assert NOBODY not in stage.journal.changes()
+    assert NOBODY not in stage.working.changes()
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ def run(trial: Trial) -> tuple[Scene, Done]:
     transaction = scene.transaction(CONTRACT, gas_limit=GAS_LIMIT, value=3)
     assert is_given_up(transaction, ABANDONED_RUNS_MAX * GAS_LIMIT)
     assert not is_given_up(transaction, ABANDONED_RUNS_MAX * GAS_LIMIT - 1)
-    done = execute(scene.journal, transaction, home_key(CONTRACT), scene.block, None, trial)
+    done = execute(scene.working, transaction, home_key(CONTRACT), scene.block, None, trial)
     assert isinstance(done, Done)
     return scene, done
 

@@ -68,7 +68,7 @@ def scene() -> Scene:
 def check_all(stage: Scene, to: Recipient | None, **fields: Any) -> GasTerms:
     """Check a transaction of SENDER that is alone in its block."""
     transaction = stage.transaction(to, **fields)
-    return check(stage.journal, transaction, stage.block, stage.block.gas_limit)
+    return check(stage.working, transaction, stage.block, stage.block.gas_limit)
 
 
 @pytest.mark.parametrize(("kind", "words", "fields"), REFUSED.values(), ids=REFUSED)
@@ -79,15 +79,15 @@ def test_an_invalid_transaction_is_refused_and_changes_nothing(
     with pytest.raises(kind) as refused:
         check_all(stage, **({"to": TO} | fields))
     assert str(refused.value).startswith(words)
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 def test_a_block_with_little_gas_left_refuses_a_large_transaction() -> None:
     stage = scene()
     transaction = stage.transaction(TO, gas_limit=50_000)
     with pytest.raises(GasLimitReached):
-        check(stage.journal, transaction, stage.block, 49_999)
-    assert check(stage.journal, transaction, stage.block, 50_000).intrinsic_gas == 21_000
+        check(stage.working, transaction, stage.block, 49_999)
+    assert check(stage.working, transaction, stage.block, 50_000).intrinsic_gas == 21_000
 
 
 def test_a_contract_cannot_sign() -> None:
@@ -121,7 +121,7 @@ def test_the_minimum_price_of_data_only_applies_from_prague() -> None:
 def test_the_price_is_base_fee_and_tip_within_the_cap() -> None:
     stage = scene()
     transaction = stage.transaction(TO, max_fee_per_gas=9, max_priority_fee_per_gas=5)
-    terms = check(stage.journal, transaction, stage.block, 30_000_000)
+    terms = check(stage.working, transaction, stage.block, 30_000_000)
     assert (terms.gas_price, terms.tip) == (9, 2)
 
 
@@ -146,7 +146,7 @@ def test_money_under_another_key_does_not_count() -> None:
     words = r"have 0 want \d+ under key 0x00000002, the account here has key 0x00000004$"
     with pytest.raises(InsufficientFunds, match=words):
         check_all(stage, **at_key(2))
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 def test_a_free_transaction_cannot_use_another_keys_nonce() -> None:
@@ -157,7 +157,7 @@ def test_a_free_transaction_cannot_use_another_keys_nonce() -> None:
         check_all(stage, **at_key(2, **free))
     with pytest.raises(InsufficientFunds, match=r"have 0 want 0 under key 0x00000002$"):
         check_all(stage, **at_key(2, **free, sender=recipient(8), nonce=0))
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 def test_an_address_that_cannot_exist_in_the_shard_is_not_paid() -> None:
@@ -168,7 +168,7 @@ def test_an_address_that_cannot_exist_in_the_shard_is_not_paid() -> None:
     for to in (FAR, recipient(9, home=2)):  # the first has another key, the second would get one
         with pytest.raises(Rejected, match=words):
             check_all(stage, **at_key(4, to=to))
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
     assert stage.execute(**at_key(4, to=recipient(9, home=4)), value=1).status == 1
 
 
@@ -195,7 +195,7 @@ def test_a_target_in_another_shard_is_not_checked_here() -> None:
     stage.state.put(SENDER, ETHER, nonce=5, shard_key=4)
     stage.state.put(FAR, 1, shard_key=2)
     transaction = stage.transaction(**at_key(4, to_key=ShardKey(3)))
-    assert check(stage.journal, transaction, stage.block, 30_000_000).intrinsic_gas == 21_000
+    assert check(stage.working, transaction, stage.block, 30_000_000).intrinsic_gas == 21_000
 
 
 def test_a_contract_gets_the_key_in_its_creation_transaction() -> None:

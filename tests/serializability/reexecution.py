@@ -23,7 +23,7 @@ from quarkparsec.shard.lanes.legs import apply_write_set, end_call, run_in_call,
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Epoch, Lane, ShardKey
-from tests.serializability.recording import RecordingJournal
+from tests.serializability.recording import RecordingState
 from tests.serializability.step import Place, Step
 from tests.serializability.violation import Violation, require
 
@@ -36,8 +36,9 @@ class Reexecution:
         self._state: Final = state
         self._block: Final = block
         self._opening: Final = opening
-        self._journal: Final = RecordingJournal(state)
-        self._draft: Final = BlockDraft(self._journal, opening.context)
+        self._working: Final = RecordingState(state, opening.context.history_contract)
+        self._journal: Final = self._working.journal
+        self._draft: Final = BlockDraft(self._working, opening.context)
         self._entries: Final = iter([_decode(block, index) for index in range(len(block.entries))])
 
     @property
@@ -68,14 +69,14 @@ class Reexecution:
     def _run_in_shard(self) -> None:
         transaction, to_key, trial = next(self._entries)
         draft = self._draft
-        outcome = execute(self._journal, transaction, to_key, draft.context, draft.gas_left, trial)
+        outcome = execute(self._working, transaction, to_key, draft.context, draft.gas_left, trial)
         self._note(self._place(Lane.IN_SHARD), transaction, to_key, _done(outcome))
 
     def _run_tickets(self, watch: Watch) -> None:
-        watch(self._journal, None)
+        watch(self._working, None)
         for leg in self._block.legs.tickets:
             self._run_ticket(leg)
-            watch(self._journal, leg)
+            watch(self._working, leg)
 
     def _run_ticket(self, leg: TicketLeg) -> None:
         place = Place(Epoch(self._block.number), Lane.TICKETS, leg.position, leg.ticket)
@@ -84,7 +85,7 @@ class Reexecution:
                 transaction, to_key, trial = next(self._entries)
                 borrowed = () if index else leg.borrowed
                 outcome = run_in_call(self._draft, borrowed, transaction, to_key, trial)
-                self._journal.keep_borrowed()
+                self._working.keep_for_leg()
                 self._note(place, transaction, to_key, _done(outcome), leg)
             end_call(self._draft, leg)
             return
@@ -96,7 +97,7 @@ class Reexecution:
         journal, draft = self._journal, self._draft
         for transaction, to_key, _ in self._entries:
             journal.begin_transaction(to_key, transaction.named)
-            terms = check(journal, transaction, draft.context, draft.gas_left)
+            terms = check(self._working, transaction, draft.context, draft.gas_left)
             done = debit(journal, transaction, terms)
             self._note(self._place(Lane.TRANSFERS), transaction, to_key, done)
             draft.transfer_count += 1

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import ShardId, ShardKey, Slot
-from tests.serializability.recording import Access, RecordingJournal
+from tests.serializability.recording import Access, RecordingJournal, RecordingState
 from tests.simulation.scenery import contents_of, genesis_of
 from tests.simulation.wallet import wallets
 
@@ -17,7 +17,7 @@ ALICE, BOB, CAROL = (each.recipient for each in wallets(1, 3)[ShardId(0)])
 def journal() -> RecordingJournal:
     _, (contents,) = contents_of(1)
     state: ShardState = open_shard(contents.snapshot(), genesis_of(1, 0, 0), ShardId(0))
-    return RecordingJournal(state)
+    return RecordingState(state).journal
 
 
 def access(reads: Iterable[bytes], writes: Iterable[bytes]) -> Access:

@@ -315,7 +315,9 @@ class Neighbours:
             turn = self.wanting_turns.pop(0)
         drafts = {}
         for shard_id in here:
-            draft = BlockDraft(self.states[shard_id].journal(), self.context())
+            state, context = self.states[shard_id], self.context()
+            stale = self.hints[shard_id].stale if len(here) == SHARD_COUNT else None
+            draft = BlockDraft(context.working_state(state, state.place, stale), context)
             draft.has_turn = shard_id == turn
             lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here))
             hints = self.hints[shard_id]

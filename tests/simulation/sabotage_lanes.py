@@ -25,10 +25,11 @@ from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
 from quarkparsec.shard.lanes.tickets.participant import Participant, copies
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.account import Account
-from quarkparsec.state.borrowed_accounts import BorrowedAccounts
 from quarkparsec.state.entry import Entry
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import Missing
+from quarkparsec.state.readers.borrowed import BorrowedReader
+from quarkparsec.state.readers.shard import ShardReader
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import LockType, Recipient, ShardId, Slot, home_key
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy, Need, is_slot
@@ -94,7 +95,7 @@ def _loses_writes(self: Participant, source: ShardId, item: lanes.TicketCommand)
     return _HEAR_AGENT(self, source, item)
 
 
-def _lends_stale_copies(lender: Journal, needs: lanes.Needs) -> Iterator[EntryCopy]:
+def _lends_stale_copies(lender: ShardReader, needs: lanes.Needs) -> Iterator[EntryCopy]:
     """Lends everybody what it has lent first."""
     lent = lender.__dict__.setdefault("lent", {})
     for copy in _COPIES(lender, needs):
@@ -120,7 +121,7 @@ def _leaves_words_out_of_legs(self: Loan, recipient: Recipient, slot: Slot) -> i
 
 def _commits_runs_on_stale_copies(self: Decider, *arguments: Any) -> Any:
     """Doesn't note the words that a run has taken from stale copies, so that run counts."""
-    missing = self._draft.journal.missing
+    missing = self._draft.state.borrowed.missing
 
     def note(*needs: Need) -> None:
         if not all(is_slot(need.key) for need in needs):
@@ -146,18 +147,19 @@ def _needs_no_locks(*_: object) -> tuple[Need, ...]:
     return ()
 
 
-def _knows_contracts_too_early(self: Journal, copy: EntryCopy) -> None:
+def _knows_contracts_too_early(self: WorkingState, copy: EntryCopy) -> None:
     """Knows where contracts live before their creation is committed, and even if it never is."""
     _TAKE_BACK(self, copy)
-    if copy.account and not self.owns(Account.decode(copy.account).shard_key):
-        self.source._accounts.put(copy.recipient, Account.decode(copy.account))  # type: ignore[attr-defined]
+    if copy.account and not self.shard.owns(Account.decode(copy.account).shard_key):
+        self.shard.source._accounts.put(copy.recipient, Account.decode(copy.account))  # type: ignore[attr-defined]
 
 
-def _gives_stand_ins_the_home_key(self: BorrowedAccounts, entry: Entry) -> None:
+def _gives_stand_ins_the_home_key(self: BorrowedReader, recipient: Recipient, *slot: Any) -> Entry:
     """Gives a stand-in the home key, although a borrowed reference says where the contract lives."""
-    if entry.recipient in self.references:
-        entry.shard_key = home_key(entry.recipient)
-    _STAND_IN(self, entry)
+    entry = _FIND(self, recipient, *slot)
+    if self.is_stand_in(recipient) and recipient in self._references:
+        entry.shard_key = home_key(recipient)
+    return entry
 
 
 def _releases_when_prepared(
@@ -187,7 +189,7 @@ def _leaves_no_references(draft: BlockDraft, leg: WriteSet) -> None:
     own = [
         copy
         for copy in leg.returned
-        if not copy.account or draft.journal.owns(Account.decode(copy.account).shard_key)
+        if not copy.account or draft.state.shard.owns(Account.decode(copy.account).shard_key)
     ]
     _APPLY_WRITE_SET(draft, leg._replace(returned=tuple(own)))
     draft.ticket_legs[-1] = leg
@@ -233,13 +235,13 @@ def _asks_no_homes(*arguments: Any, **options: Any) -> Any:
     free = [EntryCopy(need.recipient, b"") for need in outcome.needs]
     outcome = _RUN_CALL(draft, (*borrowed, *free), *rest, **options)
     for recipient in unasked if isinstance(outcome, Done) else ():
-        _keep_from_home(draft.journal, recipient)
+        _keep_from_home(draft.state.borrowed, recipient)
     return outcome
 
 
-def _keep_from_home(journal: Journal, recipient: Recipient) -> None:
-    returned = journal.returned
-    journal.returned = lambda: tuple(each for each in returned() if each.recipient != recipient)
+def _keep_from_home(borrowed: BorrowedReader, recipient: Recipient) -> None:
+    returned = borrowed.returned
+    borrowed.returned = lambda: tuple(each for each in returned() if each.recipient != recipient)
 
 
 def _prepares_too_early(self: Agent, source: ShardId, item: lanes.Locked) -> list[Outgoing]:
@@ -309,8 +311,8 @@ _SETTLE: Final = Loan.settle
 _COMMIT: Final = Agent.commit
 _HEAR_SUBMISSION: Final = Batcher.hear
 _ANSWER: Final = Batcher._answer
-_TAKE_BACK: Final = Journal.take_back
-_STAND_IN: Final = BorrowedAccounts.stand_in
+_TAKE_BACK: Final = WorkingState.take_back
+_FIND: Final = BorrowedReader.find
 _RUN: Final = Decider._run
 _JUDGE: Final = Decider._judge
 _RUN_CALL: Final = run_in_call
@@ -335,7 +337,7 @@ PATCHES: Final[dict[str, Patch]] = {
     "returns only the first writes": Patch(Loan, "settle", _returns_only_the_first_writes),
     "doesn't update the loan": Patch(loans, "_take_back", _never),
     "commits without locks": Patch(Loan, "unlocked", _needs_no_locks),
-    "knows contracts too early": Patch(Journal, "take_back", _knows_contracts_too_early),
+    "knows contracts too early": Patch(WorkingState, "take_back", _knows_contracts_too_early),
     "releases when prepared": Patch(Participant, "hear", _releases_when_prepared),
     "grants every lock": Patch(Participant, "hear", _grants_every_lock),
     "leaves no references": Patch(participants, "apply_write_set", _leaves_no_references),
@@ -354,9 +356,7 @@ PATCHES: Final[dict[str, Patch]] = {
     "accepts old credits": Patch(TransferLane, "_take_credits", _accepts_old_credits),
     "accepts everything": Patch(TransferLane, "_is_refused", _accepts_everything),
     "ends without answers": Patch(TransferLane, "_end_if_taken", _ends_without_answers),
-    "gives stand-ins the home key": Patch(
-        BorrowedAccounts, "stand_in", _gives_stand_ins_the_home_key
-    ),
+    "gives stand-ins the home key": Patch(BorrowedReader, "find", _gives_stand_ins_the_home_key),
     "answers before commits arrive": Patch(Batcher, "_answer", _answers_before_commits_arrive),
     "leaves words out of legs": Patch(Loan, "word", _leaves_words_out_of_legs),
     "commits runs on stale copies": Patch(Decider, "_run", _commits_runs_on_stale_copies),

@@ -9,6 +9,7 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Recipient, ShardId, Slot
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import RowCredit
@@ -38,7 +39,7 @@ def _deletes_touched_rows(self: Entry) -> bool:
     return self.is_empty
 
 
-def _loses_rows(journal: Journal, credit: RowCredit) -> None:
+def _loses_rows(working: WorkingState, credit: RowCredit) -> None:
     """Accepts row credits, but doesn't add them."""
 
 
@@ -60,6 +61,6 @@ ROW_PATCHES: Final[dict[str, Patch]] = {
     "adds repeated credits": Patch(TransferLane, "_take_credits", _adds_repeated_credits),
     "keeps credits of failed calls": Patch(Journal, "credit_word", _keeps_credits_of_failed_calls),
     "deletes touched rows": Patch(Entry, "is_blank", property(_deletes_touched_rows)),
-    "loses rows": Patch(Journal, "credit_row", _loses_rows),
+    "loses rows": Patch(WorkingState, "credit_row", _loses_rows),
     "wants no lane": Patch(lane_run, "_wanted", _wants_no_lane),
 }

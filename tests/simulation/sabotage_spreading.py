@@ -11,8 +11,10 @@ from quarkparsec.state import visibility
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.readers.borrowed import BorrowedReader
 from quarkparsec.state.visibility import CodeOf
-from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, Slot
+from quarkparsec.state.working_state import WorkingState
+from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.simulation.sabotage_lanes import Patch
 
@@ -20,28 +22,31 @@ from tests.simulation.sabotage_lanes import Patch
 def _omits_slots_of_parts(self: Journal, warm_before: Iterable[bytes]) -> dict[bytes, LockType]:
     """Doesn't say that the run has used slots of parts, so it isn't judged by their locks."""
     found = _TOUCHES(self, warm_before)
-    return {key: lock_type for key, lock_type in found.items() if key not in self.spread_slots}
+    return {
+        key: lock_type
+        for key, lock_type in found.items()
+        if key not in self.contracts.spread_slots
+    }
 
 
 def _keeps_references_without_the_flag(
-    self: Journal, borrowed: tuple[EntryCopy, ...], **terms
+    self: WorkingState, borrowed: tuple[EntryCopy, ...], **terms
 ) -> None:
-    new = [each.recipient for each in borrowed if not self._row(each.recipient).exists]
-    _KEEP_CODES(self, borrowed, **terms)
+    new = [each.recipient for each in borrowed if not self.shard.row(each.recipient).exists]
+    _END_LEG(self, borrowed, **terms)
     for recipient in new:
-        self._row(recipient).spread = Spread.NOTHING
+        self.shard.row(recipient).spread = Spread.NOTHING
 
 
 def _sweeps_the_flag(account: Account, code_of: CodeOf) -> Account:
     return _REDUCED(account, code_of)._replace(spread=Spread.NOTHING)
 
 
-def _returns_no_cleared_slots(self: Journal) -> tuple[EntryCopy, ...]:
+def _returns_no_cleared_slots(self: BorrowedReader) -> tuple[EntryCopy, ...]:
     """Takes a word of a part that has become 0 for one that isn't there."""
-    parts = {key[:RECIPIENT_BYTES] for key in self.spread_slots}
     return tuple(
         replace(copy, slots=tuple(each for each in copy.slots if each[1]))
-        if copy.recipient in parts
+        if not self.entries[copy.recipient].has_code
         else copy
         for copy in _RETURNED(self)
     )
@@ -58,17 +63,17 @@ def _deletes_touched_parts(self: Entry) -> bool:
 
 
 _TOUCHES: Final = Journal.touches
-_KEEP_CODES: Final = Journal.keep_codes
-_RETURNED: Final = Journal.returned
+_END_LEG: Final = WorkingState.end_leg
+_RETURNED: Final = BorrowedReader.returned
 _REDUCED: Final = visibility._reduced
 
 SPREAD_PATCHES: Final[dict[str, Patch]] = {
     "omits slots of parts": Patch(Journal, "touches", _omits_slots_of_parts),
     "keeps references without the flag": Patch(
-        Journal, "keep_codes", _keeps_references_without_the_flag
+        WorkingState, "end_leg", _keeps_references_without_the_flag
     ),
     "sweeps the flag": Patch(visibility, "_reduced", _sweeps_the_flag),
-    "returns no cleared slots": Patch(Journal, "returned", _returns_no_cleared_slots),
+    "returns no cleared slots": Patch(BorrowedReader, "returned", _returns_no_cleared_slots),
     "finds no originals": Patch(Journal, "original_storage", _finds_no_originals),
     "deletes touched parts": Patch(Entry, "is_blank", property(_deletes_touched_parts)),
 }

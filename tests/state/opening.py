@@ -5,8 +5,8 @@ from __future__ import annotations
 from hypothesis import strategies as st
 
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import MemoryStore, Store, prefix_stop
 from quarkparsec.types import (
     Epoch,
@@ -45,17 +45,21 @@ def rows(store: MemoryStore, table: bytes) -> list[tuple[bytes, bytes]]:
     return list(store.scan(table, prefix_stop(table)))
 
 
-def transact(state: ShardState, balances: dict[Recipient, int]) -> Journal:
-    journal = state.journal()
-    journal.begin_transaction(FRAME_KEY)
+def working_on(state: ShardState) -> WorkingState:
+    return WorkingState(state, state.place)
+
+
+def transact(state: ShardState, balances: dict[Recipient, int]) -> WorkingState:
+    working = working_on(state)
+    working.journal.begin_transaction(FRAME_KEY)
     for recipient, balance in balances.items():
-        journal.set_balance(recipient, balance)
-    journal.end_transaction()
-    return journal
+        working.journal.set_balance(recipient, balance)
+    working.journal.end_transaction()
+    return working
 
 
-def commit(store: Store, state: ShardState, journal: Journal, epoch: int) -> SealedState:
-    sealed = state.seal(journal, Epoch(epoch))
+def commit(store: Store, state: ShardState, working: WorkingState, epoch: int) -> SealedState:
+    sealed = state.seal(working, Epoch(epoch))
     store.write(sealed.batch, sync=False)
     state.commit(sealed)
     return sealed

@@ -5,7 +5,7 @@ import random
 from quarkparsec.state.proof import prove
 from quarkparsec.state.stored import read_head
 from tests.state.model import ModelEntry, fresh_store
-from tests.state.opening import open_state
+from tests.state.opening import open_state, working_on
 from tests.state.words import CODES, OTHER_KEY, at_home, slot
 
 TWINS = at_home(1), at_home(2)
@@ -30,14 +30,14 @@ class Shard:
         return [prove(self.store, each, SLOTS, then) for each in (*TWINS, at_home(3), at_home(40))]
 
     def sealed(self, changes):
-        dice, journal = self.dice, self.state.journal()
-        journal.begin_transaction(OTHER_KEY)
+        dice, working = self.dice, working_on(self.state)
+        working.journal.begin_transaction(OTHER_KEY)
         for _ in range(changes):
-            journal.add_balance(at_home(dice.randrange(3, 60)), 1)
+            working.journal.add_balance(at_home(dice.randrange(3, 60)), 1)
             word = dice.choice((0, 7, 2**200 + 1))
-            journal.set_storage(dice.choice(TWINS), slot(dice.randrange(1, 40)), word)
-        journal.end_transaction()
-        return self.state.seal(journal, self.state.head + dice.choice((1, 1, 5)))
+            working.journal.set_storage(dice.choice(TWINS), slot(dice.randrange(1, 40)), word)
+        working.journal.end_transaction()
+        return self.state.seal(working, self.state.head + dice.choice((1, 1, 5)))
 
     def commit(self, changes=None):
         sealed = self.sealed(changes or self.dice.choice((1, 1, 3, 8, 40)))

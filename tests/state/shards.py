@@ -27,6 +27,7 @@ from quarkparsec.types import (
     shard_of,
 )
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_slot
+from tests.state.opening import working_on
 from tests.state.words import GENESIS_HASH
 
 T = TypeVar("T")
@@ -43,7 +44,7 @@ class Shards:
         self.count: Final = count
         self._stores: Final = [MemoryStore() for _ in range(count)]
         self.states: Final = [self._create(ShardId(each), accounts) for each in range(count)]
-        self.journals = [state.journal() for state in self.states]
+        self.working = [working_on(state) for state in self.states]
 
     def _create(self, shard_id: ShardId, accounts: Accounts) -> ShardState:
         store = self._stores[shard_id]
@@ -58,10 +59,12 @@ class Shards:
 
     def run(self, frame_key: ShardKey, program: Callable[[Journal], T]) -> T:
         """Run a program as one transaction, again and again until it has everything that it needs."""
-        journal, needs = self.journals[self.of(frame_key)], dict[bytes, Need]()
+        working, needs = self.working[self.of(frame_key)], dict[bytes, Need]()
+        journal = working.journal
         for _ in range(ATTEMPTS_MAX):
             borrowed = self.lend(needs.values())
-            journal.begin_transaction(frame_key, borrowed=borrowed)
+            journal.begin_transaction(frame_key)
+            working.borrowed.begin_loan(borrowed)
             try:
                 result = program(journal)
                 journal.end_transaction()
@@ -70,10 +73,10 @@ class Shards:
                 needs.update({need.key: need for need in missing.needs})
                 continue
             self._check_locks(journal, borrowed, needs)
-            returned = journal.returned()
-            journal.keep_codes(borrowed)
+            returned = working.borrowed.returned()
+            working.end_leg(borrowed)
             for copy in returned:
-                self.journals[self.of(needs[copy.recipient].shard_key)].take_back(copy)
+                self.working[self.of(needs[copy.recipient].shard_key)].take_back(copy)
             return result
         raise AssertionError(f"nothing is ever enough: {needs}")
 
@@ -87,7 +90,9 @@ class Shards:
             slots = [Slot(need.key[RECIPIENT_BYTES:]) for need in group if is_slot(need.key)]
             with_code = any(need.key == code_key_of(recipient) for need in group)
             address = Address(recipient, group[0].shard_key)
-            copies[recipient] = self.journals[shard_id].lend(address, slots, with_code=with_code)
+            copies[recipient] = self.working[shard_id].shard.lend(
+                address, slots, with_code=with_code
+            )
         return list(copies.values())
 
     def _check_locks(
@@ -107,11 +112,11 @@ class Shards:
 
     def end_epoch(self) -> None:
         """Commit what all transactions have done."""
-        for state, store, journal in zip(self.states, self._stores, self.journals, strict=True):
-            sealed = state.seal(journal, Epoch(state.head + 1))
+        for state, store, working in zip(self.states, self._stores, self.working, strict=True):
+            sealed = state.seal(working, Epoch(state.head + 1))
             store.write(sealed.batch, sync=False)
             state.commit(sealed)
-        self.journals = [state.journal() for state in self.states]
+        self.working = [working_on(state) for state in self.states]
 
     def account(self, recipient: Recipient) -> Account | None:
         """The committed account, where it lives. Its home knows where that is."""

@@ -12,10 +12,11 @@ from quarkparsec.state.history_contract import (
     HISTORY_CODE_HASH,
     HistoryContract,
     block_in_slot,
+    slot_of_block,
 )
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.place import Place
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import ShardId, Slot
 from tests.runners.dict_state import DictState
 
@@ -47,16 +48,17 @@ def test_a_missing_hash_is_never_read_as_zero() -> None:
 
 
 def test_a_simulated_block_writes_over_what_was_assumed() -> None:
-    contract = HistoryContract(1, 20, lambda number: keccak(bytes([number])))
-    contract.assume({slot(3): 33, slot(20): 44}, is_all=True)
-    contract.advance(21)
-    parent = int.from_bytes(keccak(bytes([20])), "big")
-    assert [contract.word(slot(index)) for index in (3, 19, 20)] == [33, 0, parent]
+    history = HistoryContract(1, 20, lambda number: keccak(bytes([number])))
+    journal = WorkingState(DictState(), Place(ShardId(0), 1), history).journal
+    assert journal.storage(HISTORY_ADDRESS, slot(19))
+    journal.assume_storage(HISTORY_ADDRESS, {slot(3): 33, slot(20): 44}, is_all=True)
+    journal.assume_storage(HISTORY_ADDRESS, {slot_of_block(RING + 20): 55}, is_all=False)
+    assert [journal.storage(HISTORY_ADDRESS, slot(index)) for index in (3, 19, 20)] == [33, 0, 55]
 
 
 def test_a_shard_needs_no_other_one_for_anything_but_the_balance() -> None:
-    journal = Journal(DictState(), Place(ShardId(0), 4))
-    journal.history = HistoryContract(1, 20, lambda number: keccak(bytes([number])))
+    history = HistoryContract(1, 20, lambda number: keccak(bytes([number])))
+    journal = WorkingState(DictState(), Place(ShardId(0), 4), history).journal
     journal.touch(HISTORY_ADDRESS)
     assert journal.code(HISTORY_ADDRESS) == HISTORY_CODE
     assert journal.storage(HISTORY_ADDRESS, slot(7)) == int.from_bytes(keccak(b"\x07"), "big")
@@ -67,9 +69,10 @@ def test_a_shard_needs_no_other_one_for_anything_but_the_balance() -> None:
 
 
 def test_a_write_can_be_undone_and_is_never_stored() -> None:
-    journal = Journal(DictState(), Place(ShardId(0), 1))
-    journal.history = HistoryContract(20, 20, lambda _: None)
+    history = HistoryContract(20, 20, lambda _: None)
+    working = WorkingState(DictState(), Place(ShardId(0), 1), history)
+    journal = working.journal
     journal.set_storage(HISTORY_ADDRESS, slot(7), 5)
-    assert (journal.storage(HISTORY_ADDRESS, slot(7)), journal.changes()) == (5, {})
+    assert (journal.storage(HISTORY_ADDRESS, slot(7)), working.changes()) == (5, {})
     journal.rollback(0)
     assert journal.storage(HISTORY_ADDRESS, slot(7)) == 0

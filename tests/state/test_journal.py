@@ -12,6 +12,7 @@ from quarkparsec.errors import InvariantBroken
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import EntryChange
 from quarkparsec.state.journal import Journal
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Slot, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.state.words import (
@@ -60,15 +61,20 @@ def source() -> Source:
 
 
 @pytest.fixture
-def journal(source: Source) -> Journal:
-    journal = Journal(source, PLACE)
-    journal.begin_transaction(FRAME_KEY)
-    return journal
+def working(source: Source) -> WorkingState:
+    working = WorkingState(source, PLACE)
+    working.journal.begin_transaction(FRAME_KEY)
+    return working
 
 
-def picture(journal: Journal) -> dict[str, Any]:
+@pytest.fixture
+def journal(working: WorkingState) -> Journal:
+    return working.journal
+
+
+def picture(working: WorkingState) -> dict[str, Any]:
     """Everything that a frame could see of this file's accounts, and the epoch's changes."""
-    recipients = (ALICE, BOB, CONTRACT)
+    journal, recipients = working.journal, (ALICE, BOB, CONTRACT)
     entries = [journal.entry(recipient) for recipient in recipients]
     return {
         "exists": [entry.exists for entry in entries],
@@ -85,7 +91,7 @@ def picture(journal: Journal) -> dict[str, Any]:
         "warm": set(journal.warm),
         "touched": set(journal.touched),
         "burned": journal.burned,
-        "changes": journal.changes(),
+        "changes": working.changes(),
     }
 
 
@@ -128,22 +134,24 @@ CHANGES["destroy"] = create_and_destroy
 CHANGES["end_transaction"] = leave_nothing
 
 
-def delete_the_contract(journal: Journal) -> None:
+def delete_the_contract(working: WorkingState) -> None:
     """A transaction in another shard has borrowed and deleted it."""
-    journal.take_back(EntryCopy(CONTRACT, b""))
+    working.take_back(EntryCopy(CONTRACT, b""))
 
 
 # --- undo
 
 
 @pytest.mark.parametrize("name", CHANGES)
-def test_a_rollback_undoes_every_kind_of_change(journal: Journal, name: str) -> None:
-    before = picture(journal)
+def test_a_rollback_undoes_every_kind_of_change(
+    journal: Journal, working: WorkingState, name: str
+) -> None:
+    before = picture(working)
     checkpoint = journal.begin()
     CHANGES[name](journal)
-    assert picture(journal) != before
+    assert picture(working) != before
     journal.rollback(checkpoint)
-    assert picture(journal) == before
+    assert picture(working) == before
 
 
 PAIRS = [
@@ -157,23 +165,27 @@ PAIRS = [
 
 
 @pytest.mark.parametrize(("first", "second"), PAIRS)
-def test_a_rollback_only_undoes_the_inner_frame(journal: Journal, first: str, second: str) -> None:
-    start = picture(journal)
+def test_a_rollback_only_undoes_the_inner_frame(
+    journal: Journal, working: WorkingState, first: str, second: str
+) -> None:
+    start = picture(working)
     CHANGES[first](journal)
-    middle, checkpoint = picture(journal), journal.begin()
+    middle, checkpoint = picture(working), journal.begin()
     CHANGES[second](journal)
     journal.rollback(checkpoint)
-    assert picture(journal) == middle
+    assert picture(working) == middle
     journal.rollback(0)
-    assert picture(journal) == start
+    assert picture(working) == start
 
 
-def test_values_read_in_a_frame_stay_correct_after_its_rollback(journal: Journal) -> None:
+def test_values_read_in_a_frame_stay_correct_after_its_rollback(
+    journal: Journal, working: WorkingState
+) -> None:
     checkpoint = journal.begin()
     assert journal.storage(CONTRACT, slot(1)) == 11
     journal.rollback(checkpoint)
     assert journal.storage(CONTRACT, slot(1)) == 11
-    assert journal.changes() == {}
+    assert working.changes() == {}
 
 
 # --- transactions
@@ -217,7 +229,9 @@ def test_a_contract_is_only_new_in_its_own_transaction(journal: Journal) -> None
         journal.destroy(BOB)
 
 
-def test_an_account_left_empty_is_deleted_after_its_transaction(journal: Journal) -> None:
+def test_an_account_left_empty_is_deleted_after_its_transaction(
+    journal: Journal, working: WorkingState
+) -> None:
     journal.set_balance(ALICE, 0)
     journal.end_transaction()
     assert journal.entry(ALICE).exists  # it has a nonce
@@ -225,13 +239,13 @@ def test_an_account_left_empty_is_deleted_after_its_transaction(journal: Journal
     assert journal.entry(BOB).exists
     journal.end_transaction()
     assert not journal.entry(BOB).exists
-    assert list(journal.changes()) == [ALICE]
+    assert list(working.changes()) == [ALICE]
 
 
 def test_an_empty_account_stays_if_its_touch_was_rolled_back(source: Source) -> None:
     """A touch that was rolled back doesn't count (EIP-161), so it deletes nothing."""
     source.accounts[BOB] = Account(Nonce(0), Wei(0), EMPTY_TRIE_ROOT, EMPTY_HASH, home_key(BOB))
-    journal = Journal(source, PLACE)
+    journal = WorkingState(source, PLACE).journal
     journal.begin_transaction(FRAME_KEY)
     checkpoint = journal.begin()
     journal.add_balance(BOB, 0)
@@ -251,41 +265,47 @@ def test_a_balance_cannot_become_negative(journal: Journal) -> None:
 # --- deletion
 
 
-def test_a_destroyed_contract_burns_its_balance_and_leaves_nothing(journal: Journal) -> None:
+def test_a_destroyed_contract_burns_its_balance_and_leaves_nothing(
+    journal: Journal, working: WorkingState
+) -> None:
     create_and_destroy(journal)
     journal.end_transaction()
     assert journal.burned == 9
     assert not journal.entry(BOB).exists
     assert journal.storage(BOB, slot(1)) == 0
-    assert journal.changes() == {}
+    assert working.changes() == {}
 
 
-def test_a_recreated_entry_starts_with_empty_storage(journal: Journal) -> None:
-    delete_the_contract(journal)
+def test_a_recreated_entry_starts_with_empty_storage(
+    journal: Journal, working: WorkingState
+) -> None:
+    delete_the_contract(working)
     journal.begin_transaction(FRAME_KEY)
     assert journal.storage(CONTRACT, slot(1)) == 0
     journal.set_balance(CONTRACT, 1)
     assert journal.storage(CONTRACT, slot(1)) == 0
     journal.set_storage(CONTRACT, slot(2), 22)
-    change = journal.changes()[CONTRACT]
+    change = working.changes()[CONTRACT]
     assert change.drops_storage
     assert change.account is not None
     assert change.account.storage_root == EMPTY_TRIE_ROOT
     assert change.storage == {slot(2): 22}
 
 
-def test_a_word_written_again_after_deletion_counts_as_a_change(journal: Journal) -> None:
+def test_a_word_written_again_after_deletion_counts_as_a_change(
+    journal: Journal, working: WorkingState
+) -> None:
     journal.storage(CONTRACT, slot(1))
-    delete_the_contract(journal)
+    delete_the_contract(working)
     journal.begin_transaction(FRAME_KEY)
     journal.set_nonce(CONTRACT, 1)
     journal.set_storage(CONTRACT, slot(1), 11)
-    assert journal.changes()[CONTRACT].storage == {slot(1): 11}
+    assert working.changes()[CONTRACT].storage == {slot(1): 11}
 
 
-def test_a_changed_entry_keeps_its_storage(journal: Journal) -> None:
+def test_a_changed_entry_keeps_its_storage(journal: Journal, working: WorkingState) -> None:
     journal.set_balance(CONTRACT, 8)
-    assert not journal.changes()[CONTRACT].drops_storage
+    assert not working.changes()[CONTRACT].drops_storage
 
 
 def test_a_credit_counts_as_older_than_the_transaction(journal: Journal) -> None:
@@ -326,8 +346,8 @@ def test_an_entry_with_code_never_gets_another_key(journal: Journal) -> None:
         journal.create_contract(CONTRACT)
 
 
-def test_a_recreated_entry_gets_a_new_key(journal: Journal) -> None:
-    delete_the_contract(journal)
+def test_a_recreated_entry_gets_a_new_key(journal: Journal, working: WorkingState) -> None:
+    delete_the_contract(working)
     journal.begin_transaction(FRAME_KEY)
     journal.set_balance(CONTRACT, 1)
     assert journal.entry(CONTRACT).shard_key == home_key(CONTRACT) != OTHER_KEY
@@ -350,7 +370,9 @@ def test_code_comes_from_the_epoch_or_from_the_state(journal: Journal) -> None:
     assert journal.code(BOB) == b""
 
 
-def test_changes_only_contain_what_changed(journal: Journal, source: Source) -> None:
+def test_changes_only_contain_what_changed(
+    journal: Journal, working: WorkingState, source: Source
+) -> None:
     journal.set_nonce(ALICE, 6)
     journal.set_nonce(ALICE, 5)
     journal.set_balance(BOB, 3)
@@ -360,16 +382,16 @@ def test_changes_only_contain_what_changed(journal: Journal, source: Source) -> 
     journal.set_storage(CONTRACT, slot(3), 0)
     bob = Account(Nonce(0), Wei(3), EMPTY_TRIE_ROOT, EMPTY_HASH, home_key(BOB))
     contract = source.accounts[CONTRACT]
-    assert journal.changes() == {
+    assert working.changes() == {
         BOB: EntryChange(None, bob, {}, {}),
         CONTRACT: EntryChange(contract, contract, {slot(1): 12}, {slot(1): 11}),
     }
 
 
-def test_changes_are_ordered_by_recipient(journal: Journal) -> None:
+def test_changes_are_ordered_by_recipient(journal: Journal, working: WorkingState) -> None:
     for number in (9, 4, 7):
         journal.set_balance(at_home(number), 1)
-    assert list(journal.changes()) == [at_home(4), at_home(7), at_home(9)]
+    assert list(working.changes()) == [at_home(4), at_home(7), at_home(9)]
 
 
 def test_an_access_list_entry_warms_the_recipient_and_its_slots() -> None:
@@ -383,20 +405,21 @@ def test_the_recipients_of_the_journals_tests_have_the_intended_homes() -> None:
 
 
 def test_slots_that_collide_as_numbers_do_not_collide_in_the_journal() -> None:
-    journal = Journal(Source(), PLACE)
+    working = WorkingState(Source(), PLACE)
+    journal = working.journal
     journal.begin_transaction(OTHER_KEY)
     for number in range(100):
         colliding = slot(number * (2**61 - 1))  # Python's hash of each is 0
         journal.set_storage(CONTRACT, colliding, 1)
         journal.set_transient_storage(CONTRACT, colliding, 1)
-    for table in (journal.transient, journal.originals, journal.changes()[CONTRACT].storage):
+    for table in (journal.transient, journal.originals, working.changes()[CONTRACT].storage):
         assert len(set(map(hash, table))) == 100
 
 
 def test_a_transaction_asks_for_a_code_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
     source, asked = Source(), []
     monkeypatch.setattr(source, "code", lambda code_hash: asked.append(code_hash) or CODE)
-    journal = Journal(source, PLACE)
+    journal = WorkingState(source, PLACE).journal
     for transactions in (1, 2):
         journal.begin_transaction(FRAME_KEY)
         assert journal.code(CONTRACT) == journal.code(CONTRACT) == CODE

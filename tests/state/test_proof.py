@@ -14,7 +14,7 @@ from quarkparsec.state.tables import ACCOUNT_NODE
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Recipient, home_key
 from tests.state.model import Model, ModelEntry, fresh_store
-from tests.state.opening import open_state
+from tests.state.opening import open_state, working_on
 from tests.state.words import CODES, OTHER_KEY, at_home, slot
 from tests.trie.stored_trie import proves
 
@@ -88,14 +88,14 @@ def test_a_damaged_trie_gives_no_proof(store: MemoryStore) -> None:
 def change(store: MemoryStore, number: int) -> None:
     """Commit an epoch that adds, changes and deletes."""
     state = open_state(store)
-    journal = state.journal()
-    journal.begin_transaction(OTHER_KEY)
-    journal.add_balance(ABSENT, 1)
-    journal.add_balance(at_home(2), 1)
-    journal.set_storage(CONTRACT, slot(number), 0)
-    journal.set_storage(CONTRACT, slot(1_000), number)
-    journal.end_transaction()
-    store.write(state.seal(journal, Epoch(number)).batch, sync=True)
+    working = working_on(state)
+    working.journal.begin_transaction(OTHER_KEY)
+    working.journal.add_balance(ABSENT, 1)
+    working.journal.add_balance(at_home(2), 1)
+    working.journal.set_storage(CONTRACT, slot(number), 0)
+    working.journal.set_storage(CONTRACT, slot(1_000), number)
+    working.journal.end_transaction()
+    store.write(state.seal(working, Epoch(number)).batch, sync=True)
 
 
 @pytest.mark.parametrize("recipient", [CONTRACT, ROWS, ABSENT, at_home(2)])

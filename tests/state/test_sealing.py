@@ -7,32 +7,33 @@ import pytest
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state import sealing
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.sealing import Sealing
 from quarkparsec.state.shard_state import ShardState, create_state
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import STORAGE_NODE, account_key, storage_key, storage_node_prefix
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import Recipient, ShardKey, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.state.model import ModelEntry, fresh_store, reference_root
+from tests.state.opening import working_on
 from tests.state.words import FRAME_KEY, GENESIS_HASH, PLACE, SHARD_ID, at_home, slot
 
 OWNER, NEIGHBOUR = at_home(1), at_home(2)
 WORDS = {slot(number): 2**200 + number for number in range(20)}
 
 
-def deleted_and(store: MemoryStore, revive: bool) -> Journal:
+def deleted_and(store: MemoryStore, revive: bool) -> WorkingState:
     """A journal in which the storage's account was deleted, and perhaps recreated with one word."""
     state = ShardState(store, SHARD_ID, GENESIS_HASH, history=1, archive=False)
-    journal = state.journal()
-    journal.take_back(EntryCopy(OWNER, b""))
-    journal.begin_transaction(FRAME_KEY)
+    working = working_on(state)
+    working.take_back(EntryCopy(OWNER, b""))
+    working.journal.begin_transaction(FRAME_KEY)
     if revive:
-        journal.set_balance(OWNER, 7)
-        journal.set_storage(OWNER, slot(3), 5)
-    return journal
+        working.journal.set_balance(OWNER, 7)
+        working.journal.set_storage(OWNER, slot(3), 5)
+    return working
 
 
 def stored() -> tuple[MemoryStore, Sealing]:
@@ -45,8 +46,8 @@ def stored() -> tuple[MemoryStore, Sealing]:
 
 def test_deleting_an_entry_only_deletes_its_own_storage() -> None:
     store, sealing = stored()
-    journal = deleted_and(store, revive=False)
-    root, accounts = sealing.run(read_head(store).root, journal.changes())
+    working = deleted_and(store, revive=False)
+    root, accounts = sealing.run(read_head(store).root, working.changes())
     assert accounts == {OWNER: None}
     assert root == reference_root({NEIGHBOUR: ModelEntry(home_key(NEIGHBOUR), 1, 1, b"", WORDS)})
     assert all(sealing.batch[storage_key(OWNER, slot_)] is None for slot_ in WORDS)
@@ -58,8 +59,8 @@ def test_deleting_an_entry_only_deletes_its_own_storage() -> None:
 
 def test_a_recreated_entry_only_has_its_new_words() -> None:
     store, sealing = stored()
-    journal = deleted_and(store, revive=True)
-    root, _ = sealing.run(read_head(store).root, journal.changes())
+    working = deleted_and(store, revive=True)
+    root, _ = sealing.run(read_head(store).root, working.changes())
     revived = ModelEntry(home_key(OWNER), 0, 7, storage={slot(3): 5})
     neighbour = ModelEntry(home_key(NEIGHBOUR), 1, 1, b"", WORDS)
     assert root == reference_root({OWNER: revived, NEIGHBOUR: neighbour})

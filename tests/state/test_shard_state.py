@@ -14,7 +14,6 @@ from quarkparsec.cache import SHARDS_AT_EASE
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, PrunedHistory
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.shard_state import (
     WORD_CACHE_MAX,
     ShardState,
@@ -23,6 +22,7 @@ from quarkparsec.state.shard_state import (
 )
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import CHANGED, DIFF, STORAGE, code_key, storage_key
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import MemoryStore, Store
 from quarkparsec.types import (
     Epoch,
@@ -41,6 +41,7 @@ from tests.state.opening import (
     open_state,
     rows,
     transact,
+    working_on,
 )
 from tests.state.words import (
     CODES,
@@ -126,13 +127,13 @@ def test_an_empty_genesis_has_the_empty_root() -> None:
 
 def test_only_code_that_an_entry_uses_is_written() -> None:
     state = new_state()
-    journal = state.journal()
-    journal.begin_transaction(FRAME_KEY)
-    checkpoint = journal.begin()
-    journal.set_code(ALICE, CODES[0])
-    journal.rollback(checkpoint)
-    journal.set_code(ALICE, CODES[1])
-    batch = state.seal(journal, Epoch(1)).batch
+    working = working_on(state)
+    working.journal.begin_transaction(FRAME_KEY)
+    checkpoint = working.journal.begin()
+    working.journal.set_code(ALICE, CODES[0])
+    working.journal.rollback(checkpoint)
+    working.journal.set_code(ALICE, CODES[1])
+    batch = state.seal(working, Epoch(1)).batch
     assert code_key(keccak(CODES[0])) not in batch
     assert batch[code_key(keccak(CODES[1]))] == CODES[1]
 
@@ -159,7 +160,7 @@ def test_epochs_must_increase() -> None:
     state = open_state(store)
     sealed = commit(store, state, transact(state, {ALICE: 1}), 2)
     with pytest.raises(InvariantBroken):
-        state.seal(state.journal(), Epoch(2))
+        state.seal(working_on(state), Epoch(2))
     with pytest.raises(InvariantBroken):
         state.commit(sealed)
 
@@ -259,37 +260,37 @@ def test_the_own_supply_only_counts_own_entries() -> None:
 # --- accounts that only have storage (quarkparsec.chain.rows)
 
 
-def write_words(journal: Journal, *words: int) -> Journal:
+def write_words(working: WorkingState, *words: int) -> WorkingState:
     """One transaction for each word, all at the same slot."""
     for word in words:
-        journal.begin_transaction(FRAME_KEY)
-        journal.set_storage(ALICE, slot(1), word)
-        journal.end_transaction()
-    return journal
+        working.journal.begin_transaction(FRAME_KEY)
+        working.journal.set_storage(ALICE, slot(1), word)
+        working.journal.end_transaction()
+    return working
 
 
 def test_storage_alone_keeps_an_account_until_its_last_word_is_gone() -> None:
     store = fresh_store({})
     state = open_state(store)
-    sealed = commit(store, state, write_words(state.journal(), 5), 1)
+    sealed = commit(store, state, write_words(working_on(state), 5), 1)
     assert sealed.root == reference_root(
         {ALICE: ModelEntry(home_key(ALICE), storage={slot(1): 5})}
     )
-    journal = state.journal()
-    journal.begin_transaction(FRAME_KEY)
-    journal.touch(ALICE)  # an empty account without storage would be deleted (EIP-161)
-    journal.add_balance(ALICE, 0)
-    journal.end_transaction()
-    assert journal.is_dead(ALICE)
-    assert commit(store, state, journal, 2).root == sealed.root
-    assert commit(store, state, write_words(state.journal(), 6, 0), 3).root == EMPTY_TRIE_ROOT
+    working = working_on(state)
+    working.journal.begin_transaction(FRAME_KEY)
+    working.journal.touch(ALICE)  # an empty account without storage would be deleted (EIP-161)
+    working.journal.add_balance(ALICE, 0)
+    working.journal.end_transaction()
+    assert working.journal.is_dead(ALICE)
+    assert commit(store, state, working, 2).root == sealed.root
+    assert commit(store, state, write_words(working_on(state), 6, 0), 3).root == EMPTY_TRIE_ROOT
     assert rows(store, b"a") == rows(store, b"s") == rows(store, b"t") == rows(store, b"u") == []
 
 
 def test_a_word_that_is_written_and_cleared_in_one_epoch_leaves_no_account() -> None:
     state = new_state()
-    journal = write_words(state.journal(), 5, 0)
-    assert state.seal(journal, Epoch(1)).root == EMPTY_TRIE_ROOT
+    working = write_words(working_on(state), 5, 0)
+    assert state.seal(working, Epoch(1)).root == EMPTY_TRIE_ROOT
 
 
 # --- cached words
@@ -314,14 +315,14 @@ def test_a_word_is_read_from_the_database_once() -> None:
     store = CountingStore()
     state = with_a_word(store)
     for epoch, word in enumerate((6, 0, 7), 1):
-        commit(store, state, write_words(state.journal(), word), epoch)
+        commit(store, state, write_words(working_on(state), word), epoch)
         assert state.storage(ALICE, slot(1)) == word
     assert store.words_read == 1
 
 
 def test_a_word_that_is_only_sealed_is_not_seen() -> None:
     state = with_a_word(MemoryStore())
-    state.seal(write_words(state.journal(), 6), Epoch(1))
+    state.seal(write_words(working_on(state), 6), Epoch(1))
     assert state.storage(ALICE, slot(1)) == 5
 
 
@@ -329,7 +330,7 @@ def test_a_cached_word_goes_back_with_the_state() -> None:
     store = MemoryStore()
     state = with_a_word(store)
     then = StateHead(state.head, state.root)
-    commit(store, state, write_words(state.journal(), 6), 1)
+    commit(store, state, write_words(working_on(state), 6), 1)
     store.write(state.rewind(then), sync=False)
     state.rewound()
     assert state.storage(ALICE, slot(1)) == 5
@@ -339,11 +340,11 @@ def test_a_cached_word_is_deleted_with_its_account() -> None:
     store = MemoryStore()
     state = with_a_word(store)
     assert state.storage(ALICE, slot(1)) == 5
-    journal = state.journal()
-    journal.begin_transaction(FRAME_KEY)
-    journal.create_contract(ALICE)
-    journal.destroy(ALICE)
-    commit(store, state, journal, 1)
+    working = working_on(state)
+    working.journal.begin_transaction(FRAME_KEY)
+    working.journal.create_contract(ALICE)
+    working.journal.destroy(ALICE)
+    commit(store, state, working, 1)
     assert state.storage(ALICE, slot(1)) == 0
 
 

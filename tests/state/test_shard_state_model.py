@@ -39,6 +39,7 @@ from tests.state.opening import (
     rows,
     slots,
     words,
+    working_on,
 )
 from tests.state.words import (
     CODES,
@@ -74,7 +75,7 @@ class ShardStateMachine(RuleBasedStateMachine):
         self.begin_epoch()
 
     def begin_epoch(self) -> None:
-        self.journal = self.state.journal()
+        self.working = working_on(self.state)
         self.model: Model = deepcopy(self.committed[self.head])
         for entry in self.model.values():
             entry.is_new_contract = False
@@ -89,10 +90,12 @@ class ShardStateMachine(RuleBasedStateMachine):
     def begin_transaction(self, frame_key: ShardKey) -> None:
         self.frames.clear()
         self.frame_key = frame_key
-        self.journal.end_transaction()
+        self.working.journal.end_transaction()
         self.forget(self.touched - self.with_old_storage())
         self.touched.clear()
-        self.journal.begin_transaction(frame_key, [Address(who, frame_key) for who in AWAY])
+        self.working.journal.begin_transaction(
+            frame_key, [Address(who, frame_key) for who in AWAY]
+        )
 
     def forget(self, recipients: Iterable[Recipient]) -> None:
         """Delete those that are blank."""
@@ -107,13 +110,13 @@ class ShardStateMachine(RuleBasedStateMachine):
 
     @rule()
     def begin_frame(self) -> None:
-        self.frames.append((self.journal.begin(), deepcopy(self.model), set(self.touched)))
+        self.frames.append((self.working.journal.begin(), deepcopy(self.model), set(self.touched)))
 
     @rule()
     def roll_frame_back(self) -> None:
         if self.frames:
             checkpoint, self.model, self.touched = self.frames.pop()
-            self.journal.rollback(checkpoint)
+            self.working.journal.rollback(checkpoint)
 
     def written(self, recipient: Recipient) -> ModelEntry:
         home = home_key(recipient)
@@ -123,48 +126,48 @@ class ShardStateMachine(RuleBasedStateMachine):
 
     @rule(recipient=recipients, balance=st.sampled_from([0, 0, 1, 2**200]))
     def set_balance(self, recipient: Recipient, balance: int) -> None:
-        self.journal.set_balance(recipient, balance)
+        self.working.journal.set_balance(recipient, balance)
         self.written(recipient).balance = balance
 
     @rule(recipient=recipients, nonce=st.sampled_from([0, 1, 2**64 - 1]))
     def set_nonce(self, recipient: Recipient, nonce: int) -> None:
-        self.journal.set_nonce(recipient, nonce)
+        self.working.journal.set_nonce(recipient, nonce)
         self.written(recipient).nonce = nonce
 
     @rule(recipient=recipients, slot=slots, word=words)
     def set_storage(self, recipient: Recipient, slot: Slot, word: int) -> None:
-        self.journal.set_storage(recipient, slot, word)
+        self.working.journal.set_storage(recipient, slot, word)
         entry = self.model.get(recipient) or self.written(recipient)
         entry.storage[slot] = word
 
     @rule(recipient=residents, code=st.sampled_from([*CODES, b""]))
     def set_code(self, recipient: Recipient, code: bytes) -> None:
-        self.journal.set_code(recipient, code)
+        self.working.journal.set_code(recipient, code)
         self.written(recipient).code = code
 
     @rule(recipient=residents)
     def create_contract(self, recipient: Recipient) -> None:
-        if recipient not in self.registered and not self.journal.entry(recipient).is_taken:
-            self.journal.create_contract(recipient)
+        if recipient not in self.registered and not self.working.journal.entry(recipient).is_taken:
+            self.working.journal.create_contract(recipient)
             self.written(recipient).shard_key = self.frame_key
             self.written(recipient).is_new_contract = True
 
     @rule(recipient=residents)
     def create_and_destroy(self, recipient: Recipient) -> None:
         if recipient not in self.model:
-            self.journal.create_contract(recipient)
-            self.journal.set_code(recipient, CODES[0])
-            self.journal.set_storage(recipient, SLOTS[0], 1)
-            self.journal.destroy(recipient)
+            self.working.journal.create_contract(recipient)
+            self.working.journal.set_code(recipient, CODES[0])
+            self.working.journal.set_storage(recipient, SLOTS[0], 1)
+            self.working.journal.destroy(recipient)
 
     @rule(recipient=recipients, slot=slots)
     def look(self, recipient: Recipient, slot: Slot) -> None:
         entry = self.model.get(recipient)
-        assert self.journal.entry(recipient).exists == (entry is not None)
-        assert self.journal.storage(recipient, slot) == (
+        assert self.working.journal.entry(recipient).exists == (entry is not None)
+        assert self.working.journal.storage(recipient, slot) == (
             entry.storage.get(slot, 0) if entry else 0
         )
-        assert self.journal.code(recipient) == (entry.code if entry else b"")
+        assert self.working.journal.code(recipient) == (entry.code if entry else b"")
 
     # --- an epoch
 
@@ -173,8 +176,8 @@ class ShardStateMachine(RuleBasedStateMachine):
         self.begin_transaction(FRAME_KEY)
         self.forget(list(self.model))
         epoch = Epoch(self.head + 1 + skipped)
-        sealed = self.state.seal(self.journal, epoch)
-        assert sealed == self.state.seal(self.journal, epoch)
+        sealed = self.state.seal(self.working, epoch)
+        assert sealed == self.state.seal(self.working, epoch)
         assert sealed.root == reference_root(self.model)
         assert sealed.created == self.created()
         self.registered.update(recipient for recipient, _ in sealed.created)
@@ -198,7 +201,7 @@ class ShardStateMachine(RuleBasedStateMachine):
     @rule()
     def abort(self) -> None:
         self.begin_transaction(FRAME_KEY)
-        self.state.seal(self.journal, Epoch(self.head + 1))
+        self.state.seal(self.working, Epoch(self.head + 1))
         self.begin_epoch()
 
     @rule(data=st.data())

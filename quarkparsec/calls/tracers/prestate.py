@@ -1,7 +1,7 @@
 """prestateTracer: the accounts and slots that a transaction has used, before it, and what it has changed.
 
 An access to an account or a slot costs more if it is the first one. So the EVM asks each time whether there was one
-before, and `SeenKeys` remembers these queries.
+before, and the journal records these queries.
 
 A difference shows the coinbase as if each transaction paid it at once (`calls.coinbase`). What the block adds to rows
 of other shards isn't shown (`chain.rows`).
@@ -22,20 +22,6 @@ from quarkparsec.wire.traces import TraceOptions
 
 _ACCOUNT_BYTES: Final = 200
 _SLOT_BYTES: Final = 140
-
-
-class SeenKeys(set[bytes]):
-    """What is warm in a transaction. It remembers everything about which it was asked."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.asked: Final[dict[bytes, None]] = {}
-        """The keys about which it was asked, in the order of the first queries."""
-
-    def __contains__(self, key: object) -> bool:
-        if isinstance(key, bytes):
-            self.asked[key] = None
-        return super().__contains__(key)
 
 
 class Seen(NamedTuple):
@@ -63,25 +49,24 @@ class Prestate(Tracer):
 
     def __init__(self, options: TraceOptions) -> None:
         super().__init__(options)
-        self._accesses: Final = SeenKeys()
+        self._accesses: dict[bytes, None] = {}
         self._has_begun = False
         self._after: dict[Recipient, Seen] = {}
 
     def see_before(self, state: TracedState) -> None:
         self._state = state
-        state.journal.warm = self._accesses
+        self._accesses = state.journal.record_accesses()
 
     def begin(self, call: CallBegun, world: World) -> None:
         # The transaction's own sender and target are warm without a query.
         if not self._has_begun:
             self._has_begun = True
-            self._accesses.asked.update({call.sender: None, call.to: None})
+            self._accesses.update({call.sender: None, call.to: None})
 
     def see_after(self) -> None:
-        journal = self._state.journal
+        touched, parts = self._state.journal.touched, self._state.working.spread.used_parts()
         # A transaction that was given up has made no call, but its sender has paid.
-        self._accesses.asked.update(dict.fromkeys(sorted(journal.touched - journal.used_parts())))
-        journal.warm = set(self._accesses)
+        self._accesses.update(dict.fromkeys(sorted(touched - parts)))
         self._after = self._seen()
 
     def result(self, traced: Traced) -> Any:
@@ -116,7 +101,7 @@ class Prestate(Tracer):
     def _seen(self) -> dict[Recipient, Seen]:
         """All accounts that were used, as they are now."""
         slots: dict[Recipient, dict[bytes, int]] = {}
-        for key in self._accesses.asked:
+        for key in self._accesses:
             recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
             words = slots.setdefault(recipient, {})
             if not slot or self.options.disable_storage:

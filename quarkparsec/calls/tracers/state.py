@@ -11,8 +11,8 @@ from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol, TypeVar
 
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_NONCE
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Recipient, Slot
 
 _Value = TypeVar("_Value")
@@ -49,10 +49,14 @@ class TracedState:
     """Reads a journal. An answer is None if it is about something that the transaction ran out of gas for."""
 
     def __init__(
-        self, journal: Journal, others: OtherShards | None = None, coinbase: Coinbase | None = None
+        self,
+        working: WorkingState,
+        others: OtherShards | None = None,
+        coinbase: Coinbase | None = None,
     ) -> None:
         """`others`: None if the journal has the accounts of all shards."""
-        self.journal: Final = journal
+        self.working: Final = working
+        self.journal: Final = working.journal
         self._others: Final = others
         self.coinbase: Final = coinbase
 
@@ -61,7 +65,7 @@ class TracedState:
         if entry is not None:
             return BalanceAndNonce(entry.balance, self.journal.nonce(recipient))
         found = None if self._others is None else self._others.balance_and_nonce(recipient)
-        if found is not None and recipient == HISTORY_ADDRESS and self.journal.history:
+        if found is not None and recipient == HISTORY_ADDRESS and self.working.has_history:
             return found._replace(nonce=found.nonce or HISTORY_NONCE)
         return found
 
@@ -77,7 +81,7 @@ class TracedState:
 
     def _if_present(self, read: Callable[[], _Value]) -> _Value | None:
         # A scouting run would put a stand-in into the journal, and count as one that has missed something.
-        missing = self.journal.missing
+        missing = self.working.borrowed.missing
         was_scouting, missing.is_scouting = missing.is_scouting, False
         try:
             return read()

@@ -74,17 +74,19 @@ def call_each(
     block: BlockContext,
     out_of_time: Callable[[], bool],
     rules: Rules | None = None,
+    hashed: dict[int, bytes] | None = None,
 ) -> Iterator[CallResult]:
     """Run calls on top of the journal, and undo each before the next. Raises the errors of `call`.
 
     Neighbours that differ only in their data begin together: their sender pays once, and the same keys are warm.
-    `rules` take the place of the block's.
+    `rules` take the place of the block's. `hashed` gets the pairs of words that the calls hash.
     """
     for _, group in groupby(calls, _ALL_BUT_DATA):
         alike = list(group)
         seen, terms = prepare(journal, alike[0], block)
         try:
             world = _begin(journal, alike[0], seen, terms, out_of_time, rules)
+            interpreter.watch_hashes(world, hashed)
             start, accessed = world.checkpoint(), frozenset(journal.accessed)
             for each in alike:
                 yield _run(world, each)
@@ -176,7 +178,6 @@ def _begin(
     world = World(
         journal, block, rules or rules_in(block), call.sender, terms.gas_price, out_of_time
     )
-    interpreter.watch_hashes(world)
     journal.charge(call.sender, call.gas_limit * terms.gas_price)
     make_warm(world, call.to, call.access_list)
     apply_authorizations(world, call.authorizations)

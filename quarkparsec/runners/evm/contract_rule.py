@@ -38,8 +38,8 @@ def visible_code_hash(world: World, recipient: Recipient) -> Hash32:
 
 
 def _is_barred(world: World, recipient: Recipient) -> bool:
-    journal = world.journal
-    if recipient in world.block.everywhere or (recipient == HISTORY_ADDRESS and journal.history):
+    journal, block = world.journal, world.block
+    if recipient in block.everywhere or (recipient == HISTORY_ADDRESS and block.history_since):
         return False
     if not journal.has_code(recipient) or journal.key_of_code(recipient) == journal.frame_key:
         return False

@@ -40,10 +40,10 @@ def _allow_deep_calls() -> None:
 _allow_deep_calls()
 
 
-def watch_hashes(world: World) -> None:
-    """Use this interpreter if the journal remembers what is hashed: machine code doesn't tell."""
-    if world.journal.hashed is not None:
-        world.run = run
+def watch_hashes(world: World, hashed: dict[int, bytes] | None) -> None:
+    """Collect the pairs of words that are hashed, if there is a place for them. Machine code wouldn't tell."""
+    if hashed is not None:
+        world.hashed, world.run = hashed, run
 
 
 def run(frame: Frame) -> None:

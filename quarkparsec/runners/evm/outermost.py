@@ -33,14 +33,11 @@ class Outermost(Struct, frozen=True):
 def make_warm(world: World, to: Recipient | None, access_list: AccessList) -> None:
     """Make warm what is warm from the start (EIP-2929, EIP-2930, EIP-3651), and note what the access list asks
     for."""
-    warm = world.journal.warm
-    warm.update(PRECOMPILES[world.block.fork])
-    warm.add(world.origin)
-    warm.add(world.block.coinbase)
-    if to is not None:
-        warm.add(to)
+    journal, block = world.journal, world.block
+    journal.begin_warm(PRECOMPILES[block.fork])
+    journal.begin_warm((world.origin, block.coinbase, to or world.origin))
     for recipient, slots in access_list:
-        warm.update(warm_keys(recipient, slots))
+        journal.begin_warm(warm_keys(recipient, slots))
         world.has_access_list = True
         world.spreads |= recipient == SPREAD_ADDRESS
 

@@ -5,7 +5,7 @@ otherwise every transaction would write the coinbase's account, and none could r
 coinbase once per epoch.
 
 A transaction that touches something of another shard ends in NeedKeys, with all its effects undone. Under a ticket,
-it runs again with copies of that (`state.journal`, `state.missing`).
+it runs again with copies of that (`state.readers`, `state.missing`).
 
 An unexpected error, such as a lack of memory, is a fault of this node, and never a result of the transaction. The run
 is undone, the journal notes the fault, and the plain interpreter tries again. But if the error has interrupted the
@@ -39,6 +39,7 @@ from quarkparsec.runners.validity import GasTerms
 from quarkparsec.state.journal import Fault, Journal
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Gas, Wei
+from quarkparsec.wire.borrowing import RowCredit
 
 
 def run_in_evm(
@@ -63,10 +64,12 @@ def run_in_evm(
             if _has_interrupted_journal(error):
                 raise
             journal.faults.append(Fault(transaction.hash, error))
-            if journal.missing:  # another run would take the stand-ins for the true values
+            if (
+                journal.accounts.missing
+            ):  # another run would take the stand-ins for the true values
                 return _missing(journal, transaction)
             journal.rollback(0)
-            journal.accessed.clear()
+            journal.forget_run()
             rules = rules._replace(run=interpreter.run)
     cause = journal.faults[-1].error
     raise ExecutionFault(
@@ -76,10 +79,9 @@ def run_in_evm(
 
 def _has_interrupted_journal(error: Exception) -> bool:
     """Whether an error has come out of one of the journal's operations, which may be half done."""
-    package = Journal.__module__.rpartition(".")[0]
-    return any(
-        frame.f_globals.get("__package__") == package for frame, _ in walk_tb(error.__traceback__)
-    )
+    package = Journal.__module__.rpartition(".")[0]  # it has the readers, too
+    modules = (frame.f_globals.get("__name__", "") for frame, _ in walk_tb(error.__traceback__))
+    return any(module.startswith(f"{package}.") for module in modules)
 
 
 def run_again(
@@ -108,17 +110,17 @@ def _run_once(
 ) -> Outcome:
     sender = transaction.sender
     world = World(journal, block, rules, sender, terms.gas_price, trial.out_of_time)
-    interpreter.watch_hashes(world)
+    interpreter.watch_hashes(world, trial.hashed)
     try:
         outermost, gas_used = _run(world, transaction, terms, trial.abandoned_gas)
         end(world)
     except KeysNeeded as stop:
         return _missing(journal, transaction, stop)
     except (QuarkparsecError, InvariantBroken):
-        if not journal.missing:
+        if not journal.accounts.missing:
             raise
         return _missing(journal, transaction)  # the run went astray because something was missing
-    fault = outermost.fault
+    fault, credited = outermost.fault, journal.row_credits
     return Done(
         FAILURE if fault else SUCCESS,
         gas_used,
@@ -128,7 +130,7 @@ def _run_once(
         outermost.contract,
         reason_for(fault) if fault else None,
         trial.abandoned_gas,
-        journal.sent_row_credits(),
+        tuple([RowCredit.of(*each) for each in credited.items()]) if credited else (),
         tuple(sorted(world.callees)) if world.callees else (),
     )
 
@@ -137,7 +139,7 @@ def _missing(
     journal: Journal, transaction: Transaction, stop: KeysNeeded | None = None
 ) -> NeedKeys:
     """Undo the run, and say what it has needed of other shards."""
-    noted = journal.missing.needs(journal.touches(()))
+    noted = journal.accounts.missing.needs(journal.touches(()))
     last = () if stop is None else stop.needs
     left = 0 if stop is None else stop.gas_left
     journal.rollback(0)
@@ -154,12 +156,12 @@ def _run(
         outermost = give_up(world, transaction.to)
     else:
         make_warm(world, transaction.to, transaction.access_list)
-        journal.missing.begin(is_scouting=True)
+        journal.accounts.missing.begin(is_scouting=True)
         if transaction.authorizations:
             apply_authorizations(world, transaction.authorizations)
         gas = limit - terms.intrinsic_gas
         outermost = run_outermost(world, transaction.to, transaction.value, transaction.data, gas)
-        if journal.missing:
+        if journal.accounts.missing:
             stop = KeysNeeded()
             stop.gas_left = outermost.gas_left
             raise stop

@@ -45,6 +45,7 @@ class World:
         "destroyed",
         "gas_price",
         "has_access_list",
+        "hashed",
         "journal",
         "logs",
         "origin",
@@ -87,6 +88,8 @@ class World:
         """Contracts to delete when the transaction ends (EIP-6780)."""
         self.stubs: list[Recipient] = []
         """Contracts with other shard keys for which it found a stub (contract_rule)."""
+        self.hashed: dict[int, bytes] | None = None
+        """The pairs of words that were hashed, by their hashes, if they are recorded (`runners.prediction`)."""
         self.has_access_list = False
         self.spreads = False
         """Whether the access list asks for new contracts to be spread."""
@@ -120,15 +123,14 @@ class World:
         `accessed`: the keys that were accessed then.
         """
         self.rollback(checkpoint)
-        self.journal.accessed &= accessed
-        self.journal.newborn.clear()
+        self.journal.forget_run(accessed)
         self.stubs.clear()
         self.translations.clear()
 
     def hash(self, data: bytes) -> int:
         """KECCAK256 outside of machine code. Pairs of words can be remembered: their hashes are often storage
         slots."""
-        hashed, pairs = int.from_bytes(keccak(data), "big"), self.journal.hashed
+        hashed, pairs = int.from_bytes(keccak(data), "big"), self.hashed
         if pairs is not None and len(data) == _PAIR_BYTES:
             pairs[hashed] = bytes(data)
         return hashed

@@ -68,8 +68,8 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
     """Run lane 4 on the draft's journal, and build the block. `state` doesn't change."""
     context = opening.context
     apply_credits(draft)
-    credit_fees(draft.journal, context.coinbase, fees)
-    sealed = state.seal(draft.journal, Epoch(context.number), draft.swept)
+    credit_fees(draft.state, context.coinbase, fees)
+    sealed = state.seal(draft.state, Epoch(context.number), draft.swept)
     legs = draft.legs
     entries, receipts = BlockEntries(draft.entries), BlockReceipts(draft.receipts)
     extra_data = extra_data_of(entries, legs, fees, sealed.sweep, opening.rules)

@@ -38,15 +38,15 @@ from quarkparsec.shard.lanes.legs import (
     sweep,
 )
 from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.shard_state import ShardState
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Lane, ShardKey
 from quarkparsec.wire.borrowing import EntryCopy
 
 _NOT_BORROWED: Final = "it needs something of another shard that it hasn't borrowed"
 
-Watch = Callable[[Journal, TicketLeg | None], None]
+Watch = Callable[[WorkingState, TicketLeg | None], None]
 """Looks at the state after each leg of lane 2, and before the first (None). It must not change anything."""
 
 
@@ -74,7 +74,7 @@ def replay(
 
     Raises InvalidBlock unless the result is the same block, and ExecutionFault if this node can't tell.
     """
-    draft = BlockDraft(state.journal(), opening.context)
+    draft = BlockDraft(opening.context.working_state(state, state.place), opening.context)
     try:
         with own_faults(block.header.number):
             sweep(draft, state)
@@ -128,14 +128,14 @@ def run_lanes(
 
 def _run_in_shard(draft: BlockDraft, signed: BodyTransaction) -> None:
     transaction, frame_key, trial = signed
-    outcome = execute(draft.journal, transaction, frame_key, draft.context, draft.gas_left, trial)
+    outcome = execute(draft.state, transaction, frame_key, draft.context, draft.gas_left, trial)
     draft.include(transaction, frame_key, _done(outcome))
 
 
 def _run_tickets(
     draft: BlockDraft, block: ShardBlock, entries: Iterator[BodyTransaction], watch: Watch
 ) -> Iterator[Due]:
-    watch(draft.journal, None)
+    watch(draft.state, None)
     for leg in block.legs.tickets:
         if isinstance(leg, Call):
             yield from _run_call(draft, leg, entries)
@@ -143,7 +143,7 @@ def _run_tickets(
             intervene(draft, leg)
         else:
             apply_write_set(draft, leg)
-        watch(draft.journal, leg)
+        watch(draft.state, leg)
 
 
 def _run_call(draft: BlockDraft, call: Call, entries: Iterator[BodyTransaction]) -> Iterator[Due]:
@@ -152,7 +152,7 @@ def _run_call(draft: BlockDraft, call: Call, entries: Iterator[BodyTransaction])
         transaction, frame_key, trial = signed
         if call.size > 1 and not can_share_call(draft, transaction):
             raise InvalidBlock(f"transaction 0x{transaction.hash.hex()} needs a call of its own")
-        if index and draft.journal.must_end_call:
+        if index and draft.journal.has_created_or_deleted:
             raise InvalidBlock(
                 f"call {call.ticket} goes on after an account was created or deleted"
             )
@@ -162,14 +162,14 @@ def _run_call(draft: BlockDraft, call: Call, entries: Iterator[BodyTransaction])
     end_call(draft, call)
 
 
-def _look_away(_: Journal, __: TicketLeg | None) -> None:
+def _look_away(_: WorkingState, __: TicketLeg | None) -> None:
     """Watches nothing."""
 
 
 def _run_transfer(draft: BlockDraft, signed: BodyTransaction) -> None:
     journal, (transaction, frame_key, _) = draft.journal, signed
     journal.begin_transaction(frame_key, transaction.named)
-    terms = check(journal, transaction, draft.context, draft.gas_left)
+    terms = check(draft.state, transaction, draft.context, draft.gas_left)
     draft.include(transaction, frame_key, debit(journal, transaction, terms))
     draft.transfer_count += 1
 

@@ -40,9 +40,9 @@ from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.run import lane_ended
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
-from quarkparsec.state.borrowed_accounts import account_of
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.copies import account_of
 from quarkparsec.state.shard_state import ShardState
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import (
     SLOT_BYTES,
     Address,
@@ -130,13 +130,15 @@ class _Import:
             _refuse(reason)
         return built._replace(tickets=None)
 
-    def _watch(self, loans: ShardLoans, journal: Journal, leg: TicketLeg | None) -> None:
+    def _watch(self, loans: ShardLoans, state: WorkingState, leg: TicketLeg | None) -> None:
         self._check_creations()
-        loans.watch(journal, leg)
+        loans.watch(state, leg)
         for copy in leg.returned if isinstance(leg, WriteSet) else ():
             account, before = account_of(copy), self._state.account(copy.recipient)
             known = EMPTY_HASH, before and before.code_hash
-            if account and not (account.code_hash in known or account.code_hash in journal.codes):
+            if account and not (
+                account.code_hash in known or account.code_hash in state.shard.codes
+            ):
                 _refuse(f"account {copy.recipient.hex()} comes back without its new code")
 
     def _check(self, due: Due) -> None:
@@ -164,11 +166,11 @@ class _Import:
             return transaction.to_key in (None, frame_key)
         if draft.can_route(transaction):
             return True
-        contract = draft.journal.contract(transaction.to)
+        contract = draft.state.shard.contract(transaction.to)
         if contract is None or not contract.has_code:
             return True
         # A reference to portable code may have come after the producer chose the key.
-        is_open = draft.context.any_key and not draft.journal.owns(contract.shard_key)
+        is_open = draft.context.any_key and not draft.state.shard.owns(contract.shard_key)
         return is_open or draft.true_key(transaction, frame_key) == frame_key
 
     def _check_creations(self) -> None:
@@ -192,7 +194,7 @@ class _Import:
     def _check_places(self, due: Due) -> None:
         """Anybody can open an account for a recipient under another key. It must not stand in for the one at home."""
         transaction, count = due.signed.transaction, self._state.shard_count
-        if not self._draft.journal.keeps_borrowed:
+        if not self._draft.state.borrowed.is_in_leg:
             self._contracts.clear()
         for copy in due.borrowed:
             account, recipient = account_of(copy), copy.recipient
@@ -224,7 +226,7 @@ class _Import:
 
     def _runs_code(self, recipient: Recipient) -> bool:
         draft = self._draft
-        return recipient in PRECOMPILES[draft.context.fork] or draft.journal.runs_code(recipient)
+        return recipient in PRECOMPILES[draft.context.fork] or draft.state.runs_code(recipient)
 
 
 @lru_cache(maxsize=1)

@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.legs import Call, Credit, Legs, WriteSet
 from quarkparsec.errors import ReportFinding
 from quarkparsec.shard.checks.loans import lent_at
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.copies import account_of
 from quarkparsec.types import Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy, RowCredit
 

@@ -28,8 +28,8 @@ from quarkparsec.chain.legs import Call, Legs, TicketLeg, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import ReportFinding
 from quarkparsec.state.account import UNSEALED_ROOT
-from quarkparsec.state.borrowed_accounts import Facts, account_of, facts_of
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.copies import Facts, account_of, facts_of
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Recipient, ShardId, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
 
@@ -94,28 +94,26 @@ class ShardLoans:
         self._awaiting_words = {each.copy.recipient for each in loans if _has_new_words(each.copy)}
         """Accounts that were lent with the first words of this epoch, and haven't had any here so far."""
 
-    def watch(self, journal: Journal, leg: TicketLeg | None) -> None:
+    def watch(self, state: WorkingState, leg: TicketLeg | None) -> None:
         """Look at the state after a leg, and first of all after lane 1."""
         if leg is not None:
             self._legs_seen += 1
         if isinstance(leg, Call):
-            self._check_returned(journal, leg.ticket)
-        self._awaiting_words -= {
-            each for each in self._awaiting_words if _has_words(journal, each)
-        }
+            self._check_returned(state, leg.ticket)
+        self._awaiting_words -= {each for each in self._awaiting_words if _has_words(state, each)}
         for loan in self._due.get(self._legs_seen, ()):
-            self._check_lent(journal, loan)
+            self._check_lent(state, loan)
 
-    def _check_returned(self, journal: Journal, ticket: int) -> None:
+    def _check_returned(self, state: WorkingState, ticket: int) -> None:
         taken_back = sorted(self._taken_back.get(ticket, ()), key=attrgetter("recipient"))
-        if tuple(taken_back) != journal.returned():
+        if tuple(taken_back) != state.borrowed.returned():
             self._report(
                 f"the call under ticket {ticket} returned something else than was taken back"
             )
 
-    def _check_lent(self, journal: Journal, loan: _Loan) -> None:
+    def _check_lent(self, state: WorkingState, loan: _Loan) -> None:
         slots = [slot for slot, _ in loan.copy.slots]
-        here = journal.lend(loan.address, slots, with_code=False)
+        here = state.shard.lend(loan.address, slots, with_code=False)
         if facts_of(here) != facts_of(loan.copy) and not self._is_only_outdated(loan, here):
             recipient, ticket = loan.copy.recipient.hex(), loan.call.ticket
             self._report(f"ticket {ticket} borrowed account {recipient} as it never was here")
@@ -153,8 +151,8 @@ def _has_new_words(copy: EntryCopy) -> bool:
     return is_new and facts_of(copy).account == account
 
 
-def _has_words(journal: Journal, recipient: Recipient) -> bool:
-    entry = journal.entries.get(recipient)
+def _has_words(state: WorkingState, recipient: Recipient) -> bool:
+    entry = state.journal.entries.get(recipient)
     return entry is not None and any(entry.storage.values())
 
 

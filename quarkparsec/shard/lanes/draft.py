@@ -23,12 +23,13 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.serial_order import SerialOrder
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import invariant
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.quarantine import Probation
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.sweeping import Piece
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, LockType, Recipient, ShardId, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, RowCredit
 
@@ -45,11 +46,19 @@ class BlockDraft:
     """The work of one shard in one round."""
 
     def __init__(
-        self, journal: Journal, context: BlockContext, *, has_turn: bool = False, kept_gas: int = 0
+        self,
+        state: WorkingState,
+        context: BlockContext,
+        *,
+        has_turn: bool = False,
+        kept_gas: int = 0,
     ) -> None:
-        self.journal = journal
+        invariant(
+            state.has_history == bool(context.history_since), "a draft has its block's state"
+        )
+        self.state: Final = state
+        self.journal: Final = state.journal
         self.context = context
-        journal.history = context.history_contract()
         self.probation = Probation()
         """Which transactions the lanes may try, and have tried."""
         self.swept: Piece | None = None
@@ -203,12 +212,12 @@ class BlockDraft:
             return frame_key
         if to in self._contract_keys:
             return self._contract_keys[to]
-        contract = self.journal.contract(to)
+        contract = self.state.shard.contract(to)
         if contract is None:
             return frame_key
-        if context.any_key and self.journal.is_portable(contract):
+        if context.any_key and self.state.shard.is_portable(contract):
             return transaction.origin_key
-        if not self.journal.is_delegated(contract):
+        if not self.state.shard.is_delegated(contract):
             self._contract_keys[to] = contract.shard_key
         return contract.shard_key
 
@@ -232,7 +241,7 @@ class BlockDraft:
         if key is None:
             key = journal.frame_key if usual_key is None else usual_key
             # Portable code runs in its caller's shard, but only once that shard knows it to be portable.
-            is_with_caller = key == transaction.origin_key and journal.runs_with_caller(to)
+            is_with_caller = key == transaction.origin_key and self.state.runs_with_caller(to)
             if not (is_with_caller or to in self.context.everywhere):
                 key = journal.key_of_code(to)
         return None if key == journal.frame_key else key

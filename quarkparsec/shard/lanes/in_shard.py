@@ -96,9 +96,6 @@ def run_in_shard(
     `seed`: shuffles the candidates; None keeps their order. The first `ahead` of them stay before the others.
     """
     context = draft.context
-    # A run on stale copies may go astray, and no transaction must wait for an absent shard because of that.
-    if len(lane_router.present) == lane_router.shard_count:
-        draft.journal.use_stale_copies(hints.stale)
     taker = Taker(draft, lane_router, time, hints)
     engines = OrderingMachine(
         Worker(lane_router.shard_id, Epoch(context.number), context.timestamp, STRAND_LENGTH),
@@ -159,7 +156,7 @@ class Taker:
         draft, transaction = self._draft, candidate.transaction
         to = transaction.to
         may_be_call = candidate.runs_code or self._is_here(candidate)
-        if to is not None and may_be_call and draft.journal.runs_code(to):
+        if to is not None and may_be_call and draft.state.runs_code(to):
             if is_payment(label):
                 return self._give_another_place(transaction, WHOLE_SHARD)
             candidate = draft.rerouted(candidate)
@@ -250,7 +247,7 @@ class Taker:
         draft, transaction = self._draft, candidate.transaction
         try:
             outcome = execute(
-                draft.journal, transaction, candidate.frame_key, draft.context, draft.gas_left
+                draft.state, transaction, candidate.frame_key, draft.context, draft.gas_left
             )
         except ExecutionFault:
             draft.learn(replace(candidate, misses=MISSES_MAX))
@@ -273,7 +270,7 @@ class Taker:
             draft.journal.rollback(0)
             needs = tuple([credit.need for credit in outcome.row_credits])
             outcome = NeedKeys(needs, outcome.gas_used)
-        elif draft.journal.spread_slots:
+        elif draft.state.spread.spread_slots:
             # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
             self._hints.doubt_formulas(transaction)
         candidate = candidate.abandoned(outcome.gas_used, outcome.needs, self._time.abandon_run())

@@ -29,9 +29,9 @@ from quarkparsec.runners.outcome import Done, Outcome
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import Account
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.readers.borrowed import Lender
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.state.visible_accounts import Lender
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Recipient, ShardKey, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 
@@ -56,19 +56,16 @@ def run_in_call(
 
     `lender` gives further copies when the run asks for them. `hashed` gets the pairs of words that the run hashes.
     """
-    journal = draft.journal
-    journal.lender, journal.hashed = lender, hashed
-    try:
-        return execute_ticketed(
-            journal, transaction, frame_key, draft.context, draft.gas_left, borrowed, trial
-        )
-    finally:
-        journal.lender = journal.hashed = None
+    if hashed is not None:
+        trial = trial._replace(hashed=hashed)
+    return execute_ticketed(
+        draft.state, transaction, frame_key, draft.context, draft.gas_left, borrowed, trial, lender
+    )
 
 
 def include_in_call(draft: BlockDraft, transaction: Transaction, done: Done) -> None:
     """Keep an executed transaction in the block. The next one belongs to the same call, unless that is ended."""
-    draft.journal.keep_borrowed()
+    draft.state.keep_for_leg()
     draft.include(transaction, draft.journal.frame_key, done)
 
 
@@ -78,29 +75,28 @@ def can_share_call(draft: BlockDraft, transaction: Transaction) -> bool:
 
 
 def end_call(draft: BlockDraft, call: Call) -> None:
-    """Record the leg of the transactions that were included last. The journal still says what they have returned."""
-    draft.journal.keep_codes(call.borrowed, refers_to_all=draft.context.runs_anywhere)
+    """Record the leg of the transactions that were included last. The state still says what they have returned."""
+    draft.state.end_leg(call.borrowed, refers_to_all=draft.context.runs_anywhere)
     draft.ticket_legs.append(call)
 
 
 def apply_write_set(draft: BlockDraft, leg: WriteSet) -> None:
     """Adopt what a call in another shard has changed about entries of this shard."""
     for copy in leg.returned:
-        draft.journal.take_back(copy)
+        draft.state.take_back(copy)
     draft.ticket_legs.append(leg)
 
 
 def intervene(draft: BlockDraft, leg: Intervention) -> None:
     """Give accounts the values that the user of a development chain has chosen. The supply changes with them."""
-    journal = draft.journal
     for copy in leg.returned:
-        before = journal.lend(
+        before = draft.state.shard.lend(
             Address(copy.recipient, home_key(copy.recipient)), (), with_code=False
         )
         gain = _balance(copy) - _balance(before)
         draft.minted += max(0, gain)
-        journal.burn(max(0, -gain))
-        journal.take_back(copy)
+        draft.journal.burn(max(0, -gain))
+        draft.state.take_back(copy)
     draft.ticket_legs.append(leg)
 
 
@@ -113,14 +109,14 @@ def apply_credits(draft: BlockDraft) -> None:
     for source in sorted(draft.credits):
         for credit in draft.credits[source]:
             if isinstance(credit, Credit):
-                draft.journal.credit(Address(credit.recipient, credit.shard_key), credit.amount)
+                draft.state.credit(Address(credit.recipient, credit.shard_key), credit.amount)
             else:
-                draft.journal.credit_row(credit)
+                draft.state.credit_row(credit)
 
 
-def credit_fees(journal: Journal, coinbase: Recipient, fees: Wei) -> None:
+def credit_fees(state: WorkingState, coinbase: Recipient, fees: Wei) -> None:
     """Add `fees` to the coinbase's balance."""
     if fees:
         # Away from its home, a contract without code is only found under its own key.
-        key = journal.key_of(Address(coinbase, home_key(coinbase)))
-        journal.credit(Address(coinbase, key), fees)
+        key = state.shard.key_of(Address(coinbase, home_key(coinbase)))
+        state.credit(Address(coinbase, key), fees)

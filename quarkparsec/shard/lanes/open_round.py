@@ -111,7 +111,10 @@ def begin_round(
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
     is_ordinary = event.given is None and event.late is None
     candidates = pool.candidates(context.base_fee, count_max) if is_ordinary else []
-    draft = BlockDraft(state.journal(), context, has_turn=event.has_turn, kept_gas=event.turn_gas)
+    # A run on stale copies may go astray, and no transaction must wait for an absent shard because of that.
+    stale = hints.stale if len(event.present) == event.shard_count else None
+    working = context.working_state(state, state.place, stale)
+    draft = BlockDraft(working, context, has_turn=event.has_turn, kept_gas=event.turn_gas)
     return OpenRound(
         event.round,
         opening,

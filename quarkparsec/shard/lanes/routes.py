@@ -22,6 +22,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import is_variable
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     SELECTOR_BYTES,
@@ -100,16 +101,16 @@ def _layout_of(call: Transaction) -> bytes:
 
 
 def better_route(
-    journal: Journal, call: Transaction, usual_key: ShardKey, shard_count: int
+    state: WorkingState, call: Transaction, usual_key: ShardKey, shard_count: int
 ) -> Route | None:
     """The route for the call that the journal has just run; None if it has run in the best shard."""
-    written = _written(journal)
+    written = _written(state.journal)
     key = _best_key(written, usual_key, shard_count)
     if key != usual_key:
-        used = _slots_by_shard(journal, shard_count)
+        used = _slots_by_shard(state.journal, shard_count)
         more = used[shard_of(usual_key, shard_count)] - used[shard_of(key, shard_count)]
         key = usual_key if more >= LEFT_BEHIND_MAX else key
-    return None if journal.owns(key) else Route(key, _offsets_of(written, call.data))
+    return None if state.shard.owns(key) else Route(key, _offsets_of(written, call.data))
 
 
 def _written(journal: Journal) -> dict[Entry, int]:

@@ -229,7 +229,7 @@ def _coinbase_shard(open_round: OpenRound) -> ShardId | None:
     lane_router, coinbase = open_round.lane_router, open_round.draft.context.coinbase
     is_home = lane_router.shard_of_key(home_key(coinbase)) == lane_router.shard_id
     is_asked = is_home and open_round.opening.is_true
-    contract = open_round.draft.journal.contract(coinbase) if is_asked else None
+    contract = open_round.draft.state.shard.contract(coinbase) if is_asked else None
     shard_id = None if contract is None else lane_router.shard_of_key(contract.shard_key)
     return None if shard_id == lane_router.shard_id else shard_id
 

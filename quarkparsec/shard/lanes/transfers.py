@@ -141,12 +141,12 @@ class TransferLane:
         """Whether the recipient is a contract, or the account has another key than the credit."""
         # A transfer may have waited in the pool while a new fork made its recipient a precompiled contract.
         is_precompile = credit.recipient in PRECOMPILES[self._draft.context.fork]
-        runs_code = is_precompile or self._draft.journal.runs_code(credit.recipient)
+        runs_code = is_precompile or self._draft.state.runs_code(credit.recipient)
         return runs_code or self._key_of(credit) != credit.shard_key
 
     def _key_of(self, credit: SentCredit) -> ShardKey:
         first = self._first_keys.setdefault(credit.recipient, credit.shard_key)
-        return self._draft.journal.key_of(Address(credit.recipient, first))
+        return self._draft.state.shard.key_of(Address(credit.recipient, first))
 
     def _take_answer(self, now_ms: int, source: ShardId, item: CreditsResponse) -> list[Outgoing]:
         if item.refused and source in self._awaited:
@@ -189,7 +189,7 @@ class TransferLane:
             return False
         gas_left = self._draft.gas_left - self._gas_planned
         try:
-            terms = check(self._draft.journal, transaction, self._draft.context, gas_left)
+            terms = check(self._draft.state, transaction, self._draft.context, gas_left)
         except GasLimitReached:
             return False
         except Rejected as refusal:

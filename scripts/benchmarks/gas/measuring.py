@@ -25,6 +25,7 @@ from quarkparsec.runners.evm.world import World
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Gas, Hash32, Recipient, ShardId, ShardKey, Slot, Wei
 
 KEY: Final = ShardKey(0)
@@ -63,7 +64,7 @@ class Bench:
     def measure(self, loop: Loop, gas: int, turn: int = 0) -> Result:
         """Let a loop spend `gas`. Each `turn` has other programs, so that no cache knows them."""
         state = ShardState(self._store, ShardId(0), GENESIS_HASH, history=1, archive=False)
-        journal = state.journal()
+        journal = WorkingState(state, state.place).journal
         journal.begin_transaction(KEY)
         journal.set_code(CONTRACT, loop.code)
         programs = tuple(account(2 * SLOTS + number) for number in range(PROGRAMS))

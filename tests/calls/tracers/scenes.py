@@ -84,11 +84,11 @@ class Stage:
 
     def trace(self, options: TraceOptions, trial: Trial = FIRST_TRIAL) -> Any:
         """The transaction's trace. It changes nothing."""
-        journal = self.scene.journal
-        journal.begin_transaction(KEY, (), ())
-        terms = check(journal, self.transaction, self.block, self.block.gas_limit)
+        working = self.scene.working
+        working.journal.begin_transaction(KEY)
+        terms = check(working, self.transaction, self.block, self.block.gas_limit)
         tracer = tracer_for(options)
-        state = TracedState(journal, coinbase=Coinbase(self.block.coinbase))
+        state = TracedState(working, coinbase=Coinbase(self.block.coinbase))
         done = run_traced(state, self.transaction, self.block, terms, trial, tracer)
         assert isinstance(done, Done)
         traced = Traced(self.transaction, done, Epoch(self.block.number), None, 0)

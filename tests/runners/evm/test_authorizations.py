@@ -155,7 +155,7 @@ def is_delegated_away(*authorizations: Authorization, held: int | None, to_key: 
     if held is not None:
         stage.state.put(AUTHORITY, 1, shard_key=held)
     authorize(stage, *authorizations, key=ShardKey(to_key), to_key=ShardKey(to_key))
-    account = stage.journal.changes().get(AUTHORITY)
+    account = stage.working.changes().get(AUTHORITY)
     return account is not None and account.account is not None and account.account.has_code
 
 

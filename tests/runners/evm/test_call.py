@@ -42,7 +42,7 @@ def test_a_call_returns_its_output_and_changes_nothing() -> None:
     for _ in range(2):
         result = run(stage, value=Wei(5))
         assert (int.from_bytes(result.output, "big"), result.error) == (7, None)
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
     assert stage.journal.undo == []
     assert stage.execute(CONTRACT).gas_used == result.gas_used
 
@@ -80,7 +80,7 @@ def test_the_sender_must_have_the_value() -> None:
 def test_a_creation_returns_the_code() -> None:
     stage = Scene()
     assert run(stage, to=None, data=deploying(b"\x01\x02")).output == b"\x01\x02"
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 def test_a_creation_has_the_address_that_the_senders_nonce_gives() -> None:
@@ -132,7 +132,7 @@ def test_a_call_that_takes_too_long_is_stopped(program: str) -> None:
     with pytest.raises(OutOfTime):
         call(stage.journal, wanted, stage.block, lambda: next(looks) == 40)
     assert stage.journal.undo == []
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 def test_a_call_with_authorizations_is_refused_under_cancun() -> None:
@@ -153,7 +153,7 @@ def test_calls_in_a_row_have_the_results_that_each_has_alone() -> None:
     alone = [call(stage.journal, each, block, never) for each in calls]
     assert list(call_each(stage.journal, calls, block, never)) == alone
     assert [each.error for each in alone] == [None] * len(calls)
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 def test_each_call_in_a_row_needs_the_gas_for_its_own_data() -> None:

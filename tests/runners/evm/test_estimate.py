@@ -81,7 +81,7 @@ def test_a_sender_with_a_fee_cap_can_spend_what_it_has() -> None:
 def test_an_estimate_changes_nothing() -> None:
     stage = scene("7 0 SSTORE STOP")
     estimate(stage)
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 @pytest.mark.parametrize("times", [(1, 2), (2, 1)])

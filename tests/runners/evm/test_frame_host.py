@@ -231,7 +231,7 @@ def test_calls_of_other_machines_than_the_evm_nest_1024_deep() -> None:
         block = stage.block._replace(gas_limit=Gas(2**62))
         fields = {"gas_limit": 2**50, "max_fee_per_gas": 7, "max_priority_fee_per_gas": 0}
         transaction = stage.transaction(CONTRACT, **fields)
-        done(execute(stage.journal, transaction, stage.journal.frame_key, block))
+        done(execute(stage.working, transaction, stage.journal.frame_key, block))
         reached.append(stage.slot(CONTRACT, 0))
 
     thread = threading.Thread(target=run)

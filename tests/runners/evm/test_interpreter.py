@@ -93,7 +93,7 @@ def depth_reached(stage: Scene) -> int:
     transaction = stage.transaction(
         CONTRACT, gas_limit=2**50, max_fee_per_gas=7, max_priority_fee_per_gas=0
     )
-    outcome = execute(stage.journal, transaction, stage.journal.frame_key, block)
+    outcome = execute(stage.working, transaction, stage.journal.frame_key, block)
     assert done(outcome).status == 1
     return stage.slot(CONTRACT, 0)
 

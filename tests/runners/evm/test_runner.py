@@ -135,4 +135,4 @@ def test_an_empty_account_is_deleted_when_it_is_called() -> None:
     stage = scene(f"0 0 0 0 0 {OTHER_WORD} 50000 CALL STOP")
     stage.state.put(OTHER)
     stage.execute(CONTRACT)
-    assert stage.journal.changes()[Recipient(OTHER)].account is None
+    assert stage.working.changes()[Recipient(OTHER)].account is None

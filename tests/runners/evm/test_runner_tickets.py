@@ -93,7 +93,7 @@ def run(
     """A transaction from the guest, whose account has been borrowed."""
     transaction = stage.transaction(to, **({"sender": GUEST, "nonce": 7} | fields))
     copies = (SENDER_COPY, *borrowed)
-    return execute_ticketed(stage.journal, transaction, key, stage.block, gas_left, copies)
+    return execute_ticketed(stage.working, transaction, key, stage.block, gas_left, copies)
 
 
 def needs_of(outcome: Outcome) -> tuple[Need, ...]:
@@ -105,7 +105,7 @@ def returned(stage: Scene) -> dict[Recipient, Account | None]:
     """The accounts that the last transaction changed in other shards."""
     return {
         copy.recipient: Account.decode(copy.account) if copy.account else None
-        for copy in stage.journal.returned()
+        for copy in stage.working.borrowed.returned()
     }
 
 
@@ -120,7 +120,7 @@ def balance_back(stage: Scene, who: Recipient = GUEST) -> int:
 def test_a_sender_of_another_shard_is_needed_first() -> None:
     stage = scene()
     transaction = stage.transaction(CONTRACT, sender=GUEST, nonce=7)
-    outcome = execute_ticketed(stage.journal, transaction, KEY, stage.block, GAS, ())
+    outcome = execute_ticketed(stage.working, transaction, KEY, stage.block, GAS, ())
     assert needs_of(outcome) == (Need(GUEST, home_key(GUEST)),)
 
 
@@ -131,7 +131,7 @@ def test_a_borrowed_sender_has_its_balance_and_pays() -> None:
     account = returned(stage)[GUEST]
     assert account is not None
     assert (account.nonce, account.balance) == (8, ETHER - 5 - ended.gas_used * PRICE)
-    assert GUEST not in stage.journal.changes()
+    assert GUEST not in stage.working.changes()
 
 
 def test_a_failed_transaction_only_costs_its_sender_the_fee() -> None:
@@ -149,7 +149,7 @@ def test_nonce_and_funds_of_a_borrowed_sender_are_checked() -> None:
         refused = run(stage, CONTRACT, **fields)
         assert isinstance(refused, Failed)
         assert refused.is_final
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 def test_a_refusal_is_final_unless_the_block_is_full() -> None:
@@ -158,7 +158,7 @@ def test_a_refusal_is_final_unless_the_block_is_full() -> None:
     assert isinstance(short, Failed)
     assert isinstance(full, Failed)
     assert (short.is_final, full.is_final) == (True, False)
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 # --- accounts and contracts of other shards
@@ -206,7 +206,7 @@ def test_a_contract_of_another_shard_runs_here_and_its_storage_is_returned() -> 
     stage = scene(f"{pay(FAR, 3)} {returning(1)}")
     ended = done(run(stage, CONTRACT, copy_of(FAR, 1, 1, COUNTER, {0: 6})))
     assert ended.output[-1] == 1
-    (back,) = [copy for copy in stage.journal.returned() if copy.recipient == FAR]
+    (back,) = [copy for copy in stage.working.borrowed.returned() if copy.recipient == FAR]
     assert back.slots == ((slot(0), b"\7"),)
     assert (back.code, balance_back(stage, FAR)) == (b"", 4)
 
@@ -240,9 +240,9 @@ def test_a_delegation_of_another_shards_user_is_followed() -> None:
     stage = scene(f"{pay(VISITOR, 0)} STOP")
     stage.contract(OTHER, COUNTER)
     done(run(stage, CONTRACT, copy_of(VISITOR, 5, 1, DELEGATION_PREFIX + OTHER, {0: 0})))
-    assert [copy.slots for copy in stage.journal.returned() if copy.recipient == VISITOR] == [
-        ((slot(0), b"\1"),)
-    ]
+    assert [
+        copy.slots for copy in stage.working.borrowed.returned() if copy.recipient == VISITOR
+    ] == [((slot(0), b"\1"),)]
 
 
 def test_one_run_finds_everything_that_is_missing_but_depends_on_nothing_missing() -> None:
@@ -263,7 +263,7 @@ def test_a_run_that_needs_more_is_rolled_back_and_says_how_much_gas_it_used() ->
     outcome = run(stage, CONTRACT)
     assert isinstance(outcome, NeedKeys)
     assert 21_000 + 20_000 + 25_000 < outcome.gas_used < 150_000
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 # --- creations away from home
@@ -288,7 +288,7 @@ def creation(stage: Scene, *borrowed: EntryCopy, data: bytes = INITCODE) -> Outc
 def test_a_creation_away_from_home_needs_the_account_at_its_home() -> None:
     stage = scene()
     assert needs_of(creation(stage)) == (Need(AWAY, home_key(AWAY), LockType.WRITE),)
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
 
 
 def test_a_new_contract_has_the_money_from_its_home_and_leaves_a_reference_there() -> None:
@@ -300,7 +300,7 @@ def test_a_new_contract_has_the_money_from_its_home_and_leaves_a_reference_there
     assert reference is not None
     assert (reference.nonce, reference.balance, reference.shard_key) == (1, 0, KEY)
     assert reference.code_hash == keccak(b"\0")
-    change = stage.journal.changes()[AWAY]
+    change = stage.working.changes()[AWAY]
     assert change.account is not None
     assert (change.account.balance, change.account.shard_key) == (77, KEY)
     assert change.storage == {slot(0): 77}
@@ -310,7 +310,7 @@ def test_a_failed_creation_leaves_the_money_at_its_home() -> None:
     stage = scene()
     ended = done(creation(stage, copy_of(AWAY, 77), data=assemble("INVALID")))
     assert (ended.status, set(returned(stage))) == (0, {GUEST})
-    assert AWAY not in stage.journal.changes()
+    assert AWAY not in stage.working.changes()
 
 
 @pytest.mark.parametrize(
@@ -340,7 +340,7 @@ def test_a_contract_that_destroys_itself_takes_the_money_and_leaves_nothing(
     assert returned(stage)[AWAY] is None
     assert stage.journal.burned == burned
     assert balance_back(stage) == ETHER - ended.gas_used * PRICE + 77 - burned
-    assert AWAY not in stage.journal.changes()
+    assert AWAY not in stage.working.changes()
 
 
 def test_a_failed_frames_creations_are_rolled_back() -> None:
@@ -349,7 +349,7 @@ def test_a_failed_frames_creations_are_rolled_back() -> None:
     stage.state.put(OTHER, code=assemble("0 0 0 CREATE 0 0 REVERT"), nonce=nonce_away(OTHER))
     done(run(stage, CONTRACT, copy_of(inner, 5)))
     assert set(returned(stage)) == {GUEST}
-    assert inner not in stage.journal.changes()
+    assert inner not in stage.working.changes()
 
 
 # --- rollbacks
@@ -363,8 +363,8 @@ def test_a_ticket_can_be_rolled_back_completely(sender_is_borrowed: bool) -> Non
     borrowed = [copy_of(VISITOR, 1), copy_of(FAR, 1, 1, COUNTER, {0: 6}), nobody(new)]
     sender = GUEST if sender_is_borrowed else SENDER
     ended = done(run(stage, CONTRACT, *borrowed, sender=sender))
-    assert len(stage.journal.returned()) >= 2
+    assert len(stage.working.borrowed.returned()) >= 2
     stage.journal.rollback(0)
-    assert stage.journal.changes() == {}
+    assert stage.working.changes() == {}
     assert done(run(stage, CONTRACT, *borrowed, sender=sender)) == ended
-    assert stage.journal.changes() != {}
+    assert stage.working.changes() != {}

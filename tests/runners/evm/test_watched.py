@@ -53,8 +53,8 @@ class Notes:
 def watch(scene: Scene, notes: Notes, trial: Trial = FIRST_TRIAL, **fields: object) -> Done:
     """Run a transaction to ONE."""
     journal, transaction = scene.journal, scene.transaction(ONE, **fields)
-    journal.begin_transaction(KEY, (), ())
-    terms = check(journal, transaction, scene.block, scene.block.gas_limit)
+    journal.begin_transaction(KEY)
+    terms = check(scene.working, transaction, scene.block, scene.block.gas_limit)
     return done(run_again(journal, transaction, scene.block, terms, trial, notes))
 
 

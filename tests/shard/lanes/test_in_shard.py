@@ -56,7 +56,7 @@ class Lane:
         self.scene.contract(CONTRACT, COUNTER, balance=1_000)
         self.scene.contract(DEPLOYER, CREATE2_DEPLOYER)
         context = self.scene.block._replace(gas_limit=Gas(gas_limit))
-        self.draft = BlockDraft(self.scene.journal, context)
+        self.draft = BlockDraft(self.scene.working, context)
         self.lane_router = LaneRouter(HERE, SHARD_COUNT, EVERYBODY - set(map(ShardId, absent)))
         self.hints = Hints()
 
@@ -169,7 +169,7 @@ def test_a_transaction_that_turns_out_to_need_another_shard_is_rolled_back_and_d
     assert deferred.misses == 1
     assert lane.draft.learned == {deploy.transaction.hash: deferred}
     assert after.transaction.nonce == 1
-    assert lane.scene.journal.changes() == {}
+    assert lane.scene.working.changes() == {}
     assert lane.included() == []
 
 
@@ -196,7 +196,7 @@ def test_a_transaction_that_turns_out_to_need_an_absent_shard_waits() -> None:
     after = lane.candidate(1, CONTRACT)
     lane.run(deploy, after)
     assert lane.waits(deploy, after)
-    assert lane.scene.journal.changes() == {}
+    assert lane.scene.working.changes() == {}
 
 
 def test_a_wrong_hint_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
@@ -401,7 +401,7 @@ def test_after_a_fault_of_the_interpreter_the_plain_one_gives_the_result(
     monkeypatch.setitem(forks.RULES, "prague", rules._replace(run=fails_in_the_end))
     faulty.run(call := faulty.candidate(0, CONTRACT))
     assert faulty.draft.receipts == usual.draft.receipts != []
-    assert faulty.scene.journal.changes() == usual.scene.journal.changes()
+    assert faulty.scene.working.changes() == usual.scene.working.changes()
     assert faulty.scene.journal.faults == [(call.transaction.hash, error)]
 
 

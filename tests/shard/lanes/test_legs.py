@@ -18,7 +18,7 @@ def credit(who: Recipient, key: int, amount: int) -> Credit:
 def draft() -> BlockDraft:
     scene = Scene(shard_count=2)
     scene.state.put(SOMEBODY, 10)
-    return BlockDraft(scene.journal, scene.block)
+    return BlockDraft(scene.working, scene.block)
 
 
 def test_money_from_all_sources_arrives() -> None:
@@ -41,7 +41,7 @@ def test_a_new_account_gets_its_home_key_or_the_credits_key_away_from_home() -> 
 def test_fees_reach_a_coinbase_that_is_a_contract_without_code_away_from_its_home() -> None:
     scene = Scene(shard_count=2)
     scene.state.put(FAR, nonce=1, shard_key=6)
-    credit_fees(scene.journal, FAR, Wei(7))
+    credit_fees(scene.working, FAR, Wei(7))
     scene.journal.begin_transaction(ShardKey(6), [Address(FAR, ShardKey(6))])
     assert scene.journal.entry(FAR).balance == 7
 
@@ -50,7 +50,7 @@ def test_a_credit_of_zero_creates_no_account() -> None:
     made = draft()
     made.credits[ShardId(1)] = (credit(NOBODY, 4, 0), credit(SOMEBODY, 0, 0))
     apply_credits(made)
-    assert made.journal.changes() == {}
+    assert made.state.changes() == {}
 
 
 def test_the_body_groups_credits_by_source_and_keeps_their_order() -> None:

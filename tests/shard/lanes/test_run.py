@@ -56,7 +56,7 @@ def transfer(key: int = 1, **fields: Any) -> Candidate:
 def opened(*deferred: Candidate) -> OpenRound:
     """A round after lane 1."""
     scene = Scene(shard_count=4)
-    draft = BlockDraft(scene.journal, scene.block)
+    draft = BlockDraft(scene.working, scene.block)
     for each in deferred:
         draft.defer(each)
     draft.tips = 77

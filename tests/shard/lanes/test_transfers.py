@@ -227,7 +227,7 @@ class Alone:
 
     def __init__(self, *candidates: Candidate) -> None:
         self.scene = Scene(shard_count=4)
-        self.draft = BlockDraft(self.scene.journal, self.scene.block)
+        self.draft = BlockDraft(self.scene.working, self.scene.block)
         for candidate in candidates:
             self.draft.defer(candidate)
         self.lane = TransferLane(self.draft, LaneRouter(HERE, 4, EVERYBODY))
@@ -284,7 +284,7 @@ def test_after_a_refusal_every_shard_of_the_old_plan_gets_the_new_one() -> None:
     assert alone.draft.entries == []
     (call,) = alone.draft.learned.values()
     assert (call.transaction.nonce, call.frame_key, call.runs_code) == (0, 0x12, True)
-    assert alone.scene.journal.changes() == {}
+    assert alone.scene.working.changes() == {}
 
 
 def test_repeated_answers_have_no_effect() -> None:

@@ -147,7 +147,7 @@ class Epoch:
         opening = open_block_again(
             self.genesis, block.header.parent_hash, block, state.shard_count, self._chain.hash_of
         )
-        draft = BlockDraft(state.journal(), opening.context)
+        draft = BlockDraft(opening.context.working_state(state, state.place), opening.context)
         for _ in run_lanes(draft, block):
             pass
         draft.credits = {each.source: each.credits for each in block.legs.credits}

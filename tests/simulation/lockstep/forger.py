@@ -168,9 +168,9 @@ class Forger:
     def _execute(self, shard_id, block):
         state, returned = self.states[shard_id], {}
 
-        def watch(journal, leg):
+        def watch(working, leg):
             if isinstance(leg, Call):
-                returned[leg] = journal.returned()
+                returned[leg] = working.borrowed.returned()
 
         opening = open_block_again(
             self.scene.genesis,
@@ -179,7 +179,7 @@ class Forger:
             len(self.states),
             self.chain.hash_of,
         )
-        draft = BlockDraft(state.journal(), opening.context)
+        draft = BlockDraft(opening.context.working_state(state, state.place), opening.context)
         for _ in run_lanes(draft, block, watch):
             pass
         draft.credits = {each.source: each.credits for each in block.legs.credits}

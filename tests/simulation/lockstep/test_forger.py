@@ -12,7 +12,7 @@ from quarkparsec.errors import ExecutionFault
 from quarkparsec.shard.checks import importing, legs, loans
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import UNSEALED_ROOT
-from quarkparsec.state.borrowed_accounts import facts_of
+from quarkparsec.state.copies import facts_of
 from tests.plants import Symptom, expect
 from tests.settings import amount
 from tests.simulation.lockstep.cluster import Cluster

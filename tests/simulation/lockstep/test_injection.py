@@ -61,9 +61,9 @@ def test_a_sample_of_calls_may_fail(play, role):
             produce,
             {"Taker.take", "TransferLane.step", "seal_block", "ShardState.commit"},
         ),
-        ("a batch", produce, {"Batcher.advance", "Decider.decide", "Journal.take_back"}),
+        ("a batch", produce, {"Batcher.advance", "Decider.decide", "WorkingState.take_back"}),
         ("a turn", produce, {"Turn.advance", "TurnRun._wait_for", "FetchingLoan.extend"}),
-        ("rows", produce, {"Runtime.run", "Journal.credit_row"}),
+        ("rows", produce, {"Runtime.run", "WorkingState.credit_row"}),
         ("a batch", follow, {"import_round", "result_fault", "ShardState.commit"}),
     ],
 )

@@ -95,7 +95,7 @@ class StateCache:
         """Fill the row of a slot that has just been accessed."""
         registers, key = self._registers, account + slot
         row, original, lasts = registers[_ROW], word, True
-        if journal.spread_slots:  # the journal must see which of them each transaction uses
+        if journal.contracts.spread_slots:  # each transaction must be seen to use them
             original, lasts = journal.original_storage(account, slot).to_bytes(WORD), False
         elif key in journal.originals:
             original = journal.originals[key].to_bytes(WORD)

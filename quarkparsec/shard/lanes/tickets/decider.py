@@ -123,7 +123,11 @@ class Decider:
         if not can_share:
             self.end_call(loan)
         decision = self._try(task, ticket, loan, wounds, is_first=is_first)
-        if decision is not Decision.EXECUTED or not can_share or self._draft.journal.must_end_call:
+        if (
+            decision is not Decision.EXECUTED
+            or not can_share
+            or self._draft.journal.has_created_or_deleted
+        ):
             self.end_call(loan)
         return decision
 
@@ -153,7 +157,7 @@ class Decider:
             self._draft,
             Call(position, ticket, loan.borrowed(), self._locks.position + 1 - position),
         )
-        loan.settle(position, ticket, self._draft.journal.returned())
+        loan.settle(position, ticket, self._draft.state.borrowed.returned())
         self._call = None
 
     def _try(
@@ -198,11 +202,13 @@ class Decider:
         return Decision.MISSED if task.refusal is None else Decision.REFUSED
 
     def _run(self, task: Task, loan: Loan) -> Outcome:
-        transaction, journal = task.transaction, self._draft.journal
+        transaction, state = task.transaction, self._draft.state
         loan.begin(task.places)
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
         origin_key = transaction.origin_key
-        sender = None if journal.owns(origin_key) else loan.account(transaction.sender, origin_key)
+        sender = (
+            None if state.shard.owns(origin_key) else loan.account(transaction.sender, origin_key)
+        )
         hashed: dict[int, bytes] | None = None
         if not self._has_recorded_preimages and self._hints.wants_preimages(transaction):
             hashed = {}
@@ -216,8 +222,8 @@ class Decider:
         )
         if hashed is not None:
             self._has_recorded_preimages = True
-            self._hints.learn_formulas(transaction, journal.spread_touches(), hashed)
-        elif journal.spread_slots and isinstance(outcome, NeedKeys):
+            self._hints.learn_formulas(transaction, state.journal.spread_touches(), hashed)
+        elif state.spread.spread_slots and isinstance(outcome, NeedKeys):
             self._hints.doubt_formulas(transaction)
         return outcome
 
@@ -227,9 +233,11 @@ class Decider:
             credited = tuple([credit.need for credit in done.row_credits])
             if not self._lane_router.can_reach(credited):
                 return credited
-        journal = self._draft.journal
+        journal, borrowed = self._draft.journal, self._draft.state.borrowed
         written = loan.read_only(chain(journal.touched, journal.originals))
-        return loan.unlocked(journal.returned()) if any(map(journal.has_changed, written)) else ()
+        return (
+            loan.unlocked(borrowed.returned()) if any(map(borrowed.has_changed, written)) else ()
+        )
 
     def _after_miss(self, task: Task, *, is_costly: bool) -> None:
         """Refuse a transaction of a batch, unless the next batch should try it again."""

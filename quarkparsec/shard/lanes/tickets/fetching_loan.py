@@ -7,7 +7,7 @@ from typing import Final
 
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.loan import Lent, Loan, lent_of
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.resolving import resolve
 from quarkparsec.types import Recipient, ShardId, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 from quarkparsec.wire.lanes import Needs
@@ -59,27 +59,25 @@ class FetchingLoan(Loan):
         self._taken.clear()
         self._add_all(needs, copies)
 
-    # --- what the journal asks for
+    # --- what a run asks for
 
     def account(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
     ) -> EntryCopy | None:
-        """A transaction gets one copy of an account. So a reference is followed here, and not by the journal."""
+        """A transaction gets one copy of an account. So a reference is followed here, and not by the run."""
         if self._is_in_use(recipient):
             return super().account(recipient, shard_key)
         key = self._places.get(recipient, home_key(recipient)) if shard_key is None else shard_key
         if shard_key is None and self._lane_router.shard_of_key(key) == self._lane_router.shard_id:
             key = home_key(recipient)  # a run on stand-ins has guessed wrong
         keys: list[bytes] = [recipient] if slot is None else [recipient, recipient + slot]
-        found: list[ShardKey] = []
-        while key not in found and (self._has(recipient, key) or self._fetch_at(key, keys)):
-            found.append(key)
-            copy = self._lent[recipient].copy
-            if copy.is_reference and (contract := account_of(copy)) is not None:
-                key = contract.shard_key
-            elif copy.is_reference and shard_key is None:  # an earlier run has guessed wrong
-                key = home_key(recipient)
-        return super().account(recipient, found[-1] if found else shard_key)
+
+        def ask(at: ShardKey) -> EntryCopy | None:
+            is_there = self._has(recipient, at) or self._fetch_at(at, keys)
+            return self._lent[recipient].copy if is_there else None
+
+        found = resolve(recipient, key, ask)
+        return super().account(recipient, found.shard_key if found else shard_key)
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
         """Any word can be fetched, so a turn sends no row credits.

@@ -52,7 +52,9 @@ class Learner:
         transaction, journal = task.transaction, self._draft.journal
         # The sender comes first, and is borrowed in any case.
         has_borrowed = loan.has_lent(chain(journal.accessed, transaction.warm_from_start[1:]))
-        return not journal.spread_slots and has_borrowed != bool(self._hints.of(transaction))
+        return not journal.contracts.spread_slots and has_borrowed != bool(
+            self._hints.of(transaction)
+        )
 
     def _route_of(self, task: Task) -> Route | None:
         """Where an executed call should have run, if not here."""
@@ -61,21 +63,21 @@ class Learner:
         if (
             not (call.to and is_free and journal.originals)
             or journal.newborn
-            or journal.runs_with_caller(call.to)
+            or self._draft.state.runs_with_caller(call.to)
         ):
             return None
         key = journal.frame_key if usual_key is None else usual_key
-        return better_route(journal, call, key, self._shard_count)
+        return better_route(self._draft.state, call, key, self._shard_count)
 
     def _correct_hint(self, transaction: Transaction, loan: Loan) -> None:
         """Correct the hint for the sender's next call."""
-        journal = self._draft.journal
-        accessed, parts = self._draft.accessed_by(transaction), journal.used_parts()
+        state = self._draft.state
+        accessed, parts = self._draft.accessed_by(transaction), state.spread.used_parts()
         # What a call puts back as it was, such as a guard against reentrancy, can be shared with other tickets.
         changed = {
             key: lock
             for key, lock in accessed.items()
-            if lock is LockType.WRITE and journal.has_changed(key)
+            if lock is LockType.WRITE and state.borrowed.has_changed(key)
         }
         needs = [
             need
@@ -94,7 +96,7 @@ class Learner:
             if (
                 has_room
                 and need.recipient not in with_state
-                and (code := journal.code_without_reference(need.recipient))
+                and (code := self._draft.state.code_without_reference(need.recipient))
             ):
                 loan.add_code(need.recipient, code)
                 self._referred.add(need.recipient)
@@ -114,5 +116,5 @@ class Learner:
         return not (
             need.key == need.recipient
             and need.lock_type is LockType.READ
-            and journal.has_portable_code(need.recipient)
+            and self._draft.state.has_portable_code(need.recipient)
         )

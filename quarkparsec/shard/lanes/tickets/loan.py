@@ -19,7 +19,7 @@ from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.state.account import UNSEALED_ROOT, delegate_of
-from quarkparsec.state.borrowed_accounts import account_of
+from quarkparsec.state.copies import account_of
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     LockType,
@@ -83,7 +83,7 @@ class Loan:
         if not self._kept:
             self._taken.clear()
 
-    # --- what the journal asks for
+    # --- what a run asks for
 
     def account(
         self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
@@ -212,7 +212,7 @@ def lent_of(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> Lent:
 
 
 def _take_back(lent: Lent, copy: EntryCopy) -> None:
-    """Change an account of the loan as its lender will (`Journal.take_back`, `Journal.lend`)."""
+    """Change an account of the loan as its lender will (`WorkingState.take_back`, `ShardReader.lend`)."""
     encoded, words = copy.account, lent.words
     for slot, word in copy.slots:
         words[slot] = int.from_bytes(word, "big")

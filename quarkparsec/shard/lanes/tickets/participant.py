@@ -23,7 +23,7 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import apply_write_set
 from quarkparsec.shard.lanes.tickets.paging import Pager, SlotsAfter
 from quarkparsec.state.account import delegate_of
-from quarkparsec.state.journal import Journal
+from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.types import RECIPIENT_BYTES, Address, LockType, ShardId, ShardKey, Slot
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, EntryCopy, Need, code_key_of, is_slot
 from quarkparsec.wire.lanes import (
@@ -71,7 +71,7 @@ class Participant:
         if self.locks.holders(WHOLE_SHARD_KEY).get(item.ticket) is not LockType.WRITE:
             return []
         found, code_bytes = [], 0
-        for copy in copies(self._draft.journal, self._pager.with_page(item.needs)):
+        for copy in copies(self._draft.state.shard, self._pager.with_page(item.needs)):
             is_left_out = code_bytes > FETCHED_CODE_BYTES_MAX and delegate_of(copy.code) is None
             found.append(replace(copy, code=b"") if is_left_out else copy)
             code_bytes += len(copy.code)
@@ -103,10 +103,10 @@ class Participant:
         if not isinstance(reply, Granted):
             return reply
         needs = tuple([need for need in reply.needs if need.key != WHOLE_SHARD_KEY])
-        return Locked(reply.ticket, reply.attempt, tuple(copies(self._draft.journal, needs)))
+        return Locked(reply.ticket, reply.attempt, tuple(copies(self._draft.state.shard, needs)))
 
 
-def copies(lender: Journal, needs: Needs) -> Iterator[EntryCopy]:
+def copies(lender: ShardReader, needs: Needs) -> Iterator[EntryCopy]:
     """One copy for each account. The keys are sorted, so those of an account are next to each other."""
     for recipient, keys in groupby(needs, key=attrgetter("recipient")):
         wanted = list(keys)

@@ -112,7 +112,7 @@ class Turn:
         if self._running is None:
             self._draft.release_kept_gas()
             self._locks.skip_to(agent.position)
-            missing = self._draft.journal.missing
+            missing = self._draft.state.borrowed.missing
             run = TurnRun(self._decider, self._lane_router, missing, _stop_for, self._turn_ms)
             self._began_ms, self._running = now_ms, (run, greenlet(run.run))
             needs = self._running[1].switch(self._tasks, agent.ticket)

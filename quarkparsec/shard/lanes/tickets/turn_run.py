@@ -90,7 +90,7 @@ class TurnRun:
         fetcher: Callable[[Mapping[ShardId, Needs]], Copies],
         turn_ms: int,
     ) -> None:
-        """`missing` is the journal's. `fetcher` returns when the copies have arrived. `turn_ms`: for how long any
+        """`missing` is the draft's. `fetcher` returns when the copies have arrived. `turn_ms`: for how long any
         transaction may fetch."""
         self._decider: Final = decider
         self._lane_router: Final = lane_router

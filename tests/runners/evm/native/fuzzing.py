@@ -92,8 +92,10 @@ def results(seed, codes, data):
             "gas_limit": gas,
         }
         transaction = scene.transaction(None if creates else to, **fields)
-        found.append((execute(journal, transaction, KEY, scene.block), set(journal.accessed)))
-    return found, journal.changes()
+        found.append(
+            (execute(scene.working, transaction, KEY, scene.block), set(journal.accessed))
+        )
+    return found, scene.working.changes()
 
 
 def compare(seed):

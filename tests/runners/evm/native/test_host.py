@@ -40,7 +40,7 @@ def run(codes, gas=BLOCK_GAS_MAX, data=b"", trial=FIRST_TRIAL, **scene_fields):
         scene.contract(contract, code, balance=100)
     transaction = scene.transaction(FIRST, gas_limit=gas, data=data)
     return execute(
-        scene.journal, transaction, KEY, scene.block._replace(gas_limit=gas), None, trial
+        scene.working, transaction, KEY, scene.block._replace(gas_limit=gas), None, trial
     )
 
 
@@ -177,7 +177,7 @@ def test_a_callee_without_the_gas_for_an_access_has_still_tried_it(name, left):
         scene.contract(FIRST, assemble(calling))
         scene.contract(SECOND, callee)
         transaction = scene.transaction(FIRST, gas_limit=100_000)
-        done = execute(scene.journal, transaction, KEY, scene.block, None, FIRST_TRIAL)
+        done = execute(scene.working, transaction, KEY, scene.block, None, FIRST_TRIAL)
         return done, scene.journal.accessed, scene.journal.warm
 
     with plain():

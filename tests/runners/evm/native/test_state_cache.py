@@ -61,10 +61,10 @@ def results(seed):
         transaction = scene.transaction(
             dice.choice(CONTRACTS), data=bytes(dice.randrange(3)), access_list=listed
         )
-        outcome = execute(journal, transaction, dice.choice((KEY, OTHER_KEY)), block)
+        outcome = execute(scene.working, transaction, dice.choice((KEY, OTHER_KEY)), block)
         found.append((outcome, set(journal.accessed), dict(journal.originals)))
         interfere(dice, journal)
-    return found, journal.changes()
+    return found, scene.working.changes()
 
 
 def interfere(dice, journal):
@@ -143,10 +143,10 @@ def twice(*programs, gas=10**7):
         scene.contract(contract, assemble(each))
     block = scene.block
     outcomes = [
-        execute(scene.journal, scene.transaction(CONTRACTS[0], gas_limit=gas), KEY, block)
+        execute(scene.working, scene.transaction(CONTRACTS[0], gas_limit=gas), KEY, block)
         for _ in range(2)
     ]
-    return outcomes, scene.journal.changes()
+    return outcomes, scene.working.changes()
 
 
 CALL_SECOND = f"0 0 0 0 0 0x{CONTRACTS[1].hex()} GAS CALL POP"

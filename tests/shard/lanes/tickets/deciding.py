@@ -67,7 +67,7 @@ class Shard:
             GENEROUS: paying(AWAY, 5),
         }.items():
             self.scene.contract(at, code, balance=1_000)
-        self.draft = BlockDraft(self.scene.journal, self.scene.block)
+        self.draft = BlockDraft(self.scene.working, self.scene.block)
         self.time, self.hints = BlockTime(), Hints()
         router, numbers = LaneRouter(HERE, SHARD_COUNT, present), Tickets(TICKET, 4, tickets)
         self.lane = TicketLane(
@@ -136,7 +136,7 @@ class Shard:
         return [leg.position for leg in self.draft.ticket_legs]
 
     def is_untouched(self) -> bool:
-        return self.draft.entries == [] and self.scene.journal.changes() == {}
+        return self.draft.entries == [] and self.scene.working.changes() == {}
 
 
 EXECUTED: list[tuple[NotExecuted, ...]] = [()]

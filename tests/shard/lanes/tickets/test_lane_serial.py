@@ -12,8 +12,8 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Recipient, ShardId, Slot, home_key
 from tests.runners.dict_state import DictState
 from tests.shard.lanes.tickets.wishes import (
@@ -48,7 +48,7 @@ def serial_order(settled: Settled) -> Iterator[Included]:
     yield from (*first, *(each for _, _, each in ticketed), *last)
 
 
-def alone() -> Journal:
+def alone() -> WorkingState:
     """One shard with the same accounts."""
     state = DictState()
     for wallet in WALLETS:
@@ -56,7 +56,7 @@ def alone() -> Journal:
     for at, code in CONTRACTS.items():
         state.put(at, ETHER, 1, code, shard_key=home_key(at))
     state.put(DEPLOYER, 0, 1, CREATE2_DEPLOYER, shard_key=home_key(DEPLOYER))
-    return Journal(state, Place(ShardId(0), 1))
+    return WorkingState(state, Place(ShardId(0), 1))
 
 
 def home_of_state(shards: Neighbours, who: Recipient) -> int:
@@ -83,7 +83,7 @@ def test_several_shards_do_the_same_as_one(
         check_against(one, shards, settled)
 
 
-def check_against(one: Journal, shards: Neighbours, settled: Settled) -> None:
+def check_against(one: WorkingState, shards: Neighbours, settled: Settled) -> None:
     """Run a round's transactions in one shard, and compare the receipts and the accounts."""
     seen = {*CONTRACTS, *[wallet.recipient for wallet in WALLETS], DEPLOYER}
     for entry, receipt in serial_order(settled):
@@ -95,7 +95,7 @@ def check_against(one: Journal, shards: Neighbours, settled: Settled) -> None:
         if done.contract is not None:
             seen.add(done.contract)
     for who in seen:
-        shard, mine = home_of_state(shards, who), one.entry(who)
+        shard, mine = home_of_state(shards, who), one.journal.entry(who)
         account = shards.account(who, shard)
         assert (account is not None) == mine.exists
         if account is not None:
@@ -103,4 +103,4 @@ def check_against(one: Journal, shards: Neighbours, settled: Settled) -> None:
             assert account.code_hash == mine.code_hash
         for number in range(5):
             slot = Slot(number.to_bytes(32, "big"))
-            assert shards.slot(who, number, shard) == one.storage(who, slot)
+            assert shards.slot(who, number, shard) == one.journal.storage(who, slot)

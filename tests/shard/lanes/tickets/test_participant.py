@@ -35,7 +35,7 @@ class Home:
         self.scene.state.put(RICH, 70)
         self.scene.contract(CONTRACT, CODE, balance=5, storage={0: 6, 1: 7})
         self.scene.contract(MOVED, CODE, shard_key=KEY)
-        self.draft = BlockDraft(self.scene.journal, self.scene.block)
+        self.draft = BlockDraft(self.scene.working, self.scene.block)
         self.participant = Participant(self.draft, no_slots)
 
     def lock(self, ticket: int, *keys: bytes, source: ShardId = ONE) -> list[Outgoing]:
@@ -107,7 +107,8 @@ def test_a_shard_that_does_not_have_an_account_refers_to_its_home() -> None:
 def test_a_reference_is_lent_as_such_while_the_contract_is_a_guest() -> None:
     home = Home()
     account = home.scene.state.accounts[MOVED]._replace(balance=Wei(9))
-    home.scene.journal.begin_transaction(ShardKey(0), (), (EntryCopy(MOVED, account.encode()),))
+    home.scene.journal.begin_transaction(ShardKey(0))
+    home.scene.working.borrowed.begin_loan((EntryCopy(MOVED, account.encode()),))
     assert home.scene.entry(MOVED).balance == 9
     (copy,) = home.copies(MOVED)
     assert copy.is_reference
@@ -185,7 +186,7 @@ def test_a_transaction_that_has_changed_nothing_here_leaves_no_leg() -> None:
 def test_an_account_that_was_emptied_is_deleted() -> None:
     home = Home().prepared(1, RICH)
     home.commit(1, EntryCopy(RICH, b""))
-    assert home.scene.journal.changes()[RICH].account is None
+    assert home.scene.working.changes()[RICH].account is None
 
 
 def test_a_repeated_commit_is_applied_once_and_answered_again() -> None:
@@ -202,7 +203,7 @@ def test_an_unprepared_ticket_is_not_committed() -> None:
     assert home.commit(1, back) == []
     assert home.commit(2, back) == []
     assert home.draft.ticket_legs == []
-    assert home.scene.journal.changes() == {}
+    assert home.scene.working.changes() == {}
 
 
 def test_a_rollback_changes_nothing_and_admits_the_next_ticket() -> None:

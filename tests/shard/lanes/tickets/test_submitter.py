@@ -24,7 +24,9 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
         candidate = shards.candidate(sign(senders[index], 0, contract_at(1)))
         candidate = replace(candidate, is_ranked=rank is not None, unpaid_ms=index)
         offered.append(Pooled.of(candidate, RULES, 0, index, Epoch(1), rank or 0))
-    draft = BlockDraft(shards.states[0].journal(), shards.context())
+    draft = BlockDraft(
+        shards.context().working_state(shards.states[0], shards.states[0].place), shards.context()
+    )
     router = LaneRouter(ShardId(0), 4, frozenset(shards.states))
     run_in_shard(draft, offered, router, BlockTime(), Hints())
     ((_, item),) = Submitter(draft, router, 200, Hints().routes).submit(0)

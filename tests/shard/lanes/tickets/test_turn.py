@@ -167,7 +167,9 @@ def test_the_turn_goes_by_rank_and_then_by_arrival_whatever_others_pay(old_place
         Pooled.of(each, RULES, 0, sequence, Epoch(1), rank)
         for each, (sequence, rank) in ((new, new_place), (old, old_place))
     ]
-    draft = BlockDraft(shards.states[0].journal(), shards.context())
+    draft = BlockDraft(
+        shards.context().working_state(shards.states[0], shards.states[0].place), shards.context()
+    )
     draft.has_turn, router = True, LaneRouter(ShardId(0), 4, frozenset(shards.states))
     run_in_shard(draft, by_tip, router, BlockTime(), Hints())
     submitter = Submitter(draft, router, 200, Hints().routes)

@@ -6,11 +6,9 @@ from typing import NamedTuple
 
 import pytest
 
-from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.state.account import Account, delegate_of
-from quarkparsec.state.entry import Entry
-from quarkparsec.state.visibility import Residence
-from quarkparsec.types import Nonce, Recipient, ShardKey, Wei, home_key
+from quarkparsec.state.readers.shard import ShardReader
+from quarkparsec.types import Recipient, ShardKey, home_key
+from tests.runners.dict_state import DictState
 from tests.state.words import CODES, FRAME_KEY, PLACE, at_home, away
 
 CODE, _, DELEGATION = CODES
@@ -46,13 +44,10 @@ CASES = {
 
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)
 def test_key_home_and_code_decide_what_an_entry_is(case: Case) -> None:
-    code_hash = keccak(case.code) if case.code else EMPTY_HASH
-    account = (
-        None
-        if case.shard_key is None
-        else Account(Nonce(1), Wei(0), EMPTY_TRIE_ROOT, code_hash, case.shard_key)
-    )
-    entry, residence = Entry(case.who, account, home_key(case.who)), Residence(PLACE)
-    is_delegated = delegate_of(case.code) is not None
-    assert residence.is_resident(entry, lambda _: is_delegated) == case.lives_here
-    assert residence.is_reference(entry) == case.is_reference
+    state = DictState()
+    if case.shard_key is not None:
+        state.put(case.who, nonce=1, code=case.code, shard_key=case.shard_key)
+    shard = ShardReader(state, PLACE)
+    row = shard.row(case.who)
+    assert shard.is_resident(row) == (case.who in shard.entries) == case.lives_here
+    assert shard.is_reference(row) == case.is_reference

@@ -14,6 +14,7 @@ from quarkparsec.state.account import RESERVED_BYTE, Account
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, LockType, Recipient, ShardKey, Slot, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
 from tests.state.shards import Shards
@@ -58,9 +59,19 @@ def shards() -> Shards:
 
 
 @pytest.fixture
-def journal(shards: Shards) -> Journal:
-    shards.journals[HERE].begin_transaction(FRAME_KEY)
-    return shards.journals[HERE]
+def working(shards: Shards) -> WorkingState:
+    begin(shards.working[HERE])
+    return shards.working[HERE]
+
+
+@pytest.fixture
+def journal(working: WorkingState) -> Journal:
+    return working.journal
+
+
+def begin(working: WorkingState, *, borrowed=(), named=()) -> None:
+    working.journal.begin_transaction(FRAME_KEY, named)
+    working.borrowed.begin_loan(borrowed)
 
 
 def create(journal: Journal, who: Recipient, code: bytes = CODE) -> None:
@@ -80,7 +91,7 @@ def lent(
 ) -> EntryCopy:
     """What the shard of an account lends."""
     address = Address(who, home_key(who) if key is None else key)
-    lender = shards.journals[shards.of(address.shard_key)]
+    lender = shards.working[shards.of(address.shard_key)].shard
     return lender.lend(address, slots, with_code=with_code)
 
 
@@ -112,7 +123,7 @@ def test_a_slot_is_needed_together_with_its_account(journal: Journal) -> None:
 def test_a_reference_tells_the_home_everything_about_a_contract_but_its_state(
     shards: Shards,
 ) -> None:
-    at_its_home = shards.journals[THERE]
+    at_its_home = shards.working[THERE].journal
     at_its_home.begin_transaction(FRAME_KEY)
     assert at_its_home.code(MOVED) == OTHER_CODE
     assert at_its_home.code_hash(MOVED) == keccak(OTHER_CODE)
@@ -125,10 +136,12 @@ def test_a_reference_tells_the_home_everything_about_a_contract_but_its_state(
     assert needs(missing) == (Need(MOVED, FAR_KEY),)
 
 
-def test_a_borrowed_reference_says_where_the_rest_is(shards: Shards, journal: Journal) -> None:
+def test_a_borrowed_reference_says_where_the_rest_is(
+    shards: Shards, journal: Journal, working: WorkingState
+) -> None:
     reference = lent(shards, MOVED)
     assert reference.is_reference
-    journal.begin_transaction(FRAME_KEY, borrowed=[reference])
+    begin(working, borrowed=[reference])
     assert journal.code_hash(MOVED) == keccak(OTHER_CODE)
     with pytest.raises(KeysNeeded) as missing:
         journal.storage(MOVED, slot(1))
@@ -137,22 +150,22 @@ def test_a_borrowed_reference_says_where_the_rest_is(shards: Shards, journal: Jo
 
 @pytest.mark.parametrize("with_code", [False, True])
 def test_a_run_that_goes_on_needs_everything_from_where_the_contract_lives(
-    shards: Shards, journal: Journal, with_code: bool
+    shards: Shards, journal: Journal, working: WorkingState, with_code: bool
 ) -> None:
     """The agent locks all keys of an account in one place, so a single wrong need would send it back to the home."""
-    journal.begin_transaction(FRAME_KEY, borrowed=[lent(shards, MOVED, with_code=with_code)])
-    journal.missing.begin(is_scouting=True)
+    begin(working, borrowed=[lent(shards, MOVED, with_code=with_code)])
+    working.borrowed.missing.begin(is_scouting=True)
     assert [journal.storage(MOVED, slot(number)) for number in (1, 2)] == [0, 0]
     assert journal.code(MOVED) == (OTHER_CODE if with_code else b"")
     keys = [MOVED, MOVED + slot(1), MOVED + slot(2), *([] if with_code else [code_key_of(MOVED)])]
-    assert journal.missing.needs({}) == tuple(Need(key, FAR_KEY) for key in keys)
+    assert working.borrowed.missing.needs({}) == tuple(Need(key, FAR_KEY) for key in keys)
 
 
 def test_code_is_needed_from_where_its_contract_lives_and_with_it(
-    shards: Shards, journal: Journal
+    shards: Shards, journal: Journal, working: WorkingState
 ) -> None:
     """There is one copy of each account. If two shards sent one, the wrong one could win."""
-    journal.begin_transaction(FRAME_KEY, borrowed=[lent(shards, MOVED)])
+    begin(working, borrowed=[lent(shards, MOVED)])
     with pytest.raises(KeysNeeded) as missing:
         journal.code(MOVED)
     assert needs(missing) == (Need(MOVED, FAR_KEY), Need(code_key_of(MOVED), FAR_KEY))
@@ -177,7 +190,7 @@ def test_an_account_that_does_not_exist_is_lent_as_such(shards: Shards) -> None:
 
 def test_a_delegation_is_lent_with_its_code(shards: Shards) -> None:
     """A delegation's code is short, and the borrower can't know that there is one."""
-    at_its_home = shards.journals[THERE]
+    at_its_home = shards.working[THERE].journal
     at_its_home.begin_transaction(home_key(VISITOR))
     at_its_home.set_code(VISITOR, DELEGATION)
     assert lent(shards, VISITOR).code == DELEGATION
@@ -209,8 +222,10 @@ def test_a_contract_is_lent_as_soon_as_it_is_created(shards: Shards) -> None:
 # --- a transaction with copies
 
 
-def test_a_borrowed_account_is_like_any_other(shards: Shards, journal: Journal) -> None:
-    journal.begin_transaction(FRAME_KEY, borrowed=[lent(shards, LIBRARY, slot(1), with_code=True)])
+def test_a_borrowed_account_is_like_any_other(
+    shards: Shards, journal: Journal, working: WorkingState
+) -> None:
+    begin(working, borrowed=[lent(shards, LIBRARY, slot(1), with_code=True)])
     assert journal.entry(LIBRARY).balance == 20
     assert journal.code(LIBRARY) == CODE
     checkpoint = journal.begin()
@@ -223,58 +238,64 @@ def test_a_borrowed_account_is_like_any_other(shards: Shards, journal: Journal) 
 
 @pytest.mark.parametrize("contract", [LIBRARY, EMPTY_CONTRACT])
 def test_each_slot_must_be_borrowed_even_if_there_is_no_storage(
-    shards: Shards, journal: Journal, contract: Recipient
+    shards: Shards, journal: Journal, working: WorkingState, contract: Recipient
 ) -> None:
     """Without a lock, another transaction could write to the slot at the same time."""
-    journal.begin_transaction(FRAME_KEY, borrowed=[lent(shards, contract, slot(1))])
+    begin(working, borrowed=[lent(shards, contract, slot(1))])
     journal.storage(contract, slot(1))
     with pytest.raises(KeysNeeded) as missing:
         journal.storage(contract, slot(2))
     assert needs(missing) == (Need(contract + slot(2), home_key(contract)),)
 
 
-def test_only_what_has_changed_is_returned(shards: Shards, journal: Journal) -> None:
+def test_only_what_has_changed_is_returned(
+    shards: Shards, journal: Journal, working: WorkingState
+) -> None:
     copies = [lent(shards, LIBRARY, slot(1), slot(2)), lent(shards, VISITOR)]
-    journal.begin_transaction(FRAME_KEY, borrowed=copies)
-    assert journal.returned() == ()
+    begin(working, borrowed=copies)
+    assert working.borrowed.returned() == ()
     journal.set_storage(LIBRARY, slot(2), 0)
-    assert journal.returned() == (EntryCopy(LIBRARY, copies[0].account, False, ((slot(2), b""),)),)
+    assert working.borrowed.returned() == (
+        EntryCopy(LIBRARY, copies[0].account, False, ((slot(2), b""),)),
+    )
     journal.add_balance(VISITOR, 7)
-    balances = [account_of(copy).balance for copy in journal.returned()]
+    balances = [account_of(copy).balance for copy in working.borrowed.returned()]
     assert balances == [57, 20]
     journal.rollback(0)
-    assert journal.returned() == ()
+    assert working.borrowed.returned() == ()
 
 
-def test_the_next_transaction_must_borrow_again(shards: Shards, journal: Journal) -> None:
-    journal.begin_transaction(FRAME_KEY, borrowed=[lent(shards, VISITOR)])
+def test_the_next_transaction_must_borrow_again(
+    shards: Shards, journal: Journal, working: WorkingState
+) -> None:
+    begin(working, borrowed=[lent(shards, VISITOR)])
     journal.add_balance(VISITOR, 7)
     journal.begin_transaction(FRAME_KEY)
     with pytest.raises(KeysNeeded):
         journal.entry(VISITOR)
-    assert journal.changes() == {}
+    assert working.changes() == {}
 
 
 def test_borrowed_code_stays_if_the_transaction_is_in_the_block(
-    shards: Shards, journal: Journal
+    shards: Shards, working: WorkingState
 ) -> None:
     borrowed = [lent(shards, MOVED, key=FAR_KEY, with_code=True)]
-    journal.begin_transaction(FRAME_KEY, borrowed=borrowed)
-    journal.begin_transaction(FRAME_KEY, borrowed=borrowed)
-    assert journal.borrowed_codes == set()
-    journal.keep_codes(borrowed)
+    begin(working, borrowed=borrowed)
+    begin(working, borrowed=borrowed)
+    assert working.borrowed_codes == set()
+    working.end_leg(borrowed)
     shards.end_epoch()
     assert shards.states[HERE].code(keccak(OTHER_CODE)) == OTHER_CODE
 
 
 def test_a_contract_with_portable_code_can_be_called_again_without_a_loan(
-    shards: Shards, journal: Journal
+    shards: Shards, journal: Journal, working: WorkingState
 ) -> None:
     borrowed = [lent(shards, PORTABLE, with_code=True)]
-    journal.begin_transaction(FRAME_KEY, borrowed=borrowed)
-    journal.keep_codes(borrowed)
+    begin(working, borrowed=borrowed)
+    working.end_leg(borrowed)
     shards.end_epoch()
-    again = shards.journals[HERE]
+    again = shards.working[HERE].journal
     again.begin_transaction(FRAME_KEY)
     assert again.code(PORTABLE) == PORTABLE_CODE
     with pytest.raises(KeysNeeded):
@@ -284,8 +305,8 @@ def test_a_contract_with_portable_code_can_be_called_again_without_a_loan(
     assert (reference.balance, reference.shard_key) == (0, home_key(PORTABLE))
 
 
-def test_a_resident_is_not_replaced_by_a_copy(journal: Journal) -> None:
-    journal.begin_transaction(FRAME_KEY, borrowed=[EntryCopy(ALICE, b"", is_reference=True)])
+def test_a_resident_is_not_replaced_by_a_copy(journal: Journal, working: WorkingState) -> None:
+    begin(working, borrowed=[EntryCopy(ALICE, b"", is_reference=True)])
     assert journal.entry(ALICE).balance == 100
 
 
@@ -348,7 +369,7 @@ def test_a_new_contract_takes_the_money_that_waits_at_its_home(shards: Shards) -
 def test_a_new_contract_takes_the_money_that_waits_under_a_key_of_its_shard(
     shards: Shards,
 ) -> None:
-    shards.journals[HERE].credit(Address(NOBODY, OTHER_KEY), 9)
+    shards.working[HERE].credit(Address(NOBODY, OTHER_KEY), 9)
     shards.run(FRAME_KEY, lambda journal: create(journal, NOBODY))
     supply = shards.supply
     shards.end_epoch()
@@ -363,10 +384,10 @@ def test_a_contract_that_destroys_itself_at_once_burns_all_that_money(shards: Sh
         journal.destroy(NOBODY)
 
     shards.run(home_key(NOBODY), lambda journal: journal.add_balance(NOBODY, 30))
-    shards.journals[HERE].credit(Address(NOBODY, OTHER_KEY), 9)
+    shards.working[HERE].credit(Address(NOBODY, OTHER_KEY), 9)
     supply = shards.supply
     shards.run(FRAME_KEY, create_and_destroy)
-    assert shards.journals[HERE].burned == 39
+    assert shards.working[HERE].journal.burned == 39
     shards.end_epoch()
     assert shards.supply == supply
     assert [state.account(NOBODY) for state in shards.states] == [None] * SHARD_COUNT
@@ -379,7 +400,7 @@ def test_a_creation_that_fails_leaves_the_money_where_it_was(shards: Shards) -> 
         journal.rollback(checkpoint)
 
     shards.run(home_key(NOBODY), lambda journal: journal.add_balance(NOBODY, 30))
-    shards.journals[HERE].credit(Address(NOBODY, OTHER_KEY), 9)
+    shards.working[HERE].credit(Address(NOBODY, OTHER_KEY), 9)
     shards.run(FRAME_KEY, fail)
     shards.end_epoch()
     balances = [each and each.balance for each in (s.account(NOBODY) for s in shards.states)]
@@ -401,9 +422,11 @@ def test_a_contract_without_code_is_found_through_its_home(shards: Shards) -> No
 # --- accounts that are named with a shard key
 
 
-def test_an_account_away_from_home_is_only_seen_by_those_who_name_it(journal: Journal) -> None:
+def test_an_account_away_from_home_is_only_seen_by_those_who_name_it(
+    journal: Journal, working: WorkingState
+) -> None:
     address = Address(VISITOR, OTHER_KEY)
-    journal.credit(address, 9)
+    working.credit(address, 9)
     journal.begin_transaction(FRAME_KEY, [address])
     assert (journal.entry(VISITOR).balance, journal.entry(VISITOR).shard_key) == (9, OTHER_KEY)
     journal.begin_transaction(FRAME_KEY)
@@ -412,19 +435,21 @@ def test_an_account_away_from_home_is_only_seen_by_those_who_name_it(journal: Jo
 
 
 def test_a_named_account_can_be_lent(shards: Shards) -> None:
-    shards.journals[HERE].credit(Address(VISITOR, OTHER_KEY), 9)
+    shards.working[HERE].credit(Address(VISITOR, OTHER_KEY), 9)
     copy = lent(shards, VISITOR, key=OTHER_KEY)
     assert (copy.is_reference, account_of(copy).balance) == (False, 9)
 
 
-def test_a_named_account_can_stand_in_for_a_resident(shards: Shards, journal: Journal) -> None:
+def test_a_named_account_can_stand_in_for_a_resident(
+    shards: Shards, journal: Journal, working: WorkingState
+) -> None:
     """Alice has another account in shard 3, and pays with that one."""
     address = Address(ALICE, FAR_KEY)
-    shards.journals[3].credit(address, 9)
+    shards.working[3].credit(address, 9)
     copy = lent(shards, ALICE, key=FAR_KEY)
-    journal.begin_transaction(FRAME_KEY, [address], [copy])
+    begin(working, borrowed=[copy], named=[address])
     journal.add_balance(ALICE, -4)
-    (returned,) = journal.returned()
+    (returned,) = working.borrowed.returned()
     assert account_of(returned) == account_of(copy)._replace(balance=Wei(5))
     journal.begin_transaction(FRAME_KEY)
     assert journal.entry(ALICE).balance == 100
@@ -438,7 +463,7 @@ def test_a_named_account_says_nothing_about_its_address(journal: Journal) -> Non
 
 
 def test_a_named_key_does_not_hide_a_contract(shards: Shards) -> None:
-    at_its_home = shards.journals[THERE]
+    at_its_home = shards.working[THERE].journal
     at_its_home.begin_transaction(FRAME_KEY, [Address(MOVED, ShardKey(6))])
     assert at_its_home.code(MOVED) == OTHER_CODE
 
@@ -456,21 +481,21 @@ def test_a_name_is_forgotten_with_its_transaction(journal: Journal) -> None:
 # --- where payments arrive
 
 
-def test_a_shard_knows_under_which_key_a_payment_arrives(journal: Journal) -> None:
-    journal.credit(Address(VISITOR, OTHER_KEY), 9)
+def test_a_shard_knows_under_which_key_a_payment_arrives(working: WorkingState) -> None:
+    working.credit(Address(VISITOR, OTHER_KEY), 9)
     keys = {
         Address(ALICE, OTHER_KEY): home_key(ALICE),
         Address(CONTRACT, OTHER_KEY): home_key(CONTRACT),
         Address(VISITOR, FRAME_KEY): OTHER_KEY,
         Address(NOBODY, FRAME_KEY): FRAME_KEY,
     }
-    assert {address: journal.key_of(address) for address in keys} == keys
+    assert {address: working.shard.key_of(address) for address in keys} == keys
 
 
 def test_a_home_knows_where_a_contract_lives(shards: Shards) -> None:
-    at_its_home, here = shards.journals[THERE], shards.journals[HERE]
+    at_its_home, here = shards.working[THERE].shard, shards.working[HERE].shard
     assert at_its_home.key_of(Address(MOVED, home_key(MOVED))) == FAR_KEY
-    assert at_its_home.runs_code(MOVED)
+    assert shards.working[THERE].runs_code(MOVED)
     known = at_its_home.contract(MOVED), here.contract(CONTRACT)
     assert [each and each.shard_key for each in known] == [FAR_KEY, home_key(CONTRACT)]
     assert here.contract(MOVED) is here.contract(ALICE) is None

@@ -1,0 +1,106 @@
+"""Copies of entries that one shard lends to another: what a run learns from them, and what goes back.
+
+A transaction sees only the `Facts` of a copy, and a follower checks them all at the lender (`shard.checks.loans`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Final, NamedTuple
+
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.state.account import UNSEALED_ROOT, Account, delegate_of
+from quarkparsec.state.entry import Entry
+from quarkparsec.types import (
+    Nonce,
+    Recipient,
+    Slot,
+    Wei,
+    home_key,
+)
+from quarkparsec.wire.borrowing import EntryCopy
+
+CodeOf = Callable[[Entry], bytes]
+
+
+class Facts(NamedTuple):
+    """All that a run can learn from a copy. Code isn't among it, because a run finds code only by its hash."""
+
+    recipient: Recipient
+    account: Account | None
+    """The account, with one bit in place of its storage root, which is outdated in the middle of an epoch.
+
+    The root is UNSEALED_ROOT if only storage keeps the address taken (`Entry.is_taken`), and otherwise the empty one.
+    """
+    is_reference: bool
+    words: tuple[tuple[Slot, bytes], ...]
+
+    def entry(self) -> Entry:
+        """A working copy."""
+        entry = Entry(self.recipient, self.account, home_key(self.recipient))
+        for slot, word in self.words:
+            entry.storage[slot] = entry.loaded[slot] = int.from_bytes(word, "big")
+        return entry
+
+
+def has_changed(copy: EntryCopy, entry: Entry, slot: Slot) -> bool:
+    """Whether the working copy of a lent account has another word in a slot; for an empty `slot`, other fields."""
+    if slot:
+        return entry.storage.get(slot) != entry.loaded.get(slot)
+    return (entry.to_account() if entry.exists else None) != _seen(copy.account)
+
+
+def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy | None:
+    """What the lender of a copy must change; None if nothing. Of a new contract, it keeps a reference."""
+    recipient = copy.recipient
+    if entry.is_new_contract:
+        reference = entry.to_account()._replace(
+            nonce=Nonce(1), balance=Wei(0), storage_root=EMPTY_TRIE_ROOT
+        )
+        return EntryCopy(recipient, reference.encode(), code=code_of(entry))
+    changed = [(slot, word) for slot, word in entry.storage.items() if word != entry.loaded[slot]]
+    now = entry.to_account() if entry.exists else None
+    if now == _seen(copy.account):
+        account = copy.account
+        if not changed:
+            return None
+    else:
+        if now and (came := account_of(copy)):  # blocks have this root, which nobody reads
+            now = now._replace(storage_root=came.storage_root)
+        account = now.encode() if now else b""
+    is_recoded = entry.before is None or entry.before.code_hash != entry.code_hash
+    slots = tuple([(slot, scalar_bytes(word)) for slot, word in sorted(changed)])
+    return EntryCopy(recipient, account, False, slots, code_of(entry) if is_recoded else b"")
+
+
+def facts_of(copy: EntryCopy) -> Facts:
+    """What a run can learn from a copy. Raises InvalidInput."""
+    return Facts(copy.recipient, _seen(copy.account), copy.is_reference, copy.slots)
+
+
+@lru_cache(1_024)
+def _seen(encoded: bytes) -> Account | None:
+    if not encoded:
+        return None
+    account = _decoded(encoded)
+    if account.storage_root == EMPTY_TRIE_ROOT:
+        return account
+    is_taken_anyway = account.nonce or account.has_code
+    return account._replace(storage_root=EMPTY_TRIE_ROOT if is_taken_anyway else UNSEALED_ROOT)
+
+
+def has_final_code(copy: EntryCopy) -> bool:
+    """Whether a copy has its account's code, and that can never change, as a delegation (EIP-7702) can."""
+    account = account_of(copy) if copy.code and delegate_of(copy.code) is None else None
+    return account is not None and account.code_hash == keccak(copy.code)
+
+
+def account_of(copy: EntryCopy) -> Account | None:
+    """The account in a copy. Raises InvalidInput."""
+    return _decoded(copy.account) if copy.account else None
+
+
+_decoded: Final = lru_cache(1_024)(Account.decode)
+"""All transactions of a batch borrow the same contracts."""

@@ -1,0 +1,289 @@
+"""Lets a transaction see each account where that lives, whatever the shard.
+
+An account that is no resident is *borrowed*, for one transaction or for all of an execution leg (`chain.legs`). It
+covers this shard's own entry of the same recipient, and is one of these:
+
+- a copy that another shard has lent; `returned` says what has changed about it;
+- an entry of this shard that only a transaction with an explicit shard key can see, because its home is elsewhere;
+- a stand-in, if the copy is missing.
+
+The code of a contract needs no loan if there is a *reference* to it, here (`visibility`) or in a copy.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final, Protocol
+
+from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
+from quarkparsec.errors import Corrupt
+from quarkparsec.state.account import Account
+from quarkparsec.state.copies import facts_of, has_changed, returned_copy
+from quarkparsec.state.entry import Entry
+from quarkparsec.state.readers.shard import ShardReader
+from quarkparsec.state.readers.stand_ins import StandIns
+from quarkparsec.types import RECIPIENT_BYTES, Address, Hash32, Recipient, ShardKey, Slot, home_key
+from quarkparsec.wire.borrowing import EntryCopy
+
+
+class Lender(Protocol):
+    """Has entries of other shards that are locked for the running transaction, if it wants them."""
+
+    def account(
+        self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
+    ) -> EntryCopy | None:
+        """A copy without slots, once. `shard_key`: where a reference says that the account lives.
+
+        `slot`: the word that will be asked for next, if that is known.
+        """
+
+    def has_word(self, recipient: Recipient, slot: Slot) -> bool:
+        """Whether `word` will give one."""
+
+    def word(self, recipient: Recipient, slot: Slot) -> int | None:
+        """A word of an account that it has given."""
+
+    def code(self, recipient: Recipient) -> bytes:
+        """The code of an account that it has given, or b""."""
+
+
+class BorrowedReader:
+    """An `AccountReader`: the residents of a shard, and what its transactions have borrowed."""
+
+    def __init__(self, shard: ShardReader, stand_ins: StandIns) -> None:
+        self.entries: Final = shard.entries
+        self.codes: Final = shard.codes
+        self.missing: Final = stand_ins.missing
+        self.named: Final[dict[Recipient, ShardKey]] = {}
+        self.is_in_leg = False
+        """Whether the borrowed accounts stay for the next transaction, because it belongs to the same leg."""
+        self._shard: Final = shard
+        self._stand_ins: Final = stand_ins
+        self._lender: Lender | None = None
+        self._covered: Final[set[Recipient]] = set()
+        """All borrowed accounts."""
+        self._copies: Final[dict[Recipient, EntryCopy]] = {}
+        """Those from other shards, as they came. They go back in that form."""
+        self._guessed: Final[set[Recipient]] = set()
+        """Those that are stand-ins."""
+        self._references: Final[dict[Recipient, Entry]] = {}
+        """What other shards know about accounts that don't live there either."""
+        self._lent_codes: Final[dict[Hash32, bytes]] = {}
+        self._read_codes: Final[dict[Hash32, bytes]] = {}
+        """What the running transaction has got from the source. It can use more codes than the source caches, each
+        again for 100 gas."""
+        self._has_released = False
+
+    # --- loans
+
+    def begin(self, named: Iterable[Address]) -> bool:
+        if not self.is_in_leg and (
+            self._covered or self._references or self._lent_codes or self.named
+        ):
+            self.release()
+        self.missing.begin(is_scouting=False)
+        self._read_codes.clear()
+        is_changed, self._has_released = self._has_released, False
+        for address in named:
+            is_changed = True
+            self._name(address)
+        return is_changed
+
+    def begin_loan(self, copies: Iterable[EntryCopy], lender: Lender | None = None) -> None:
+        """Let the running transaction see these copies. Until `end_loan`, the lender gives more when they are wanted.
+
+        A replay has all copies from the start.
+        """
+        self._lender = lender
+        for copy in copies:
+            self._borrow(copy)
+
+    def end_loan(self) -> None:
+        """The run is over. What it has borrowed stays."""
+        self._lender = None
+
+    def keep_for_leg(self) -> None:
+        """The last transaction is in the block. What it has borrowed stays until `end_leg`."""
+        self.is_in_leg = True
+
+    def end_leg(self) -> None:
+        """Let the next transaction begin without borrowed accounts. Until then, `returned` still answers."""
+        self.is_in_leg = False
+        self._lent_codes.clear()  # some may be those of a run that was undone, which no replay has
+
+    def release(self) -> None:
+        """Forget all borrowed accounts, except for new contracts: they live here now."""
+        self._has_released = True
+        for recipient in self._covered:
+            self._shard.uncover(recipient)
+        self._covered.clear()
+        self._copies.clear()
+        self._guessed.clear()
+        self._references.clear()
+        self._lent_codes.clear()
+        self.named.clear()
+
+    def returned(self) -> tuple[EntryCopy, ...]:
+        """What has changed about the entries of other shards since they were borrowed."""
+        copies = [
+            returned_copy(self._copies[recipient], self.entries[recipient], self._shard.code)
+            for recipient in sorted(self._copies)
+        ]
+        return tuple([copy for copy in copies if copy is not None])
+
+    def has_changed(self, key: bytes) -> bool:
+        """Whether a borrowed account, or a recipient ‖ slot of one, is different from what was lent."""
+        recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
+        copy = self._copies.get(recipient)
+        return copy is not None and has_changed(copy, self.entries[recipient], slot)
+
+    def lent_contract(self, recipient: Recipient) -> Account | None:
+        """A contract as it came, if it is borrowed, wholly or as a reference."""
+        copy, reference = self._copies.get(recipient), self._references.get(recipient)
+        account = facts_of(copy).account if copy else reference.before if reference else None
+        return account if account and account.has_code else None
+
+    def code_at_hand(self, code_hash: Hash32) -> bytes:
+        """A code that this shard has, or that has come with a copy; else b""."""
+        code = self.codes.get(code_hash) or self._lent_codes.get(code_hash)
+        return code or self._shard.source.code(code_hash) or b""
+
+    # --- accounts
+
+    def find(self, recipient: Recipient, slot: Slot | None = None) -> Entry:
+        """Load a resident, or borrow an account. Raises KeysNeeded for it and for the slot that is wanted of it."""
+        row = self._shard.row(recipient)
+        if recipient in self.entries:
+            return row
+        known = self._references.get(recipient, row)
+        reference = known.to_account() if self._is_reference(known) else None
+        if self._take(recipient, reference.shard_key if reference else None, slot):
+            return self.entries.get(recipient) or self.find(recipient, slot)
+        is_user = reference is None and known is not row
+        stand_in = self._stand_ins.account(recipient, reference, slot, is_user=is_user)
+        self._cover(stand_in)
+        self._guessed.add(recipient)
+        return stand_in
+
+    def reference(self, recipient: Recipient) -> Entry | None:
+        """The reference to a contract, if the transaction sees no more of it than that."""
+        known = self._references.get(recipient) or self._shard.row(recipient)
+        return known if recipient not in self.entries and self._is_reference(known) else None
+
+    def has_word(self, recipient: Recipient, slot: Slot) -> bool:
+        entry = self.entries.get(recipient)
+        return (
+            (entry is not None and slot in entry.storage)
+            or (self._lender is not None and self._lender.has_word(recipient, slot))
+            or self._shard.owns(home_key(recipient))
+        )
+
+    def is_stand_in(self, recipient: Recipient) -> bool:
+        return recipient in self._guessed
+
+    def is_vacant(self, entry: Entry) -> bool:
+        return self._shard.is_vacant(entry)
+
+    def hidden_by(self, entry: Entry) -> Entry | None:
+        is_copy = entry.recipient in self._copies and not entry.is_new_contract
+        return self._shard.row(entry.recipient) if is_copy else None
+
+    # --- codes and words
+
+    def contract(self, recipient: Recipient) -> Entry:
+        """The account, or if it lives elsewhere, a reference to it: that suffices for its code. Raises KeysNeeded."""
+        found = self.entries.get(recipient) or self.reference(recipient)
+        if found is not None:
+            return found
+        is_taken = recipient not in self.entries and self._take(recipient, None)
+        return self.contract(recipient) if is_taken else self.find(recipient)
+
+    def code(self, contract: Entry) -> bytes:
+        """The code of an entry that `contract` has given. Raises KeysNeeded."""
+        code_hash = contract.code_hash
+        if code_hash == EMPTY_HASH:
+            # A new contract has the frames' key by now, which isn't where its address must be locked.
+            is_guess = contract.recipient in self._guessed and not contract.is_new_contract
+            return self._stand_ins.no_code(contract) if is_guess else b""
+        code = (
+            self._read_codes.get(code_hash)
+            or self.codes.get(code_hash)
+            or self._lent_codes.get(code_hash)
+        )
+        if code is None and (code := self._shard.source.code(code_hash)) is not None:
+            self._read_codes[code_hash] = code
+        return self._foreign_code(contract) if code is None else code
+
+    def load_word(self, holder: Entry, slot: Slot) -> int:
+        """Raises KeysNeeded if the entry is borrowed, and this slot isn't: others may write to it."""
+        recipient = holder.recipient
+        is_copy = recipient in self._copies
+        if holder.is_new_contract or not (is_copy or recipient in self._guessed):
+            return self._shard.word(holder, slot)
+        word = self._lender.word(recipient, slot) if is_copy and self._lender is not None else None
+        if word is None:
+            word = self._stand_ins.word(holder, slot)
+        holder.storage[slot] = holder.loaded[slot] = word
+        return word
+
+    def _foreign_code(self, contract: Entry) -> bytes:
+        """A code that this shard has never had. Raises KeysNeeded."""
+        recipient = contract.recipient
+        is_guess = recipient in self._guessed
+        if recipient in self.entries and not (is_guess or recipient in self._copies):
+            raise Corrupt(f"the code {contract.code_hash.hex()} is missing")
+        if self._lender is not None and not is_guess:
+            self._take(recipient, contract.shard_key)
+            self._bring_code(self._lender.code(recipient))
+            if (code := self._lent_codes.get(contract.code_hash)) is not None:
+                return code
+        return self._stand_ins.code(contract)
+
+    # --- borrowing
+
+    def _name(self, address: Address) -> None:
+        """Let the transaction see an account away from its home. If its key isn't of this shard, it is borrowed."""
+        recipient, shard_key = address
+        if shard_key == home_key(recipient):
+            return
+        if self._shard.owns(shard_key):
+            row = self._shard.row(recipient)
+            if recipient in self.entries or self._shard.is_reference(row):
+                return
+            self._cover(row)
+        self.named[recipient] = shard_key
+
+    def _take(
+        self, recipient: Recipient, shard_key: ShardKey | None, slot: Slot | None = None
+    ) -> bool:
+        """Borrow an account, or a reference to it, if the lender has one that the transaction hasn't seen yet."""
+        copy = None if self._lender is None else self._lender.account(recipient, shard_key, slot)
+        if copy is not None:
+            self._borrow(copy)
+        return copy is not None
+
+    def _borrow(self, copy: EntryCopy) -> None:
+        self._bring_code(copy.code)
+        recipient, row = copy.recipient, self._shard.row(copy.recipient)
+        if recipient in self.entries and recipient not in self.named:
+            return  # it lives here, whatever the agent was told
+        entry = facts_of(copy).entry()
+        if not copy.is_reference:
+            self._cover(entry)
+            self._copies[recipient] = copy
+        elif entry.exists and self._shard.owns(entry.shard_key):
+            self._cover(row)  # a contract without code, which only its home knows to be one
+        else:
+            self._references[recipient] = entry
+
+    def _cover(self, entry: Entry) -> None:
+        self._covered.add(entry.recipient)
+        self.entries[entry.recipient] = entry
+
+    def _bring_code(self, code: bytes) -> None:
+        if code:
+            self._lent_codes[keccak(code)] = code
+
+    def _is_reference(self, known: Entry) -> bool:
+        is_lent = known.exists and known.recipient in self._references
+        return is_lent or self._shard.is_reference(known)

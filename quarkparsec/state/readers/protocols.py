@@ -1,0 +1,75 @@
+"""What a journal asks of its readers.
+
+A reader makes the working copy of an account when that is first wanted, and gives the same `Entry` from then on. What
+it can't find, it notes in `missing`. That raises KeysNeeded, unless the run may go on with a stand-in.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Protocol
+
+from quarkparsec.state.entry import Entry
+from quarkparsec.state.missing import Missing
+from quarkparsec.types import Address, Hash32, Recipient, ShardKey, Slot
+
+
+class AccountReader(Protocol):
+    """Finds the accounts whose nonces and balances a transaction uses."""
+
+    @property
+    def entries(self) -> Mapping[Recipient, Entry]:
+        """The accounts that are found, and that the running transaction sees."""
+
+    @property
+    def codes(self) -> dict[Hash32, bytes]:
+        """The codes that aren't committed yet. The journal adds those that it deploys."""
+
+    @property
+    def named(self) -> Mapping[Recipient, ShardKey]:
+        """The accounts that the running transaction names with a key other than their home key."""
+
+    @property
+    def missing(self) -> Missing:
+        """What the running transaction has wanted in vain."""
+
+    def begin(self, named: Iterable[Address]) -> bool:
+        """A transaction begins. Returns whether it may see other accounts than the last one did."""
+
+    def find(self, recipient: Recipient) -> Entry:
+        """An account that isn't in `entries` yet. Raises KeysNeeded."""
+
+    def has_word(self, recipient: Recipient, slot: Slot) -> bool:
+        """Whether a slot can be read without anything missing."""
+
+    def is_stand_in(self, recipient: Recipient) -> bool:
+        """Whether an account in `entries` is only a guess."""
+
+    def is_vacant(self, entry: Entry) -> bool:
+        """Whether an entry is only the nonce that a user has left behind. A payment gives it a new key."""
+
+    def hidden_by(self, entry: Entry) -> Entry | None:
+        """The entry that a new contract at this account replaces, if that is another one."""
+
+
+class ContractReader(Protocol):
+    """Finds codes and words."""
+
+    @property
+    def spread_slots(self) -> Mapping[bytes, Recipient]:
+        """part ‖ slot → contract, for the slots of spread contracts that the running transaction has used."""
+
+    def begin(self) -> None:
+        """A transaction begins."""
+
+    def contract(self, recipient: Recipient) -> Entry:
+        """An entry that says whether an account has code, and which. Its balance may be wrong. Raises KeysNeeded."""
+
+    def code(self, contract: Entry) -> bytes:
+        """The code of such an entry; b"" if it has none. Raises KeysNeeded."""
+
+    def holder(self, recipient: Recipient, slot: Slot) -> Entry:
+        """The entry whose storage has a slot of an account. Raises KeysNeeded."""
+
+    def load_word(self, holder: Entry, slot: Slot) -> int:
+        """Load a slot that isn't in the holder's storage yet, and return its word. Raises KeysNeeded."""

@@ -1,0 +1,176 @@
+"""One shard's own entries during an epoch, and what it tells other shards about them.
+
+Transactions see only the *residents*: contracts with a key of this shard, and users whose home is here. The other
+entries are references, or what is left of users (`visibility`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final, Protocol
+
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
+from quarkparsec.state.account import UNSEALED_ROOT, Account, Spread, delegate_of, is_portable
+from quarkparsec.state.entry import Entry, EntryChange
+from quarkparsec.state.place import Place
+from quarkparsec.types import Address, Hash32, Recipient, ShardKey, Slot, home_key
+from quarkparsec.wire.borrowing import EntryCopy
+
+
+class StateSource(Protocol):
+    """The committed state of a shard. It doesn't change while a reader uses it."""
+
+    def account(self, recipient: Recipient) -> Account | None:
+        """The account, or None."""
+
+    def storage(self, recipient: Recipient, slot: Slot) -> int:
+        """The word in a slot; 0 if there is none."""
+
+    def code(self, code_hash: Hash32) -> bytes | None:
+        """The code with this hash, or None if this shard has never had it."""
+
+
+class ShardReader:
+    """Loads the entries of one shard, and knows which of them live there."""
+
+    def __init__(self, source: StateSource, place: Place) -> None:
+        self.source: Final = source
+        self.owns: Final = place.owns
+        self.entries: Final[dict[Recipient, Entry]] = {}
+        """What transactions see: the loaded residents, and borrowed accounts until `uncover`."""
+        self.codes: Final[dict[Hash32, bytes]] = {}
+        """Codes that this epoch deployed or borrowed."""
+        self._rows: Final[dict[Recipient, Entry]] = {}
+        self._away: Final[set[Recipient]] = set()
+        """The loaded entries that aren't residents."""
+
+    # --- entries
+
+    def row(self, recipient: Recipient) -> Entry:
+        """This shard's own entry of a recipient, whether that lives here or not."""
+        row = self._rows.get(recipient)
+        if row is None:
+            account = self.source.account(recipient)
+            row = Entry(recipient, account, account.shard_key if account else home_key(recipient))
+            self.place(row)
+            return row
+        # A contract lives where it was created, even if its address was borrowed for that.
+        seen = self.entries.get(recipient, row)
+        return seen if seen.is_new_contract else row
+
+    def place(self, row: Entry) -> None:
+        """Decide whether an entry is a resident. It is new, or has been overwritten."""
+        recipient = row.recipient
+        self._rows[recipient] = row
+        home = home_key(recipient)
+        if self.owns(home):
+            is_resident = row.shard_key == home or not row.exists or self.owns(row.shard_key)
+        else:
+            is_here = row.exists and row.has_code and self.owns(row.shard_key)
+            is_resident = is_here and not self.is_delegated(row)
+        if is_resident:
+            self.entries[recipient] = row
+            self._away.discard(recipient)
+        else:
+            self.entries.pop(recipient, None)
+            self._away.add(recipient)
+
+    def uncover(self, recipient: Recipient) -> None:
+        """Take a borrowed account out of `entries`. If it has become a contract, it stays as a resident."""
+        row = self.row(recipient)
+        if self.is_resident(row):
+            self._rows[recipient] = self.entries[recipient] = row
+            self._away.discard(recipient)
+        else:
+            del self.entries[recipient]
+
+    def is_resident(self, row: Entry) -> bool:
+        """Whether the account of an own entry lives here."""
+        return row.recipient not in self._away or row is not self._rows[row.recipient]
+
+    def is_reference(self, row: Entry) -> bool:
+        """Whether an own entry says where a contract lives."""
+        is_foreign = row.exists and not self.owns(row.shard_key)
+        return is_foreign and (row.has_code or self.owns(home_key(row.recipient)))
+
+    def is_vacant(self, row: Entry) -> bool:
+        """Whether this is a foreign user account, of which only the nonce is left."""
+        return not (self.owns(row.shard_key) or row.has_code)
+
+    def word(self, row: Entry, slot: Slot) -> int:
+        """The word in a slot of an own entry, loaded on first use."""
+        value = row.storage.get(slot)
+        if value is None:
+            is_empty = row.storage_root == EMPTY_TRIE_ROOT
+            value = 0 if is_empty else self.source.storage(row.recipient, slot)
+            row.storage[slot] = row.loaded[slot] = value
+        return value
+
+    def code(self, row: Entry) -> bytes:
+        """The code of an own entry."""
+        if not row.has_code:
+            return b""
+        return self.codes.get(row.code_hash) or self.source.code(row.code_hash) or b""
+
+    def changes(self, recipients: Iterable[Recipient]) -> dict[Recipient, EntryChange]:
+        """What the epoch has changed about the own entries of these recipients, in their order."""
+        rows = filter(None, map(self._rows.get, recipients))
+        found = {row.recipient: EntryChange.of(row) for row in rows}
+        return {
+            recipient: change
+            for recipient, change in found.items()
+            if change.storage or change.account != change.before
+        }
+
+    # --- what the lanes ask
+
+    def key_of(self, address: Address) -> ShardKey:
+        """The key under which the recipient of a payment to `address` is found in this shard."""
+        row = self.row(address.recipient)
+        if self.is_resident(row) or self.is_reference(row):
+            return row.shard_key
+        return address.shard_key if not row.exists or self.is_vacant(row) else row.shard_key
+
+    def contract(self, recipient: Recipient) -> Entry | None:
+        """A contract that lives here, or a reference to it. None if this shard doesn't know of one."""
+        row = self.row(recipient)
+        is_here = row.has_code and self.is_resident(row)
+        return row if is_here or self.is_reference(row) else None
+
+    def is_portable(self, contract: Entry) -> bool:
+        """Whether a contract's code runs in the shard of its caller."""
+        return contract.spread is Spread.STORAGE or is_portable(self.code(contract))
+
+    def is_delegated(self, row: Entry) -> bool:
+        """Whether the code of an own entry is a delegation (EIP-7702)."""
+        return delegate_of(self.code(row)) is not None
+
+    # --- what other shards ask
+
+    def lend(self, address: Address, slots: Iterable[Slot], *, with_code: bool) -> EntryCopy:
+        """A copy of what this shard has of an account, for a transaction in another shard that has locked it."""
+        recipient, shard_key = address
+        row = self.row(recipient)
+        is_named = row.exists and row.shard_key == shard_key and self.owns(shard_key)
+        if self.is_resident(row) or is_named:
+            account = _as_lent(row).encode() if row.exists else b""
+            words = tuple([(slot, scalar_bytes(self.word(row, slot))) for slot in slots])
+            return EntryCopy(recipient, account, False, words, self._lent_code(row, with_code))
+        if self.is_reference(row):
+            code = self._lent_code(row, with_code)
+            return EntryCopy(recipient, row.to_account().encode(), True, (), code)
+        return EntryCopy(recipient, b"", is_reference=True)
+
+    def _lent_code(self, row: Entry, wanted: bool) -> bytes:
+        """Code is only sent if it is wanted. A delegation is short, and the borrower can't know it yet."""
+        code = self.code(row)
+        return code if wanted or delegate_of(code) is not None else b""
+
+
+def _as_lent(row: Entry) -> Account:
+    """An account with a storage root that says whether it has any storage now."""
+    account = row.to_account()
+    if account.storage_root == EMPTY_TRIE_ROOT and any(row.storage.values()):
+        return account._replace(storage_root=UNSEALED_ROOT)
+    return account
