@@ -50,7 +50,7 @@ class EpochLegs(LegAgreement):
             if source == shard_id:
                 gain -= sum(credit.amount for credit in shipped if isinstance(credit, Credit))
         for taken_back in self._write_sets:
-            executed = self._calls.get(taken_back.leg.ticket)
+            executed = self._executed.get(taken_back.leg.ticket)
             if executed is not None:
                 taken = _taken_out(executed, taken_back.leg)
                 gain += taken if executed.shard_id == shard_id else 0

@@ -47,7 +47,7 @@ class PastCoinbase:
         shard_id = self._past.before.shard(address.shard_key).place.shard_id
         if parties and shard_id in self._participants:
             return balance_and_nonce_of(parties.recipient(address)), self._code
-        # Earlier transactions of the open call may have changed what that has borrowed.
+        # Earlier transactions of the open leg may have changed what that has borrowed.
         borrowed = TracedState(self._draft.state).balance_and_nonce(address.recipient)
         return borrowed or self._others.at(address), self._code
 

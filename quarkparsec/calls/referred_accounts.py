@@ -17,7 +17,7 @@ from quarkparsec.calls.tracers.opcode_names import NAMES
 from quarkparsec.calls.tracers.state import BalanceAndNonce
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.fork import PRECOMPILES
-from quarkparsec.chain.legs import Call
+from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.runners.evm.world import OutOfTime
@@ -42,9 +42,9 @@ class _Order(NamedTuple):
 
     lane: int
     major: int
-    """The shard in lanes 1 and 3, and the position of its call in lane 2."""
+    """The shard in lanes 1 and 3, and the position of its execution leg in lane 2."""
     minor: int
-    """The position in lanes 1 and 3, and the ticket in lane 2. A block lists a call's transactions together."""
+    """The position in lanes 1 and 3, and the ticket in lane 2. A block lists a leg's transactions together."""
 
 
 _START: Final = _Order(0, 0, 0)
@@ -168,17 +168,17 @@ def can_pay(code: bytes) -> bool:
 
 
 def _order(block: ShardBlock, shard_id: ShardId, index: int) -> _Order:
-    (_, lane, position), call = block.serial_order.turn(index)
-    if call is None:
+    (_, lane, position), leg = block.serial_order.position(index)
+    if leg is None:
         return _Order(lane, shard_id, position)
-    return _Order(lane, call.position, call.ticket)
+    return _Order(lane, leg.position, leg.ticket)
 
 
 def _returned(block: ShardBlock, recipient: Recipient, now: _Order) -> Iterator[_Change]:
     """The changes to an account that its shard has taken over from others before `now`."""
     for leg in block.legs.tickets:
         since = _Order(Lane.TICKETS, leg.position, leg.ticket)
-        if not isinstance(leg, Call) and since < now:
+        if not isinstance(leg, ExecutionLeg) and since < now:
             yield from (
                 (since, balance_and_nonce_of(copy))
                 for copy in leg.returned

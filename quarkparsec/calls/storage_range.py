@@ -4,7 +4,7 @@ It has two layers. `list_storage` reads the words that a shard had before the bl
 it reads them all, and sorts them; STORAGE_ROWS_MAX bounds that. `replay_storage` runs a shard's block again up to the
 transaction, and returns what has changed by then.
 
-The transaction's own shard says where that is in the block (`Cut`). If it shares a call with earlier transactions,
+The transaction's own shard says where that is in the block (`Cut`). If it shares a leg with earlier transactions,
 their writes to other shards haven't been given back yet, so only its own shard knows them.
 """
 
@@ -80,10 +80,8 @@ def replay_storage(
 
 
 def _cut_before(block: ShardBlock, position: int) -> Cut:
-    fingerprint, call = block.serial_order.turn(position)
-    return (
-        Cut(fingerprint.lane, call.position, call.ticket) if call else Cut(fingerprint.lane, 0, 0)
-    )
+    fingerprint, leg = block.serial_order.position(position)
+    return Cut(fingerprint.lane, leg.position, leg.ticket) if leg else Cut(fingerprint.lane, 0, 0)
 
 
 def _changed_at(

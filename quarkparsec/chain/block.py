@@ -155,7 +155,7 @@ class ShardBlock:
 
     @property
     def called(self) -> tuple[BodyEntry, ...]:
-        """The entries of lane 2: those of the calls in the legs."""
+        """The entries of lane 2: those of the execution legs."""
         return self.entries[self.in_shard_count : len(self.entries) - self.legs.transfer_count]
 
     @property

@@ -5,10 +5,10 @@
       by shard             by position, then ticket    by shard
 
 In lanes 1 and 3, shards don't interact, so any order of the shards is a serial one. Lane 2 has the order of
-the calls (`legs`), each with all its transactions. A shard's transactions keep the order that they have in its own
-block.
+the execution legs (`legs`), each with all its transactions. A shard's transactions keep the order that they have in
+its own block.
 
-Each shard describes its block by an *outline*: the size of its lanes 1 and 3, and the place and the size of each call
+Each shard describes its block by an *outline*: the size of its lanes 1 and 3, and the place and the size of each leg
 in lane 2. The outlines are in the root block. Whoever needs the order merges them, so the master doesn't have to.
 
 A block from before true blocks (`rules`) has no outlines. It lists all transactions of one shard after the other.
@@ -113,12 +113,12 @@ class BlockOrder:
 def outline_of(order: SerialOrder, receipts: Sequence[Receipt]) -> bytes:
     """The outline of a shard's block."""
     starts = order.starts
-    calls = [
-        _stretch(Lane.TICKETS, call.position, call.ticket, receipts[start : start + call.size])
-        for start, call in zip(starts, order.calls, strict=False)
+    legs = [
+        _stretch(Lane.TICKETS, leg.position, leg.ticket, receipts[start : start + leg.size])
+        for start, leg in zip(starts, order.calls, strict=False)
     ]
     in_shard = _stretch(Lane.IN_SHARD, 0, 0, receipts[: starts[0]])
-    return in_shard + b"".join(calls) + _stretch(Lane.TRANSFERS, 0, 0, receipts[starts[-1] :])
+    return in_shard + b"".join(legs) + _stretch(Lane.TRANSFERS, 0, 0, receipts[starts[-1] :])
 
 
 def plain_outline(size: Offsets) -> bytes:

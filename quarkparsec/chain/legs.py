@@ -2,10 +2,10 @@
 
 Lane 2, in the serial order of the lane (position, then ticket):
 
-- *Call*: transactions were executed here under one ticket, one after the other. They are the next of the body's
-  ticketed entries. `borrowed` is what they read of other shards, so a replay needs nothing else. Before revision 1 of
-  the rules, a call has one transaction.
-- *WriteSet*: what the transactions of a call in another shard changed here, all together.
+- *Execution leg*: transactions were executed here under one ticket, one after the other. They are the next of the
+  body's ticketed entries. `borrowed` is what they read of other shards, so a replay needs nothing else. Before
+  revision 1 of the rules, it has one transaction.
+- *WriteSet*: what the transactions of an execution leg in another shard changed here, all together.
 - *Intervention*: what the user of a development chain changed here. It comes before all transactions.
 
 Lane 3: transfers are entries of the body like any other. *Row credits* are sent, too: what transactions of lanes 1
@@ -41,29 +41,29 @@ from quarkparsec.wire.lanes import SentCredit
 
 
 class _Kind(IntEnum):
-    CALL = 1
+    EXECUTION = 1
     WRITE_SET = 2
     INTERVENTION = 3
 
 
-class Call(NamedTuple):
+class ExecutionLeg(NamedTuple):
     """The next ticketed entries were executed here."""
 
     position: int
-    """The position of the call's first transaction. The others have the next ones."""
+    """The position of the leg's first transaction. The others have the next ones."""
     ticket: int
     borrowed: tuple[EntryCopy, ...]
-    """What the call has borrowed, as it was before the first transaction."""
+    """What the leg has borrowed, as it was before the first transaction."""
     size: int = 1
     """How many transactions it has."""
 
     def encode(self) -> bytes:
         size = b"" if self.size == 1 else rlp.encode_scalar(self.size)
-        return _encode_leg(_Kind.CALL, self.position, self.ticket, self.borrowed, size)
+        return _encode_leg(_Kind.EXECUTION, self.position, self.ticket, self.borrowed, size)
 
 
 class WriteSet(NamedTuple):
-    """What a call in another shard changed here."""
+    """What an execution leg in another shard changed here."""
 
     position: int
     ticket: int
@@ -85,13 +85,16 @@ class Intervention(NamedTuple):
         return _encode_leg(_Kind.INTERVENTION, self.position, self.ticket, self.returned)
 
 
-TicketLeg = Call | WriteSet | Intervention
+Call = ExecutionLeg
+"""The name that earlier releases have promised. `Legs.calls` and the kind "call" in JSON-RPC keep it, too."""
+
+TicketLeg = ExecutionLeg | WriteSet | Intervention
 
 
 def _encode_leg(
     kind: int, position: int, ticket: int, copies: tuple[EntryCopy, ...], size: bytes = b""
 ) -> bytes:
-    """rlp([kind, position, ticket, [copy …]]), and the size of a call with several transactions."""
+    """rlp([kind, position, ticket, [copy …]]), and the size of an execution leg with several transactions."""
     scalars = b"".join(map(rlp.encode_scalar, (kind, position, ticket)))
     return rlp.wrap_list(scalars + rlp.encode_sequence(map(_encode_copy, copies)) + size)
 
@@ -174,14 +177,14 @@ class Legs(_LegFields):
     """Lanes 2 to 4 of one block, the transactions themselves aside."""
 
     @cached_property
-    def calls(self) -> tuple[Call, ...]:
+    def calls(self) -> tuple[ExecutionLeg, ...]:
         """What was executed here; their entries come before the transfers in the body."""
-        return tuple([leg for leg in self.tickets if isinstance(leg, Call)])
+        return tuple([leg for leg in self.tickets if isinstance(leg, ExecutionLeg)])
 
     @property
     def call_count(self) -> int:
         """How many of the body's entries were executed in lane 2."""
-        return sum([call.size for call in self.calls])
+        return sum([leg.size for leg in self.calls])
 
     def commitment(self, sweep: bytes, rules: ChainRules | None = None) -> bytes:
         """What a header's extra data says: keccak256(rlp([legs, sweep, rules])), without rules if it has none."""
@@ -237,7 +240,7 @@ class Crossings(NamedTuple):
     credited: list[tuple[ShardId, int]]
     """How many credits each shard has sent."""
     executed: list[int]
-    """The tickets of the first calls."""
+    """The tickets of the first execution legs."""
     written: list[int]
     """The tickets of the first write sets."""
 
@@ -250,7 +253,7 @@ class Crossings(NamedTuple):
         sent = map(rlp.split_list, rlp.split_list(credits_))
         return cls(
             [(ShardId(_number(source)), len(rlp.split_list(some))) for source, some in sent],
-            [ticket for kind, ticket in kinds if kind == _Kind.CALL],
+            [ticket for kind, ticket in kinds if kind == _Kind.EXECUTION],
             [ticket for kind, ticket in kinds if kind == _Kind.WRITE_SET],
         )
 
@@ -285,15 +288,15 @@ def _ticket_leg(item: rlp.Item) -> TicketLeg:
     fields = _fields(item)
     if len(fields) == 5:
         leg, size = _ticket_leg(fields[:4]), rlp.scalar(fields[4], bits=32)
-        if not isinstance(leg, Call) or size < 2:
-            raise InvalidInput("only a call with several transactions has a size")
+        if not isinstance(leg, ExecutionLeg) or size < 2:
+            raise InvalidInput("only an execution leg with several transactions has a size")
         return leg._replace(size=size)
     kind, position, ticket, copies = _fields(item, 4)
     place = rlp.scalar(position, bits=64), rlp.scalar(ticket, bits=64)
     entries = tuple(map(_copy, _fields(copies)))
     match rlp.scalar(kind, bits=8):
-        case _Kind.CALL:
-            return Call(*place, entries)
+        case _Kind.EXECUTION:
+            return ExecutionLeg(*place, entries)
         case _Kind.WRITE_SET:
             return WriteSet(*place, entries)
         case _Kind.INTERVENTION:

@@ -2,8 +2,8 @@
 
 Blocks don't store fingerprints, because they follow from a block's structure:
 
-    body   │ lane 1: 0 1 2 3 │ lane 2: call, call, …           │ lane 3: 0 1 2 │
-    n        counts            counts from each call's position  counts
+    body   │ lane 1: 0 1 2 3 │ lane 2: leg, leg, …             │ lane 3: 0 1 2 │
+    n        counts            counts from each leg's position   counts
 
 In lanes 1 and 3, shards don't interact, so n counts within the shard. In lane 2, n is the position that the ticket's
 participants agreed on. Two shards may execute different tickets at the same position, and then the lower ticket comes
@@ -18,26 +18,30 @@ from functools import cached_property
 from itertools import accumulate
 from typing import Final, NamedTuple
 
-from quarkparsec.chain.legs import Call, Legs
+from quarkparsec.chain.legs import ExecutionLeg, Legs
 from quarkparsec.types import Epoch, Fingerprint, Lane
 
 LANES: Final = (Lane.IN_SHARD, Lane.TICKETS, Lane.TRANSFERS)
 """The lanes that execute transactions."""
 
 
-class Turn(NamedTuple):
-    """A transaction's place in the serial order. Despite the name, it has nothing to do with a turn of lane 2."""
+class SerialPosition(NamedTuple):
+    """A transaction's place in the serial order."""
 
     fingerprint: Fingerprint
-    call: Call | None
-    """The call, if the transaction ran under a ticket."""
+    call: ExecutionLeg | None
+    """The execution leg, if the transaction ran under a ticket."""
+
+
+Turn = SerialPosition
+"""The name that earlier releases have promised. It has nothing to do with a turn of lane 2."""
 
 
 class _OrderFields(NamedTuple):
     epoch: Epoch
     transaction_count: int
-    calls: tuple[Call, ...]
-    """The calls of lane 2, in the order of their positions."""
+    calls: tuple[ExecutionLeg, ...]
+    """The execution legs, in the order of their positions."""
     transfer_count: int
 
 
@@ -46,24 +50,27 @@ class SerialOrder(_OrderFields):
 
     @cached_property
     def starts(self) -> list[int]:
-        """The index in the body of each call's first transaction, and last that of the first transfer."""
-        sizes = [call.size for call in self.calls]
+        """The index in the body of each leg's first transaction, and last that of the first transfer."""
+        sizes = [leg.size for leg in self.calls]
         return [
             *accumulate(sizes, initial=self.transaction_count - self.transfer_count - sum(sizes))
         ]
 
-    def turn(self, index: int) -> Turn:
+    def position(self, index: int) -> SerialPosition:
         """The place in the serial order of the transaction at `index` in the body."""
         starts = self.starts
         if index < starts[0]:
-            return Turn(Fingerprint(self.epoch, Lane.IN_SHARD, index), None)
+            return SerialPosition(Fingerprint(self.epoch, Lane.IN_SHARD, index), None)
         if index < starts[-1]:
             number = bisect_right(starts, index) - 1
-            call = self.calls[number]
-            return Turn(
-                Fingerprint(self.epoch, Lane.TICKETS, call.position + index - starts[number]), call
+            leg = self.calls[number]
+            return SerialPosition(
+                Fingerprint(self.epoch, Lane.TICKETS, leg.position + index - starts[number]), leg
             )
-        return Turn(Fingerprint(self.epoch, Lane.TRANSFERS, index - starts[-1]), None)
+        return SerialPosition(Fingerprint(self.epoch, Lane.TRANSFERS, index - starts[-1]), None)
+
+    turn = position
+    """The name that earlier releases have promised."""
 
     def place(self, fingerprint: Fingerprint) -> int | None:
         """The index in the body of the transaction with `fingerprint`, or None."""
@@ -74,7 +81,7 @@ class SerialOrder(_OrderFields):
         elif lane == Lane.TRANSFERS:
             index = self.starts[-1] + n
         is_there = epoch == self.epoch and index < self.transaction_count
-        return index if is_there and self.turn(index).fingerprint == fingerprint else None
+        return index if is_there and self.position(index).fingerprint == fingerprint else None
 
 
 def serial_order(epoch: Epoch, transaction_count: int, legs: Legs) -> SerialOrder:
@@ -82,5 +89,5 @@ def serial_order(epoch: Epoch, transaction_count: int, legs: Legs) -> SerialOrde
     return SerialOrder(epoch, transaction_count, legs.calls, legs.transfer_count)
 
 
-def _position(call: Call) -> int:
-    return call.position
+def _position(leg: ExecutionLeg) -> int:
+    return leg.position

@@ -1,6 +1,6 @@
 """Runs the transactions of one block one after the other, over all shards.
 
-Each is a call of lane 2, so its position alone is its place in the block. It runs in the shard of its target, and
+Each is an execution leg, so its position alone is its place in the block. It runs in the shard of its target, and
 borrows from the other shards' drafts directly. Nothing else runs meanwhile, so it needs no locks and no second run.
 """
 
@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.commitments import list_roots
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.legs import Call, Intervention, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, Intervention, WriteSet
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.development.amendments import Amendment
@@ -28,10 +28,10 @@ from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import (
     apply_write_set,
-    end_call,
-    include_in_call,
+    end_leg,
+    include_in_leg,
     intervene,
-    run_in_call,
+    run_in_leg,
     sweep,
 )
 from quarkparsec.shard.lanes.opening import BlockHash, open_block
@@ -118,7 +118,7 @@ class Sequencer:
             # The sender's account stands in for whatever this shard has of the same recipient.
             sender = lender.account(transaction.sender, transaction.origin_key)
             try:
-                outcome = run_in_call(
+                outcome = run_in_leg(
                     draft, () if sender is None else (sender,), transaction, key, lender=lender
                 )
             except ExecutionFault as fault:
@@ -137,8 +137,8 @@ class Sequencer:
             del self._printed[printed:]
             return self._run(transaction, due_key)
         self._position += 1
-        include_in_call(draft, transaction, outcome)
-        end_call(draft, Call(self._position, self._position, lender.borrowed()))
+        include_in_leg(draft, transaction, outcome)
+        end_leg(draft, ExecutionLeg(self._position, self._position, lender.borrowed()))
         self._give_back(lender, draft.state.borrowed.returned())
         self._participants.add(shard_id)
         self._gas_left, self.count = self._gas_left - outcome.gas_used, self.count + 1

@@ -24,7 +24,7 @@ from typing import Any, NamedTuple
 
 from quarkparsec.chain.block import BodyEntry, RootBlock, ShardBlock, decode_sweep
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.legs import NO_LEGS, Call, Credit, CreditsFrom, Legs, WriteSet
+from quarkparsec.chain.legs import NO_LEGS, Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import Corrupt, InvalidInput
@@ -134,7 +134,7 @@ def current_legs(original: bytes) -> Legs:
     """Today's legs with the same serial order, tickets and credits. Raises Corrupt."""
     old = old_legs(original)
     tickets = [
-        (Call if isinstance(leg, OldCall) else WriteSet)(leg.position, leg.ticket, ())
+        (ExecutionLeg if isinstance(leg, OldCall) else WriteSet)(leg.position, leg.ticket, ())
         for leg in old.tickets
     ]
     return Legs(tuple(tickets), old.transfer_count, old.credits, (), original)

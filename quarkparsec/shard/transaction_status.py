@@ -139,7 +139,9 @@ def _in_draft(draft: BlockDraft, extent: Extent, transaction_hash: Hash32) -> _S
     position = draft.positions.find(transaction_hash, extent.entries)
     if position is None:
         return None
-    return _Seen(Stage.EXECUTED, draft.serial_order(extent).turn(position).fingerprint, position)
+    return _Seen(
+        Stage.EXECUTED, draft.serial_order(extent).position(position).fingerprint, position
+    )
 
 
 def _in_block(built: BuiltBlock, stage: Stage, transaction_hash: Hash32) -> _Seen | None:
@@ -147,7 +149,7 @@ def _in_block(built: BuiltBlock, stage: Stage, transaction_hash: Hash32) -> _See
     position = built.positions.find(transaction_hash, len(block.entries))
     if position is None:
         return None
-    return _Seen(stage, block.serial_order.turn(position).fingerprint, position)
+    return _Seen(stage, block.serial_order.position(position).fingerprint, position)
 
 
 def find_transaction(

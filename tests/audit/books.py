@@ -12,7 +12,7 @@ from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.audit.findings import Finding
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.legs import Call, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import HEADER, epoch_of
 from quarkparsec.shard.blocks.store import BlockStore
@@ -145,7 +145,7 @@ def _is_telling(made: Books) -> bool:
         max(map(read_oldest, made.shards.values())) > FORGOTTEN
         and len(head.participants) == 1
         and head.summaries[head.participants[0]].transaction_count > 0
-        and kinds == {Call, WriteSet}
+        and kinds == {ExecutionLeg, WriteSet}
         and any(each.transfer_count for each in legs)
     )
 

@@ -13,7 +13,7 @@ from msgspec import structs
 
 from quarkparsec.audit.legs import EpochLegs
 from quarkparsec.chain.block import BodyEntry, ShardBlock
-from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, WriteSet
+from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt
 from quarkparsec.state.account import Account
@@ -57,7 +57,7 @@ def fitting() -> Blocks:
         ONE: ShardBlock(
             header(),
             (BodyEntry(call.raw, ALICE.recipient, KEY_1),),
-            Legs((Call(1, 7, LENT),), 0, (CreditsFrom(ZERO, (credit,)),)),
+            Legs((ExecutionLeg(1, 7, LENT),), 0, (CreditsFrom(ZERO, (credit,)),)),
             Wei(0),
         ),
     }
@@ -125,7 +125,7 @@ def _with_write_set(**changes: Any) -> Blocks:
 
 
 def _returning(*returned: EntryCopy, lent: tuple[EntryCopy, ...] = LENT) -> Blocks:
-    blocks = _with_legs(ONE, lambda legs: legs._replace(tickets=(Call(1, 7, lent),)))
+    blocks = _with_legs(ONE, lambda legs: legs._replace(tickets=(ExecutionLeg(1, 7, lent),)))
     return blocks | {ZERO: _with_write_set(returned=returned)[ZERO]}
 
 
@@ -142,7 +142,7 @@ def _with_second_call() -> Blocks:
     """Shard 0 executes a call under the same ticket."""
     blocks = fitting()
     zero, entries = blocks[ZERO], blocks[ONE].entries + blocks[ZERO].entries
-    legs = zero.legs._replace(tickets=(Call(1, 7, ()),))
+    legs = zero.legs._replace(tickets=(ExecutionLeg(1, 7, ()),))
     return blocks | {ZERO: replace(zero, entries=entries, legs=legs)}
 
 
@@ -209,7 +209,9 @@ MISFITS: dict[str, tuple[Blocks, str]] = {
         "serial order",
     ),
     "two calls whose transactions share a position": (
-        _with_legs(ONE, lambda legs: legs._replace(tickets=(Call(0, 3, (), 2), *legs.tickets))),
+        _with_legs(
+            ONE, lambda legs: legs._replace(tickets=(ExecutionLeg(0, 3, (), 2), *legs.tickets))
+        ),
         "serial order",
     ),
     "one leg twice": (

@@ -7,7 +7,7 @@ import pytest
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.block_order import BlockOrder, outline_of
 from quarkparsec.chain.commitments import root_state_root
-from quarkparsec.chain.legs import Call
+from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.chain.log import EMPTY_BLOOM, Log
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import ChainRules, RuleChange
@@ -24,7 +24,7 @@ def outline(in_shard, calls, transfers):
     log = Log(bytes(20), (), b"")
     logs = [()] * in_shard + [(log, log)] * len(calls) + [()] * transfers
     receipts = [Receipt(2, 1, 0, EMPTY_BLOOM, some, 100, 1, None) for some in logs]
-    legs = tuple(Call(position, ticket, ()) for position, ticket in calls)
+    legs = tuple(ExecutionLeg(position, ticket, ()) for position, ticket in calls)
     return outline_of(SerialOrder(1, len(receipts), legs, transfers), receipts)
 
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT, BodyEntry, ShardBlock
-from quarkparsec.chain.legs import NO_LEGS, Call, Credit, CreditsFrom, Legs, WriteSet
+from quarkparsec.chain.legs import NO_LEGS, Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
@@ -33,7 +33,14 @@ COPIES = st.builds(
 )
 TICKET_LEGS = st.builds(
     lambda kind, position, ticket, copies: kind(position, ticket, tuple(copies)),
-    st.sampled_from((Call, WriteSet, partial(Call, size=2), partial(Call, size=2**32 - 1))),
+    st.sampled_from(
+        (
+            ExecutionLeg,
+            WriteSet,
+            partial(ExecutionLeg, size=2),
+            partial(ExecutionLeg, size=2**32 - 1),
+        )
+    ),
     NUMBERS,
     NUMBERS,
     st.lists(COPIES, max_size=3),
@@ -53,7 +60,7 @@ LEGS = st.builds(
 
 WHO = Recipient(b"\xaa" * 20)
 COPY = EntryCopy(WHO, b"account", False, ((Slot(bytes(32)), b"\x07"),), b"code")
-CALL, WRITE_SET = Call(1, 2, (COPY,)), WriteSet(1, 2, (COPY,))
+CALL, WRITE_SET = ExecutionLeg(1, 2, (COPY,)), WriteSet(1, 2, (COPY,))
 CREDIT = Credit(WHO, ShardKey(5), Wei(6))
 ROW_CREDIT = RowCredit(WHO, Slot(bytes(32)), b"\x08")
 WHOLE = Legs((CALL, WRITE_SET), 1, (CreditsFrom(ShardId(1), (CREDIT, ROW_CREDIT)),), (ROW_CREDIT,))
@@ -70,7 +77,7 @@ def test_legs_are_read_back(legs: Legs) -> None:
 
 @given(LEGS, LEGS)
 def test_different_legs_have_different_commitments(one: Legs, other: Legs) -> None:
-    is_same = repr(one) == repr(other)  # a Call and a WriteSet may be equal as tuples
+    is_same = repr(one) == repr(other)  # a ExecutionLeg and a WriteSet may be equal as tuples
     assert (one.commitment(SWEPT) == other.commitment(SWEPT)) == is_same
 
 

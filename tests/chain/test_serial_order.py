@@ -6,18 +6,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.chain.legs import Call, Legs, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, Legs, WriteSet
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.types import Epoch, Fingerprint
 
 EPOCH = Epoch(9)
-FIRST, SECOND = Call(4, 77, ()), Call(6, 80, ())
+FIRST, SECOND = ExecutionLeg(4, 77, ()), ExecutionLeg(6, 80, ())
 MIXED = serial_order(EPOCH, 6, Legs((WriteSet(3, 5, ()), FIRST, SECOND), transfer_count=2))
 """Two transactions of each lane."""
 
 
 def test_the_lanes_follow_each_other_in_a_body() -> None:
-    turns = [MIXED.turn(index) for index in range(6)]
+    turns = [MIXED.position(index) for index in range(6)]
     assert [turn.fingerprint for turn in turns] == [
         (9, 1, 0),
         (9, 1, 1),
@@ -45,9 +45,9 @@ def test_nothing_is_found_by_a_fingerprint_that_no_transaction_has(
 def test_fingerprints_are_in_the_order_of_the_body_and_find_their_transactions(
     in_shard: int, sizes: dict[int, int], transfers: int
 ) -> None:
-    calls = tuple([Call(3 * step, 100 - step, (), sizes[step]) for step in sorted(sizes)])
+    calls = tuple([ExecutionLeg(3 * step, 100 - step, (), sizes[step]) for step in sorted(sizes)])
     count = in_shard + sum(sizes.values()) + transfers
     order = SerialOrder(EPOCH, count, calls, transfers)
-    fingerprints = [order.turn(index).fingerprint for index in range(count)]
+    fingerprints = [order.position(index).fingerprint for index in range(count)]
     assert fingerprints == sorted(set(fingerprints))
     assert [order.place(each) for each in fingerprints] == list(range(count))

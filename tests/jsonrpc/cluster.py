@@ -19,7 +19,7 @@ from quarkparsec.chain.block import BodyEntry, RootBlock, ShardBlock, ShardSumma
 from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.fees import base_fee_after, effective_gas_price
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.legs import NO_LEGS, Call
+from quarkparsec.chain.legs import NO_LEGS, ExecutionLeg
 from quarkparsec.chain.log import EMPTY_BLOOM, Log, bloom, union
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import ChainRules, RuleChange
@@ -215,7 +215,7 @@ class MemoryCluster:
         block = self.seal(shards)
         summaries = list(block.summaries)
         for shard_id in block.participants:
-            calls = [Call(n, n, ()) for n, (own, _) in enumerate(done) if own == shard_id]
+            calls = [ExecutionLeg(n, n, ()) for n, (own, _) in enumerate(done) if own == shard_id]
             order = SerialOrder(block.number, len(calls), tuple(calls), 0)
             outline = outline_of(order, self.block_receipts[BlockId(shard_id, block.number)])
             summaries[shard_id] = summaries[shard_id]._replace(outline=outline)
@@ -388,7 +388,7 @@ class MemoryCluster:
         )
 
     def _fingerprint(self, mined: MinedTransaction) -> Fingerprint:
-        return self.blocks[mined.block].serial_order.turn(mined.transaction_index).fingerprint
+        return self.blocks[mined.block].serial_order.position(mined.transaction_index).fingerprint
 
     def _next_epoch(self) -> Epoch:
         return Epoch(self.head().number + 1)

@@ -158,7 +158,7 @@ class _Blocks:
     def place_of(self, fingerprint: Fingerprint) -> TransactionPlace | None:
         order = self.block(fingerprint.epoch).serial_order
         for position, _ in enumerate(self.transactions(fingerprint.epoch)):
-            if order.turn(position).fingerprint == fingerprint:
+            if order.position(position).fingerprint == fingerprint:
                 return TransactionPlace(fingerprint.epoch, position)
         return None
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.chain.legs import Call, Credit, TicketLeg, WriteSet
+from quarkparsec.chain.legs import Credit, ExecutionLeg, TicketLeg, WriteSet
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Outcome
@@ -19,7 +19,7 @@ from quarkparsec.runners.validity import check
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import Watch
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.legs import apply_write_set, end_call, run_in_call, sweep
+from quarkparsec.shard.lanes.legs import apply_write_set, end_leg, run_in_leg, sweep
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Epoch, Lane, ShardKey
@@ -80,14 +80,14 @@ class Reexecution:
 
     def _run_ticket(self, leg: TicketLeg) -> None:
         place = Place(Epoch(self._block.number), Lane.TICKETS, leg.position, leg.ticket)
-        if isinstance(leg, Call):
+        if isinstance(leg, ExecutionLeg):
             for index in range(leg.size):
                 transaction, to_key, trial = next(self._entries)
                 borrowed = () if index else leg.borrowed
-                outcome = run_in_call(self._draft, borrowed, transaction, to_key, trial)
+                outcome = run_in_leg(self._draft, borrowed, transaction, to_key, trial)
                 self._working.keep_for_leg()
                 self._note(place, transaction, to_key, _done(outcome), leg)
-            end_call(self._draft, leg)
+            end_leg(self._draft, leg)
             return
         assert isinstance(leg, WriteSet)  # the simulated chains are no development chains
         apply_write_set(self._draft, leg)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quarkparsec.chain.legs import Call, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.types import RECIPIENT_BYTES, Lane
 from tests.serializability.small_history import history
 from tests.serializability.step import Step
@@ -40,6 +40,6 @@ def test_a_leg_writes_the_accounts_that_it_names() -> None:
         if isinstance(step.leg, WriteSet):
             accounts = {copy.recipient for copy in step.leg.returned}
             assert {key[:RECIPIENT_BYTES] for key in step.access.writes} == accounts
-        elif isinstance(step.leg, Call):
+        elif isinstance(step.leg, ExecutionLeg):
             assert step.transaction is not None
             assert step.access.writes >= {step.transaction.sender}

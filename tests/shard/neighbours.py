@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.creation import create2_address, create_address
-from quarkparsec.chain.legs import Call, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
@@ -159,8 +159,8 @@ class Settled(NamedTuple):
         ]
 
     @property
-    def calls(self) -> list[Call]:
-        return self.legs(Call)
+    def calls(self) -> list[ExecutionLeg]:
+        return self.legs(ExecutionLeg)
 
     @property
     def write_sets(self) -> list[WriteSet]:

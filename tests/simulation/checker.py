@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final, Protocol
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
-from quarkparsec.chain.legs import Call
+from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
@@ -198,7 +198,7 @@ class Checker:
         self._live_orders[now.built.hash] = [
             Place(now.built.block.number, Lane.TICKETS, leg.position, leg.ticket)
             for leg in now.open_round.draft.ticket_legs
-            for _ in range(leg.size if isinstance(leg, Call) else 1)
+            for _ in range(leg.size if isinstance(leg, ExecutionLeg) else 1)
         ]
 
     def finish(self) -> None:

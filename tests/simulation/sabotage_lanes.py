@@ -15,7 +15,7 @@ from quarkparsec.chain.legs import WriteSet
 from quarkparsec.root.store import RootStore
 from quarkparsec.runners.outcome import Done, NeedKeys
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.legs import apply_write_set, run_in_call
+from quarkparsec.shard.lanes.legs import apply_write_set, run_in_leg
 from quarkparsec.shard.lanes.tickets import decider as deciders
 from quarkparsec.shard.lanes.tickets import loan as loans
 from quarkparsec.shard.lanes.tickets import participant as participants
@@ -225,7 +225,7 @@ def _never_rolls_back(self: Decider, *arguments: Any) -> Decision:
 
 def _asks_no_homes(*arguments: Any, **options: Any) -> Any:
     """Creates contracts without asking their home shards."""
-    outcome = _RUN_CALL(*arguments, **options)
+    outcome = _RUN_IN_LEG(*arguments, **options)
     if not isinstance(outcome, NeedKeys):
         return outcome
     unasked = {need.recipient for need in outcome.needs}
@@ -233,7 +233,7 @@ def _asks_no_homes(*arguments: Any, **options: Any) -> Any:
         return outcome
     draft, borrowed, *rest = arguments
     free = [EntryCopy(need.recipient, b"") for need in outcome.needs]
-    outcome = _RUN_CALL(draft, (*borrowed, *free), *rest, **options)
+    outcome = _RUN_IN_LEG(draft, (*borrowed, *free), *rest, **options)
     for recipient in unasked if isinstance(outcome, Done) else ():
         _keep_from_home(draft.state.borrowed, recipient)
     return outcome
@@ -315,7 +315,7 @@ _TAKE_BACK: Final = WorkingState.take_back
 _FIND: Final = BorrowedReader.find
 _RUN: Final = Decider._run
 _JUDGE: Final = Decider._judge
-_RUN_CALL: Final = run_in_call
+_RUN_IN_LEG: Final = run_in_leg
 _LOCKING: Final = AgentStage.LOCKING
 _PREPARING: Final = AgentStage.PREPARING
 _WOUND: Final = LockTable._wound
@@ -344,7 +344,7 @@ PATCHES: Final[dict[str, Patch]] = {
     "omits legs": Patch(participants, "apply_write_set", _omits_legs),
     "executes repeated submissions": Patch(Batcher, "hear", _executes_repeated_submissions),
     "never rolls back": Patch(Decider, "_judge", _never_rolls_back),
-    "asks no homes": Patch(deciders, "run_in_call", _asks_no_homes),
+    "asks no homes": Patch(deciders, "run_in_leg", _asks_no_homes),
     "prepares too early": Patch(Agent.transitions, (_LOCKING, lanes.Locked), _prepares_too_early),
     "ignores wounds": Patch(Agent.transitions, (_PREPARING, lanes.Wounded), _ignores_wounds),
     "wounds prepared tickets": Patch(LockTable, "_wound", _wounds_prepared_tickets),

@@ -7,7 +7,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.creation import create_address
-from quarkparsec.chain.legs import Call, Legs, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, Legs, WriteSet
 from quarkparsec.types import ShardId, home_key, shard_of
 from tests.serializability.audit import committed_block
 from tests.simulation.contracts import NEWBORN, words
@@ -47,7 +47,7 @@ def _home_of_first_contract(wallet: Wallet) -> ShardId:
 def has_everything(world: World, root: RootBlock) -> bool:
     legs = legs_of(world, root)
     return (
-        ticket_legs(world, root) == {Call, WriteSet}
+        ticket_legs(world, root) == {ExecutionLeg, WriteSet}
         and any(each.transfer_count for each in legs)
         and any(each.credits for each in legs)
     )

@@ -1,9 +1,9 @@
 """Pubsub: sends notifications to the subscribers of one gateway.
 
-For each kind, or kind of kind, there is a *reporter*: a task that runs while anybody has subscribed. It encodes
-each report once for all of them. Reports of blocks and logs follow the chain without gaps: if a shard is away, its
-logs come later. Subscriptions are independent of the gateway's connections, so they outlive splits, restarted slaves
-and masters.
+Each subscription, or class of subscriptions, has a *reporter*: a task that runs while anybody has subscribed. It
+encodes each report once for all of them. Reports of blocks and logs follow the chain without gaps: if a shard is
+away, its logs come later. Subscriptions are independent of the gateway's connections, so they outlive splits,
+restarted slaves and masters.
 """
 
 from __future__ import annotations

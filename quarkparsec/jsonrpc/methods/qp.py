@@ -146,8 +146,8 @@ async def get_ticket(node: Node, transaction_hash: Hash32) -> dict[str, Any] | N
             strict=True,
         )
     )
-    turn = blocks[found.block.shard_id].serial_order.turn(found.transaction_index)
-    return ticket_view(found, turn, blocks)
+    position = blocks[found.block.shard_id].serial_order.position(found.transaction_index)
+    return ticket_view(found, position, blocks)
 
 
 _ADDRESS: Final = Argument("24-byte address", parse_address)

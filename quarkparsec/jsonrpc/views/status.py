@@ -9,8 +9,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
-from quarkparsec.chain.legs import Call, Legs, TicketLeg
-from quarkparsec.chain.serial_order import Turn
+from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg
+from quarkparsec.chain.serial_order import SerialPosition
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc.node import Acknowledged, TransactionStatus
 from quarkparsec.jsonrpc.views.marks import BlockMark
@@ -83,13 +83,13 @@ def execution_view(
 
 
 def ticket_view(
-    mined: MinedTransaction, turn: Turn, blocks: Mapping[ShardId, ShardBlock]
+    mined: MinedTransaction, position: SerialPosition, blocks: Mapping[ShardId, ShardBlock]
 ) -> dict[str, Any]:
     """A committed transaction, its ticket and its legs. `blocks` are the blocks of its epoch, by shard."""
-    call = turn.call
+    call = position.call
     return {
         "status": "committed",
-        "fingerprint": fingerprint_view(turn.fingerprint),
+        "fingerprint": fingerprint_view(position.fingerprint),
         "shardId": quantity(mined.block.shard_id),
         "ticket": None if call is None else quantity(call.ticket),
         "legs": [] if call is None else _legs_of(call.ticket, blocks),
@@ -123,6 +123,6 @@ def _legs_in(legs: Legs, ticket: int) -> list[dict[str, Any]]:
 
 def _leg(leg: TicketLeg) -> dict[str, Any]:
     """The execution with the accounts that it borrowed, or what it changed about accounts of another shard."""
-    if isinstance(leg, Call):
+    if isinstance(leg, ExecutionLeg):
         return {"kind": "call", "borrowed": [data(copy.recipient) for copy in leg.borrowed]}
     return {"kind": "writeSet", "changed": [data(copy.recipient) for copy in leg.returned]}

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import BodyEntry, ShardBlock
-from quarkparsec.chain.legs import Call, Intervention, TicketLeg
+from quarkparsec.chain.legs import ExecutionLeg, Intervention, TicketLeg
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import (
     ExecutionFault,
@@ -30,11 +30,11 @@ from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import (
     apply_write_set,
-    can_share_call,
-    end_call,
-    include_in_call,
+    can_share_leg,
+    end_leg,
+    include_in_leg,
     intervene,
-    run_in_call,
+    run_in_leg,
     sweep,
 )
 from quarkparsec.shard.lanes.opening import Opening
@@ -64,7 +64,7 @@ class Due(NamedTuple):
     signed: BodyTransaction
     lane: Lane
     borrowed: tuple[EntryCopy, ...] = ()
-    """What its call has read of other shards, if it is the first there. The journal keeps that for the others."""
+    """What its leg has read of other shards, if it is the first there. The journal keeps that for the others."""
 
 
 def replay(
@@ -137,8 +137,8 @@ def _run_tickets(
 ) -> Iterator[Due]:
     watch(draft.state, None)
     for leg in block.legs.tickets:
-        if isinstance(leg, Call):
-            yield from _run_call(draft, leg, entries)
+        if isinstance(leg, ExecutionLeg):
+            yield from _run_leg(draft, leg, entries)
         elif isinstance(leg, Intervention):
             intervene(draft, leg)
         else:
@@ -146,20 +146,20 @@ def _run_tickets(
         watch(draft.state, leg)
 
 
-def _run_call(draft: BlockDraft, call: Call, entries: Iterator[BodyTransaction]) -> Iterator[Due]:
-    for index in range(call.size):
-        signed, borrowed = _next(entries), () if index else call.borrowed
+def _run_leg(
+    draft: BlockDraft, leg: ExecutionLeg, entries: Iterator[BodyTransaction]
+) -> Iterator[Due]:
+    for index in range(leg.size):
+        signed, borrowed = _next(entries), () if index else leg.borrowed
         transaction, frame_key, trial = signed
-        if call.size > 1 and not can_share_call(draft, transaction):
-            raise InvalidBlock(f"transaction 0x{transaction.hash.hex()} needs a call of its own")
+        if leg.size > 1 and not can_share_leg(draft, transaction):
+            raise InvalidBlock(f"transaction 0x{transaction.hash.hex()} needs a leg of its own")
         if index and draft.journal.has_created_or_deleted:
-            raise InvalidBlock(
-                f"call {call.ticket} goes on after an account was created or deleted"
-            )
+            raise InvalidBlock(f"leg {leg.ticket} goes on after an account was created or deleted")
         yield Due(signed, Lane.TICKETS, borrowed)
-        outcome = run_in_call(draft, borrowed, transaction, frame_key, trial)
-        include_in_call(draft, transaction, _done(outcome))
-    end_call(draft, call)
+        outcome = run_in_leg(draft, borrowed, transaction, frame_key, trial)
+        include_in_leg(draft, transaction, _done(outcome))
+    end_leg(draft, leg)
 
 
 def _look_away(_: WorkingState, __: TicketLeg | None) -> None:

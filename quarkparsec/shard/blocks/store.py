@@ -132,7 +132,7 @@ class BlockStore:
         stored = self._stored_header(place.epoch)
         if stored is None:
             raise Corrupt(f"block {place.epoch} has transactions but no header")
-        return stored.serial_order.turn(place.position).fingerprint
+        return stored.serial_order.position(place.position).fingerprint
 
     def place_of(self, fingerprint: Fingerprint) -> TransactionPlace | None:
         """The place of the transaction with this fingerprint; None if this shard has none."""

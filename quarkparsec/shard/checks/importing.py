@@ -24,7 +24,7 @@ from quarkparsec.chain.block_order import POSITION_MAX
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header, differences
-from quarkparsec.chain.legs import Call, Credit, Intervention, Legs, TicketLeg, WriteSet
+from quarkparsec.chain.legs import Credit, ExecutionLeg, Intervention, Legs, TicketLeg, WriteSet
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH
@@ -97,7 +97,7 @@ class _Import:
         self._sent: list[Credit] = []
         """The money of lane 3."""
         self._contracts: set[Recipient] = set()
-        """What the present call has borrowed away from its home, and is taken for a contract."""
+        """What the open leg has borrowed away from its home, and is taken for a contract."""
         self._last: Due | None = None
         """The transaction that has just run, until its new contracts are checked."""
 
@@ -240,7 +240,7 @@ def _read_legs(
 
 def _check_form(leg: TicketLeg) -> None:
     """Refuse what can be encoded, but not executed."""
-    copies, size = (leg.borrowed, leg.size) if isinstance(leg, Call) else (leg.returned, 1)
+    copies, size = (leg.borrowed, leg.size) if isinstance(leg, ExecutionLeg) else (leg.returned, 1)
     if leg.position + size - 1 > POSITION_MAX:
         _refuse(f"ticket {leg.ticket} has a position beyond {POSITION_MAX}")
     if len({copy.recipient for copy in copies}) < len(copies):

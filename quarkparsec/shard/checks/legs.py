@@ -3,10 +3,10 @@
 *Lane 3*: the credits that a shard sent are those that the destination took from it, in the same order. Money comes
 from its transfers, and row credits are listed in its block.
 
-*Lane 2*: each write set belongs to a call in another shard, with the same ticket and the same position in the serial
-order. It returns accounts that the call has borrowed, and each lives in the shard that took it back. There is one
-exception: if the call created a contract at an address, the address's home gets a reference to it. (`loans` checks
-what was lent and returned, which needs a replay.)
+*Lane 2*: each write set belongs to an execution leg in another shard, with the same ticket and the same position in
+the serial order. It returns accounts that the leg has borrowed, and each lives in the shard that took it back. There
+is one exception: if the leg created a contract at an address, the address's home gets a reference to it. (`loans`
+checks what was lent and returned, which needs a replay.)
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from quarkparsec.chain.legs import Call, Credit, Legs, WriteSet
+from quarkparsec.chain.legs import Credit, ExecutionLeg, Legs, WriteSet
 from quarkparsec.errors import ReportFinding
 from quarkparsec.shard.checks.loans import lent_at
 from quarkparsec.state.copies import account_of
@@ -25,15 +25,15 @@ from quarkparsec.wire.borrowing import EntryCopy, RowCredit
 
 
 class Executed(NamedTuple):
-    """A call, and the shard that executed it."""
+    """An execution leg, and the shard that executed it."""
 
     shard_id: ShardId
-    call: Call
+    leg: ExecutionLeg
 
     @property
     def lent(self) -> Mapping[Recipient, EntryCopy]:
         """The accounts that it borrowed, references aside."""
-        return {copy.recipient: copy for copy in self.call.borrowed if not copy.is_reference}
+        return {copy.recipient: copy for copy in self.leg.borrowed if not copy.is_reference}
 
 
 class _TakenBack(NamedTuple):
@@ -56,10 +56,10 @@ class LegAgreement:
         self._legs: Final = legs
         self._checked: Final = transfers.keys()
         self._shard_count: Final = shard_count
-        self._calls: Final = {
-            call.ticket: Executed(shard_id, call)
+        self._executed: Final = {
+            leg.ticket: Executed(shard_id, leg)
             for shard_id, each in legs.items()
-            for call in each.calls
+            for leg in each.calls
         }
         self._write_sets: Final = [
             _TakenBack(shard_id, leg)
@@ -97,23 +97,23 @@ class LegAgreement:
     def _check_order(self, report: ReportFinding) -> None:
         for shard_id in self._checked:
             order = [(leg.position, leg.ticket) for leg in self._legs[shard_id].tickets]
-            calls = pairwise(self._legs[shard_id].calls)
+            pairs = pairwise(self._legs[shard_id].calls)
             overlap = any(
-                later.position < earlier.position + earlier.size for earlier, later in calls
+                later.position < earlier.position + earlier.size for earlier, later in pairs
             )
             if overlap or any(later <= earlier for earlier, later in pairwise(order)):
                 report(f"the legs of shard {shard_id} aren't in their serial order")
         count = sum(len(legs.calls) for legs in self._legs.values())
-        if count != len(self._calls):
-            report(f"{count} calls were executed under {len(self._calls)} tickets")
+        if count != len(self._executed):
+            report(f"{count} calls were executed under {len(self._executed)} tickets")
 
     def _check_write_set(self, taken_back: _TakenBack, report: ReportFinding) -> None:
         shard_id, leg = taken_back
-        executed = self._calls.get(leg.ticket)
+        executed = self._executed.get(leg.ticket)
         if executed is None or executed.shard_id == shard_id:
             report(f"shard {shard_id} has a leg of ticket {leg.ticket}, which no other executed")
             return
-        if executed.call.position != leg.position:
+        if executed.leg.position != leg.position:
             report(f"the legs of ticket {leg.ticket} have different positions")
         lent = executed.lent
         for copy in leg.returned:
@@ -129,7 +129,7 @@ class LegAgreement:
         return account is None or self._shard_of(account.shard_key) == shard_id
 
     def _refers(self, shard_id: ShardId, copy: EntryCopy, executed: Executed) -> bool:
-        """Whether a home gets a reference to a contract that the call has created."""
+        """Whether a home gets a reference to a contract that the leg has created."""
         account = account_of(copy)
         return (
             account is not None

@@ -1,11 +1,12 @@
 """Did the shards lend the truth, and did they take back what became of it?
 
-A call's leg has copies of everything that the call borrowed, so its shard can run it again alone. Only the lending
-shards can tell whether the copies were true. Position and ticket order all calls and write sets of an epoch, whatever
-their shards, and locks keep what a call has borrowed unchanged until its place in this order. So while the block of a
-lending shard runs again, the shard must have at each place exactly what it lent there.
+An execution leg has copies of everything that it borrowed, so its shard can run it again alone. Only the lending
+shards can tell whether the copies were true. Position and ticket order all execution legs and write sets of an epoch,
+whatever their shards, and locks keep what a leg has borrowed unchanged until its place in this order. So while the
+block of a lending shard runs again, the shard must have at each place exactly what it lent there.
 
-Likewise, only the shard of a call can tell what the call returned. The other shards' write sets must be exactly that.
+Likewise, only the shard of an execution leg can tell what that returned. The other shards' write sets must be exactly
+that.
 
 What is compared are the `Facts` of a copy, which are all that a run sees of it. A shard that was asked for an account
 of others, after a round that moved it there had failed, lends a copy that says nothing.
@@ -13,7 +14,7 @@ of others, after a round that moved it there had failed, lends a copy that says 
 One fact may be outdated: whether an account has storage, if it got its first words in this epoch. Others write and
 clear words without locking the whole account. That fact decides whether a contract can be created at the address, and
 whether the account is deleted if it is touched. But only rows and parts get words without a nonce or code, and no
-contract can be created there. So it must be exact only if the call deletes the account, which locks all of it.
+contract can be created there. So it must be exact only if the leg deletes the account, which locks all of it.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from collections.abc import Mapping
 from operator import attrgetter
 from typing import Final, NamedTuple
 
-from quarkparsec.chain.legs import Call, Legs, TicketLeg, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import ReportFinding
 from quarkparsec.state.account import UNSEALED_ROOT
@@ -35,9 +36,9 @@ from quarkparsec.wire.borrowing import EntryCopy
 
 
 class _Loan(NamedTuple):
-    """One account that a call has borrowed."""
+    """One account that an execution leg has borrowed."""
 
-    call: Call
+    leg: ExecutionLeg
     copy: EntryCopy
 
     @property
@@ -47,7 +48,7 @@ class _Loan(NamedTuple):
 
 
 class Loans:
-    """What the calls of one epoch have borrowed and returned."""
+    """What the execution legs of one epoch have borrowed and returned."""
 
     def __init__(self, legs: Mapping[ShardId, Legs], shard_count: int) -> None:
         """`legs` has the legs of all participants of an epoch."""
@@ -59,7 +60,7 @@ class Loans:
         for leg in (leg for some in self._legs.values() for leg in some):
             if isinstance(leg, WriteSet):
                 self._taken_back[leg.ticket] += leg.returned
-            elif isinstance(leg, Call):
+            elif isinstance(leg, ExecutionLeg):
                 for loan in (_Loan(leg, copy) for copy in leg.borrowed if _says_something(copy)):
                     self._loans[shard_of(loan.address.shard_key, shard_count)].append(loan)
 
@@ -67,12 +68,12 @@ class Loans:
         """The check of one shard, for one replay of its block."""
         if shard_id == min(self._legs):  # one shard reports what concerns none
             for absent in sorted(self._loans.keys() - self._legs.keys()):
-                ticket = self._loans[absent][0].call.ticket
+                ticket = self._loans[absent][0].leg.ticket
                 report(f"ticket {ticket} borrowed from shard {absent}, which took no part")
         order = [_place(leg) for leg in self._legs[shard_id]]
         due: dict[int, list[_Loan]] = defaultdict(list)
         for loan in self._loans.get(shard_id, ()):
-            due[bisect_left(order, _place(loan.call))].append(loan)
+            due[bisect_left(order, _place(loan.leg))].append(loan)
         return ShardLoans(due, self._taken_back, report)
 
 
@@ -98,7 +99,7 @@ class ShardLoans:
         """Look at the state after a leg, and first of all after lane 1."""
         if leg is not None:
             self._legs_seen += 1
-        if isinstance(leg, Call):
+        if isinstance(leg, ExecutionLeg):
             self._check_returned(state, leg.ticket)
         self._awaiting_words -= {each for each in self._awaiting_words if _has_words(state, each)}
         for loan in self._due.get(self._legs_seen, ()):
@@ -115,7 +116,7 @@ class ShardLoans:
         slots = [slot for slot, _ in loan.copy.slots]
         here = state.shard.lend(loan.address, slots, with_code=False)
         if facts_of(here) != facts_of(loan.copy) and not self._is_only_outdated(loan, here):
-            recipient, ticket = loan.copy.recipient.hex(), loan.call.ticket
+            recipient, ticket = loan.copy.recipient.hex(), loan.leg.ticket
             self._report(f"ticket {ticket} borrowed account {recipient} as it never was here")
 
     def _is_only_outdated(self, loan: _Loan, here: EntryCopy) -> bool:
@@ -125,7 +126,7 @@ class ShardLoans:
             return False
         if _has_new_words(copy):
             return recipient not in self._awaiting_words
-        returned = self._taken_back.get(loan.call.ticket, ())
+        returned = self._taken_back.get(loan.leg.ticket, ())
         is_deleted = any(each.recipient == recipient and not each.account for each in returned)
         return _has_new_words(here) and not is_deleted
 

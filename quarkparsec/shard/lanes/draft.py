@@ -17,7 +17,7 @@ from quarkparsec.chain.block_order import outline_of
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.fork import PRECOMPILES
-from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, TicketLeg
+from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, TicketLeg
 from quarkparsec.chain.log import EMPTY_BLOOM, bloom
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.serial_order import SerialOrder
@@ -115,8 +115,8 @@ class BlockDraft:
     def serial_order(self, extent: Extent) -> SerialOrder:
         """The order of the transactions within `extent`."""
         legs = self.ticket_legs[: extent.ticket_legs]
-        calls = tuple([leg for leg in legs if isinstance(leg, Call)])
-        return SerialOrder(Epoch(self.context.number), extent.entries, calls, extent.transfers)
+        executed = tuple([leg for leg in legs if isinstance(leg, ExecutionLeg)])
+        return SerialOrder(Epoch(self.context.number), extent.entries, executed, extent.transfers)
 
     @property
     def outline(self) -> bytes:

@@ -1,8 +1,8 @@
 """What a block does to a shard's state, apart from the transactions of lanes 1 and 3.
 
     lane 0  sweep                        rewrite some entries that a split has left behind
-    lane 2  run_in_call … end_call       execute a ticket's transactions here, on accounts that are borrowed once
-            apply_write_set              adopt what a call in another shard has changed here
+    lane 2  run_in_leg … end_leg         execute a ticket's transactions here, on accounts that are borrowed once
+            apply_write_set              adopt what an execution leg in another shard has changed here
             intervene                    adopt what the user of a development chain has changed here
     lane 4  apply_credits, credit_fees   receive money and row credits from other shards, and the epoch's tips
 
@@ -21,7 +21,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quarkparsec.chain.legs import Call, Credit, Intervention, WriteSet
+from quarkparsec.chain.legs import Credit, ExecutionLeg, Intervention, WriteSet
 from quarkparsec.chain.rules import SHARED_CALLS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.dispatch import execute_ticketed
@@ -42,7 +42,7 @@ def sweep(draft: BlockDraft, state: ShardState) -> None:
         draft.swept = state.next_piece()
 
 
-def run_in_call(
+def run_in_leg(
     draft: BlockDraft,
     borrowed: Iterable[EntryCopy],
     transaction: Transaction,
@@ -52,7 +52,7 @@ def run_in_call(
     lender: Lender | None = None,
     hashed: dict[int, bytes] | None = None,
 ) -> Outcome:
-    """Execute a transaction, with these copies and those that its call has already. `rollback(0)` can undo it.
+    """Execute a transaction, with these copies and those that its leg has already. `rollback(0)` can undo it.
 
     `lender` gives further copies when the run asks for them. `hashed` gets the pairs of words that the run hashes.
     """
@@ -63,25 +63,25 @@ def run_in_call(
     )
 
 
-def include_in_call(draft: BlockDraft, transaction: Transaction, done: Done) -> None:
-    """Keep an executed transaction in the block. The next one belongs to the same call, unless that is ended."""
+def include_in_leg(draft: BlockDraft, transaction: Transaction, done: Done) -> None:
+    """Keep an executed transaction in the block. The next one belongs to the same leg, unless that is ended."""
     draft.state.keep_for_leg()
     draft.include(transaction, draft.journal.frame_key, done)
 
 
-def can_share_call(draft: BlockDraft, transaction: Transaction) -> bool:
-    """Whether a transaction may be in a call with others. One with explicit keys sees other accounts than they do."""
+def can_share_leg(draft: BlockDraft, transaction: Transaction) -> bool:
+    """Whether a transaction may be in a leg with others. One with explicit keys sees other accounts than they do."""
     return transaction.from_key is None and draft.context.revision >= SHARED_CALLS
 
 
-def end_call(draft: BlockDraft, call: Call) -> None:
+def end_leg(draft: BlockDraft, leg: ExecutionLeg) -> None:
     """Record the leg of the transactions that were included last. The state still says what they have returned."""
-    draft.state.end_leg(call.borrowed, refers_to_all=draft.context.runs_anywhere)
-    draft.ticket_legs.append(call)
+    draft.state.end_leg(leg.borrowed, refers_to_all=draft.context.runs_anywhere)
+    draft.ticket_legs.append(leg)
 
 
 def apply_write_set(draft: BlockDraft, leg: WriteSet) -> None:
-    """Adopt what a call in another shard has changed about entries of this shard."""
+    """Adopt what an execution leg in another shard has changed about entries of this shard."""
     for copy in leg.returned:
         draft.state.take_back(copy)
     draft.ticket_legs.append(leg)

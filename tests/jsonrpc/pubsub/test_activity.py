@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Crossings, Legs, WriteSet
+from quarkparsec.chain.legs import Credit, CreditsFrom, Crossings, ExecutionLeg, Legs, WriteSet
 from quarkparsec.jsonrpc.pubsub.activity import (
     SHARDS_ASKED_MAX,
     activity_views,
@@ -23,7 +23,7 @@ def test_credits_flow_to_their_target_and_tickets_to_their_executor() -> None:
     credits_ = CreditsFrom(ShardId(3), (Credit(BOB, ShardKey(0), Wei(1)),) * 2)
     legs = (
         Legs((WriteSet(0, 700, ()), WriteSet(1, 9, ())), 0, (credits_,)),
-        Legs((Call(0, 700, ()),)),
+        Legs((ExecutionLeg(0, 700, ()),)),
     )
     answers = {
         ShardId(shard_id): [Glance(block.number, Crossings.skim(each.encode()), None)]

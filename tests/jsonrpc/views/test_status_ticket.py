@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from quarkparsec.chain.block import BodyEntry, ShardBlock
-from quarkparsec.chain.legs import Call, Legs, TicketLeg, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.serial_order import Turn
+from quarkparsec.chain.serial_order import SerialPosition
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.types import Epoch, Fingerprint, Gas, Recipient, ShardId, ShardKey, Wei
@@ -32,10 +32,10 @@ def mined(shard_id: int) -> MinedTransaction:
 def test_a_ticket_shows_its_legs_in_every_shard() -> None:
     blocks = {
         ShardId(0): block(0, WriteSet(4, 77, (OF_SENDER,))),
-        ShardId(1): block(1, Call(4, 77, (OF_SENDER, OF_CONTRACT))),
+        ShardId(1): block(1, ExecutionLeg(4, 77, (OF_SENDER, OF_CONTRACT))),
         ShardId(3): block(0, WriteSet(5, 78, (OF_CONTRACT,))),
     }
-    view = ticket_view(mined(1), blocks[ShardId(1)].serial_order.turn(0), blocks)
+    view = ticket_view(mined(1), blocks[ShardId(1)].serial_order.position(0), blocks)
     assert view["fingerprint"] == {"epoch": "0x9", "lane": "0x2", "n": "0x4"}
     assert view["ticket"] == "0x4d"
     assert view["shardId"] == "0x1"
@@ -47,13 +47,13 @@ def test_a_ticket_shows_its_legs_in_every_shard() -> None:
 
 
 def test_what_needed_no_ticket_has_none() -> None:
-    view = ticket_view(mined(0), Turn(Fingerprint(Epoch(9), 3, 2), None), {})
+    view = ticket_view(mined(0), SerialPosition(Fingerprint(Epoch(9), 3, 2), None), {})
     assert (view["fingerprint"]["lane"], view["ticket"], view["legs"]) == ("0x3", None, [])
 
 
 def test_what_waits_has_the_same_fields() -> None:
     assert (
         pending_view().keys()
-        == ticket_view(mined(0), Turn(Fingerprint(Epoch(9), 1, 0), None), {}).keys()
+        == ticket_view(mined(0), SerialPosition(Fingerprint(Epoch(9), 1, 0), None), {}).keys()
     )
     assert pending_view()["status"] == "pending"

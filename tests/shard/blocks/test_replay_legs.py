@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, WriteSet
+from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt
 from quarkparsec.shard.blocks.replay import replay
@@ -81,7 +81,7 @@ def changed_legs(legs: Legs) -> Iterator[Legs]:
         before, after = legs.tickets[:index], legs.tickets[index + 1 :]
         for other in changed(leg):
             yield legs._replace(tickets=(*before, other, *after))
-        if not isinstance(leg, Call):
+        if not isinstance(leg, ExecutionLeg):
             yield legs._replace(tickets=(*before, *after))
     if len(legs.tickets) > 1:
         yield legs._replace(tickets=legs.tickets[::-1])
@@ -95,7 +95,7 @@ def changed_legs(legs: Legs) -> Iterator[Legs]:
 def test_the_epoch_has_every_kind_of_leg() -> None:
     legs = [block.legs for block in blocks().values()]
     kinds = {type(leg) for each in legs for leg in each.tickets}
-    assert kinds == {Call, WriteSet}
+    assert kinds == {ExecutionLeg, WriteSet}
     assert any(each.transfer_count for each in legs)
     assert any(each.credits for each in legs)
 

@@ -11,7 +11,7 @@ import pytest
 from msgspec import structs
 
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.chain.legs import Call, TicketLeg, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, TicketLeg, WriteSet
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.checks.loans import Loans
 from quarkparsec.state.account import Account
@@ -84,10 +84,10 @@ def _with_copy(
     kind: type[TicketLeg], change: Callable[[EntryCopy], EntryCopy | None]
 ) -> tuple[Blocks, int]:
     """The blocks, with the last copy of FAR in legs of this kind changed or left out; and its ticket."""
-    shard_id = BORROWER if kind is Call else LENDER
+    shard_id = BORROWER if kind is ExecutionLeg else LENDER
     legs = list(blocks()[shard_id].legs.tickets)
     for index, leg in reversed(list(enumerate(legs))):
-        copies = leg.borrowed if isinstance(leg, Call) else leg.returned
+        copies = leg.borrowed if isinstance(leg, ExecutionLeg) else leg.returned
         if isinstance(leg, kind) and any(copy.recipient == FAR for copy in copies):
             changed = [change(copy) if copy.recipient == FAR else copy for copy in copies]
             left = tuple([copy for copy in changed if copy is not None])
@@ -115,7 +115,7 @@ def nothing(_: EntryCopy) -> None:
 
 @pytest.mark.parametrize("change", [a_wei_more, another_word])
 def test_a_lie_of_the_lender_is_found(change: Callable[[EntryCopy], EntryCopy]) -> None:
-    lying, ticket = _with_copy(Call, change)
+    lying, ticket = _with_copy(ExecutionLeg, change)
     assert noted(loans_of(lying), LENDER) == [
         f"ticket {ticket} borrowed account {FAR.hex()} as it never was here"
     ]
@@ -127,7 +127,7 @@ def nothing_known(copy: EntryCopy) -> EntryCopy:
 
 def test_a_copy_that_says_nothing_is_no_lie() -> None:
     """The call's shard asks elsewhere, and wouldn't have finished the call without the account."""
-    empty, _ = _with_copy(Call, nothing_known)
+    empty, _ = _with_copy(ExecutionLeg, nothing_known)
     assert noted(loans_of(empty), LENDER) == []
 
 

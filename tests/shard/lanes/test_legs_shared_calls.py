@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from quarkparsec.chain.chain_ids import key_chain_id
-from quarkparsec.chain.legs import Call
+from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.errors import InvalidBlock
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.types import home_key
@@ -70,7 +70,9 @@ def with_one_call(block):
     """The block as if all its transactions had been in one call."""
     calls = block.legs.calls
     copies = {copy.recipient: copy for call in reversed(calls) for copy in call.borrowed}
-    call = Call(calls[0].position, calls[0].ticket, tuple(copies.values()), len(block.entries))
+    call = ExecutionLeg(
+        calls[0].position, calls[0].ticket, tuple(copies.values()), len(block.entries)
+    )
     return replace(block, legs=block.legs._replace(tickets=(call,)))
 
 
@@ -89,13 +91,13 @@ def test_a_call_that_goes_on_after_a_creation_is_refused():
     assert "goes on after an account was created or deleted" in refusal(with_one_call(block))
 
 
-def test_a_call_with_several_transactions_is_refused_before_revision_1():
+def test_a_leg_with_several_transactions_is_refused_before_revision_1():
     block = Neighbours(CONTRACTS).run(*sent(COUNTING, COUNTING)).block(HERE)
-    assert "needs a call of its own" in refusal(block, revision=0)
+    assert "needs a leg of its own" in refusal(block, revision=0)
 
 
-def test_a_transaction_with_explicit_keys_has_a_call_of_its_own():
+def test_a_transaction_with_explicit_keys_has_a_leg_of_its_own():
     named = sign(ALICE, 1, COUNTING, chain_id=key_chain_id(CHAIN_ID, home_key(ALICE.recipient)))
     settled = Neighbours(CONTRACTS).run(sign(ALICE, 0, COUNTING), named, sign(ALICE, 2, COUNTING))
     assert [call.size for call in settled.calls] == [1, 1, 1]
-    assert "needs a call of its own" in refusal(with_one_call(settled.block(HERE)))
+    assert "needs a leg of its own" in refusal(with_one_call(settled.block(HERE)))

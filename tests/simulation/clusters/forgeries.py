@@ -9,7 +9,7 @@ from msgspec.structs import replace as with_values
 
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Intervention, Legs, WriteSet
+from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Intervention, Legs, WriteSet
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.chain.transaction import decode_transaction
@@ -262,7 +262,9 @@ def _give_up(epoch, to):
     old = decode_transaction(block.entries[0].raw)
     new = wallet_of(old.sender).sign(old.nonce, to, 1, tip=0)
     entry = BodyEntry(new.raw, old.sender, 0, 8 * new.gas_limit)
-    epoch.blocks = {0: replace(block, legs=Legs((Call(1, 1, ()),)), fees=0, entries=(entry,))}
+    epoch.blocks = {
+        0: replace(block, legs=Legs((ExecutionLeg(1, 1, ()),)), fees=0, entries=(entry,))
+    }
     return epoch.root()
 
 
@@ -299,7 +301,9 @@ def a_loan_that_never_was(epoch):
     def change(copy):
         return richer(copy) if copy.recipient == once.recipient else None
 
-    is_changed = once and with_leg(epoch, Call, change) and with_leg(epoch, WriteSet, change)
+    is_changed = (
+        once and with_leg(epoch, ExecutionLeg, change) and with_leg(epoch, WriteSet, change)
+    )
     return epoch.root() if is_changed else None
 
 

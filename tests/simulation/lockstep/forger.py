@@ -23,7 +23,7 @@ from quarkparsec.chain.block import (
 )
 from quarkparsec.chain.commitments import ListRoots, list_roots, root_state_root
 from quarkparsec.chain.header import Header
-from quarkparsec.chain.legs import Call, Credit, CreditsFrom, Legs, WriteSet
+from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, WriteSet
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.block_range import BlockRange
@@ -169,7 +169,7 @@ class Forger:
         state, returned = self.states[shard_id], {}
 
         def watch(working, leg):
-            if isinstance(leg, Call):
+            if isinstance(leg, ExecutionLeg):
                 returned[leg] = working.borrowed.returned()
 
         opening = open_block_again(

@@ -20,7 +20,7 @@ def _gives_up(self: Decider, task: Task, loan: Any) -> Any:
     if task.kind is not Kind.IN_TURN:
         return _RUN(self, task, loan)
     trial = Trial(ABANDONED_RUNS_MAX * task.submitted.gas_limit)
-    with patch.object(decider, "run_in_call", partial(_RUN_CALL, trial=trial)):
+    with patch.object(decider, "run_in_leg", partial(_RUN_IN_LEG, trial=trial)):
         return _RUN(self, task, loan)
 
 
@@ -28,7 +28,7 @@ def _keeps_no_gas(self: Pace, *arguments: Any) -> Any:
     return _SLOW_WORK(self, *arguments)._replace(turn_gas=0)
 
 
-_RUN, _RUN_CALL, _SLOW_WORK = Decider._run, decider.run_in_call, Pace.slow_work
+_RUN, _RUN_IN_LEG, _SLOW_WORK = Decider._run, decider.run_in_leg, Pace.slow_work
 
 TURN_PATCHES: Final = {
     "gives up instead of taking a turn": Patch(Decider, "_run", _gives_up),

@@ -213,7 +213,7 @@ class Batcher:
                     task, agent.ticket, loan, wounds, is_first=is_first
                 )
                 if decision is Decision.WAITS:
-                    self._decider.end_call(loan)
+                    self._decider.end_leg(loan)
                     return False
                 if decision is Decision.EXECUTED:
                     batch.executed += 1
@@ -229,7 +229,7 @@ class Batcher:
                         batch.missed_again += has_missed
                         self._note_miss(task)
             batch.members.popleft()
-        self._decider.end_call(loan)
+        self._decider.end_leg(loan)
         return True
 
     def _note_miss(self, task: Task) -> None:

@@ -12,7 +12,7 @@ So a popular contract of this shard is never locked for a round trip. The transa
 entries are free. A run that lacks something of other shards is undone, too, and a later batch borrows that. After
 too many such *misses*, the transaction needs a turn (`turn`).
 
-Transactions that follow each other share a *call*: one leg in the block, whose borrowed accounts stay in the journal
+Transactions that follow each other share an *execution leg* in the block, whose borrowed accounts stay in the journal
 until it ends. It ends before anything else happens in this shard, and after each run that is undone.
 
 In the lane's serial order, a transaction comes after everything that any of its participants has committed before.
@@ -26,14 +26,14 @@ from itertools import chain
 from typing import Final
 
 from quarkparsec.broker.lock_table import Verdict
-from quarkparsec.chain.legs import Call
+from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
 from quarkparsec.shard.candidate import MISSES_MAX, Kind, misses_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.legs import can_share_call, end_call, include_in_call, run_in_call
+from quarkparsec.shard.lanes.legs import can_share_leg, end_leg, include_in_leg, run_in_leg
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.learner import Learner
@@ -70,7 +70,7 @@ class Decider:
         hints: Hints,
         take_number: Callable[[], int | None],
     ) -> None:
-        """`take_number` gives each call the ticket under which blocks know it."""
+        """`take_number` gives each leg the ticket under which blocks know it."""
         self._draft: Final = draft
         self._participant: Final = participant
         self._locks: Final = participant.locks
@@ -81,8 +81,8 @@ class Decider:
         self._has_recorded_preimages = False
         """Whether a run of this round has recorded its KECCAK inputs. One is enough, because such a run is slow."""
         self._learner: Final = Learner(draft, hints, lane_router.shard_count)
-        self._call: Call | None = None
-        """The position and the ticket of the call that the next transaction joins."""
+        self._leg: ExecutionLeg | None = None
+        """The position and the ticket of the leg that the next transaction joins."""
 
     def obstacle_to(self, task: Task) -> Obstacle | None:
         """Why the block can't take a transaction any more, so that locking for it isn't worthwhile."""
@@ -119,16 +119,16 @@ class Decider:
         if self._is_out_of_time(task):
             task.refuse(Obstacle.OUT_OF_TIME)
             return Decision.REFUSED
-        can_share = can_share_call(self._draft, task.transaction)
+        can_share = can_share_leg(self._draft, task.transaction)
         if not can_share:
-            self.end_call(loan)
+            self.end_leg(loan)
         decision = self._try(task, ticket, loan, wounds, is_first=is_first)
         if (
             decision is not Decision.EXECUTED
             or not can_share
             or self._draft.journal.has_created_or_deleted
         ):
-            self.end_call(loan)
+            self.end_leg(loan)
         return decision
 
     def _reroute(self, task: Task) -> bool:
@@ -148,17 +148,17 @@ class Decider:
         is_unpaid = task.is_likely_unpaid and not self._time.has_unpaid_time
         return is_unpaid or self._time.is_up_for(task.kind)
 
-    def end_call(self, loan: Loan) -> None:
+    def end_leg(self, loan: Loan) -> None:
         """Record the leg of the transactions that were executed last, and give back what they have borrowed."""
-        if self._call is None:
+        if self._leg is None:
             return
-        position, ticket, *_ = self._call
-        end_call(
+        position, ticket, *_ = self._leg
+        end_leg(
             self._draft,
-            Call(position, ticket, loan.borrowed(), self._locks.position + 1 - position),
+            ExecutionLeg(position, ticket, loan.borrowed(), self._locks.position + 1 - position),
         )
         loan.settle(position, ticket, self._draft.state.borrowed.returned())
-        self._call = None
+        self._leg = None
 
     def _try(
         self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool
@@ -212,7 +212,7 @@ class Decider:
         hashed: dict[int, bytes] | None = None
         if not self._has_recorded_preimages and self._hints.wants_preimages(transaction):
             hashed = {}
-        outcome = run_in_call(
+        outcome = run_in_leg(
             self._draft,
             () if sender is None else (sender,),
             transaction,
@@ -263,15 +263,15 @@ class Decider:
                 self._draft.journal.rollback(0)
                 task.accessed = accessed
                 return _HELD_BACK[verdict]
-        if self._call is None:
+        if self._leg is None:
             number = self._take_number()
             if number is None:
                 self._draft.journal.rollback(0)
                 task.refuse(Obstacle.NO_ROOM)
                 return Decision.REFUSED
-            self._call = Call(locks.position + 1, number, ())
+            self._leg = ExecutionLeg(locks.position + 1, number, ())
         locks.use_position()
-        include_in_call(self._draft, transaction, done)
+        include_in_leg(self._draft, transaction, done)
         self._learner.learn(task, loan, done)
         loan.keep()
         task.is_executed = True

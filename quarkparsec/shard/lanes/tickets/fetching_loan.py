@@ -25,7 +25,7 @@ Fetcher = Callable[[Mapping[ShardId, Needs]], Copies | None]
 class FetchingLoan(Loan):
     """A loan that grows while its transactions run. For a run that was refused a fetch, it is like any other.
 
-    Each of its calls has one transaction. A replay has all of a call's copies from the start, so an earlier
+    Each of its legs has one transaction. A replay has all of a leg's copies from the start, so an earlier
     transaction would see a row there that only a later one has fetched.
     """
 

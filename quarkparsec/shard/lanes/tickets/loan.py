@@ -1,8 +1,8 @@
 """A loan: everything that one batch has locked in other shards, with copies of it.
 
-The batch's transactions run one after the other, mostly in a single call (`chain.legs`). The call takes from the loan
-whatever they touch, and that is its leg in the block, so a replay needs nothing else. When it ends, what it has
-changed goes back into the loan for the next call, and with the commit to the shards that lent it.
+The batch's transactions run one after the other, mostly in a single execution leg (`chain.legs`). The leg takes from
+the loan whatever they touch, and the block records that, so a replay needs nothing else. When it ends, what it
+has changed goes back into the loan for the next leg, and with the commit to the shards that lent it.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ _READ, _WRITE = LockType.READ, LockType.WRITE
 
 @dataclass(slots=True)
 class Lent:
-    """One account of the loan, as the last call has left it."""
+    """One account of the loan, as the last leg has left it."""
 
     lender: ShardId
     shard_key: ShardKey
@@ -60,7 +60,7 @@ class Loan:
         self, locks: Mapping[ShardId, Needs], copies: Mapping[ShardId, Iterable[EntryCopy]]
     ) -> None:
         self.writes: Final[dict[ShardId, list[MemberWrites]]] = {shard: [] for shard in locks}
-        """What the calls have changed, by lender."""
+        """What the legs have changed, by lender."""
         needs = [need for some in locks.values() for need in some]
         self._writable: Final = {need.key: _WRITE for need in needs if need.lock_type is _WRITE}
         asked = {need.key: need.shard_key for need in needs}
@@ -72,9 +72,9 @@ class Loan:
         self._read_only: Final = asked.keys() - self._writable.keys()
         self._places: Mapping[Recipient, ShardKey] = {}
         self._taken: Final[dict[bytes, Lent]] = {}
-        """By their keys, the accounts, words and codes that the call has taken, in this order."""
+        """By their keys, the accounts, words and codes that the leg has taken, in this order."""
         self._kept = 0
-        """How many keys of `_taken` the call's included transactions have taken. The running one has taken the
+        """How many keys of `_taken` the leg's included transactions have taken. The running one has taken the
         rest."""
 
     def begin(self, places: Mapping[Recipient, ShardKey]) -> None:
@@ -104,7 +104,7 @@ class Loan:
         return lent is not None and slot in lent.words
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
-        """A word of an account that the call has taken."""
+        """A word of an account that the leg has taken."""
         lent = self._lent[recipient]
         word = lent.words.get(slot)
         if word is not None:
@@ -112,7 +112,7 @@ class Loan:
         return word
 
     def code(self, recipient: Recipient) -> bytes:
-        """The code of an account that the call has taken; b"" if the loan lacks it."""
+        """The code of an account that the leg has taken; b"" if the loan lacks it."""
         lent = self._taken.get(recipient)
         if lent is None:
             return b""
@@ -122,11 +122,11 @@ class Loan:
     # --- after a run
 
     def keep(self) -> None:
-        """The last transaction is in the block, so what it has taken belongs to the call's leg."""
+        """The last transaction is in the block, so what it has taken belongs to the leg."""
         self._kept = len(self._taken)
 
     def has_lent(self, keys: Iterable[bytes]) -> bool:
-        """Whether the call has taken any of these keys."""
+        """Whether the leg has taken any of these keys."""
         return not self._taken.keys().isdisjoint(keys)
 
     def used(
@@ -143,7 +143,7 @@ class Loan:
         return tuple([Need(key, taken[key].shard_key, locks.get(key, _READ)) for key in keys])
 
     def add_code(self, recipient: Recipient, code: bytes) -> None:
-        """Let the call's leg have the code of an account that it has taken, although the shard knows that code."""
+        """Let the leg have the code of an account that it has taken, although the shard knows that code."""
         self._taken[recipient].code = code
         self.code(recipient)
 
@@ -152,7 +152,7 @@ class Loan:
         return self._read_only.intersection(keys)
 
     def unlocked(self, returned: Iterable[EntryCopy]) -> Needs:
-        """What the call has changed without a lock for writing."""
+        """What the leg has changed without a lock for writing."""
         lacking = []
         for copy in returned:
             lent = self._lent[copy.recipient]
@@ -164,10 +164,10 @@ class Loan:
             ]
         return tuple(lacking)
 
-    # --- after a call
+    # --- after a leg
 
     def borrowed(self) -> tuple[EntryCopy, ...]:
-        """What the call's included transactions have taken, as it was before."""
+        """What the leg's included transactions have taken, as it was before."""
         found: dict[bytes, EntryCopy] = {}
         words: dict[bytes, list[tuple[Slot, bytes]]] = defaultdict(list)
         for key in sorted(islice(self._taken, self._kept)):
@@ -184,7 +184,7 @@ class Loan:
         return tuple(found.values())
 
     def settle(self, position: int, ticket: int, returned: Iterable[EntryCopy]) -> None:
-        """End the call: adopt what it has changed, and keep that for the commit."""
+        """End the leg: adopt what it has changed, and keep that for the commit."""
         self._kept = 0
         by_lender: dict[ShardId, list[EntryCopy]] = {}
         for copy in returned:

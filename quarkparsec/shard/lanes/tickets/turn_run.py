@@ -134,7 +134,7 @@ class TurnRun:
             task.needs.clear()  # guesses that this run doesn't confirm would pile up
             self._used, self._missing.is_limited = None, True
             decision = self._decider.decide(task, ticket, self.loan, self.wounds)
-            self._decider.end_call(self.loan)
+            self._decider.end_leg(self.loan)
             if decision is not Decision.MISSED or self._missing.is_limited:
                 break
             self._scouting.ended(task.lacking)

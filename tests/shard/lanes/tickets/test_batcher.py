@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from quarkparsec.chain.legs import Call, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
 from quarkparsec.types import Recipient
@@ -160,7 +160,7 @@ def test_calls_of_a_contract_that_was_never_seen_share_what_they_find() -> None:
 def test_a_batch_has_a_limit() -> None:
     shards = crowded({TOKEN: b"\0"})
     settled = shards.run(*calls_of(CROWD[SHARDS[1]], BATCH_MAX + 5, TOKEN, 30_000))
-    assert [call.size for call in settled.legs(Call)] == [BATCH_MAX, 5]
+    assert [call.size for call in settled.legs(ExecutionLeg)] == [BATCH_MAX, 5]
     commits = said(settled, lanes.CommitTicket)
     assert [sum(bool(member.returned) for member in each.by_members) for each in commits] == [1, 1]
 

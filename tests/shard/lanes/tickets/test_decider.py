@@ -22,7 +22,7 @@ from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.outcome import Outcome
 from quarkparsec.shard.candidate import HEAVY_RUN_MISSES, MISSES_MAX, Kind
 from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS
-from quarkparsec.shard.lanes.legs import run_in_call
+from quarkparsec.shard.lanes.legs import run_in_leg
 from quarkparsec.shard.lanes.tickets import decider as deciders
 from quarkparsec.state.missing import MISSING_MAX
 from quarkparsec.types import Demand, Recipient, ShardKey, home_key
@@ -152,9 +152,9 @@ def test_a_transaction_does_not_run_again_before_the_conflict_is_over(
 
     def counted(*arguments: Any, **options: Any) -> Outcome:
         runs.append(arguments[2])
-        return run_in_call(*arguments, **options)
+        return run_in_leg(*arguments, **options)
 
-    monkeypatch.setattr(deciders, "run_in_call", counted)
+    monkeypatch.setattr(deciders, "run_in_leg", counted)
     shard.hold(holder, LOCAL, prepared=True)
     shard.execute(PAYING)
     assert [shard.step() for _ in range(9)] == [[]] * 9
@@ -217,11 +217,11 @@ def test_transactions_that_keep_missing_have_only_a_share_of_the_time() -> None:
 
     def slowly(*arguments: Any, **options: Any) -> Outcome:
         now_ms[0] += UNPAID_TIME_MS
-        return run_in_call(*arguments, **options)
+        return run_in_leg(*arguments, **options)
 
     with (
         shard.time.job(Stopwatch(lambda: now_ms[0], lambda: 0.0)),
-        patch.object(deciders, "run_in_call", slowly),
+        patch.object(deciders, "run_in_leg", slowly),
     ):
         answers = [shard.execute(GENEROUS, gas_limit=100_000, misses=2) for _ in range(2)]
         assert shard.execute(COUNTING, gas_limit=100_000) == EXECUTED

@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from quarkparsec.chain.legs import Call, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from tests.shard.lanes.tickets.wishes import (
     NETWORKS,
     TURNS,
@@ -137,4 +137,4 @@ def test_the_wishes_cover_every_kind_of_leg() -> None:
     wishes = [("send", 0, 1), ("deploy", 0, 1), ("create", 1, 3)]
     settled = shards.run(*signed(shards, wishes))
     kinds = {type(leg) for built in settled.blocks.values() for leg in built.block.legs.tickets}
-    assert kinds == {Call, WriteSet}
+    assert kinds == {ExecutionLeg, WriteSet}

@@ -133,5 +133,5 @@ def serial_place(settled: Settled, transaction: Transaction) -> tuple[int, ...]:
     index = [entry.raw for entry in block.entries].index(transaction.raw)
     if index < block.in_shard_count:
         return 1, shard_id, index
-    leg = block.serial_order.turn(index).call
+    leg = block.serial_order.position(index).call
     return 2, leg.position, leg.ticket, index
