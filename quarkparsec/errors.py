@@ -5,6 +5,8 @@
     │   └── UnknownRules     a block names rules that only a later release knows
     ├── Rejected             well-formed, but a rule forbids it; the message names the rule
     │   ├── Incompatible     another release wrote this data: it isn't damaged, and must be left alone
+    │   ├── NeedsMoreGas     a call runs out of gas with the highest limit that it may have
+    │   ├── WouldFail        a development chain was told to take a transaction only if it succeeds
     │   └── TooManyResults   a search found more than one answer may hold
     ├── Unavailable          not now: a shard is away, a queue is full, a deadline has passed; a retry may help
     │   ├── PrunedHistory    a state so old is no longer kept, and won't come back
@@ -55,6 +57,14 @@ class Rejected(QuarkparsecError):
 
 class Incompatible(Rejected):
     """Data has a format that this release doesn't read."""
+
+
+class NeedsMoreGas(Rejected):
+    """A call runs out of gas with the highest limit that it may have."""
+
+
+class WouldFail(Rejected):
+    """A development chain has refused a transaction that it was to take only if it succeeds."""
 
 
 class TooManyResults(Rejected):

@@ -46,6 +46,7 @@ from quarkparsec.limits import FRAME_BYTES_MAX, RESEND_MS, SHARDS_MAX
 from quarkparsec.queries.pool import ReadWaiting
 from quarkparsec.queries.table import read_response
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId
+from quarkparsec.wire.development import refusal_of
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
 _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
@@ -358,7 +359,7 @@ class Admission:
             if refusal is None:
                 returned.append(position)
             elif refusal or transaction.hash not in acknowledged:
-                verdicts[position] = Rejected(refusal)
+                verdicts[position] = refusal_of(refusal)
             else:
                 verdicts[position] = acknowledged[transaction.hash]
                 accepted.append((transaction, submissions[position]))

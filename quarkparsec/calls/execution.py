@@ -10,14 +10,14 @@ from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
-from quarkparsec.errors import Elsewhere, Rejected
+from quarkparsec.errors import Elsewhere, NeedsMoreGas, Rejected
 from quarkparsec.limits import CALL_OUTPUT_BYTES_MAX
 from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage, decode_call
 from quarkparsec.runners.evm.access_list import list_accesses
 from quarkparsec.runners.evm.call import CallResult, call_each
-from quarkparsec.runners.evm.estimate import AlwaysFails, NeedsMoreGas, estimate_in_all
+from quarkparsec.runners.evm.estimate import AlwaysFails, ExceedsAllowance, estimate_in_all
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.validity import check_target
@@ -103,10 +103,10 @@ def estimate(
         )
     except AlwaysFails as failed:
         return to_answer(journal, failed.result)
-    except NeedsMoreGas as error:
+    except ExceedsAllowance as error:
         if error.allowance != limits.call_gas:
             raise
-        raise Rejected(f"{error}; {limits.cite('rpc.gascap')}") from error
+        raise NeedsMoreGas(f"{error}; {limits.cite('rpc.gascap')}") from error
     except OutOfTime as error:
         raise timed_out(limits) from error
     return CallResponse(b"", gas, "")

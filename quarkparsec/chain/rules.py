@@ -203,6 +203,14 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     def fault(self) -> str:
         """Why no chain can have these rules; "" if one can."""
+        return (
+            self.fault_of_gas_limits()
+            or self._fault_of_permissions()
+            or self._fault_of_fee_rules()
+        )
+
+    def fault_of_gas_limits(self) -> str:
+        """The part of `fault` that concerns the two gas limits."""
         features = FEATURES[self.fork]
         if not TRANSACTION_GAS_MIN <= self.transaction_gas_limit <= self.gas_limit:
             return f"transaction_gas_limit must be between {TRANSACTION_GAS_MIN} and gas_limit"
@@ -211,6 +219,9 @@ class ChainRules(NamedOnly, _RulesTuple):
             return f"gas_limit must be at most {most}{why}"
         if self.transaction_gas_limit > (most := features.transaction_gas_max):
             return f"transaction_gas_limit must be at most {most} under {self.fork} (EIP-7825)"
+        return ""
+
+    def _fault_of_permissions(self) -> str:
         if not CODE_BYTES_MAX <= self.code_size_limit <= CODE_SIZE_LIMIT_MAX:
             return f"code_size_limit must be between {CODE_BYTES_MAX} and {CODE_SIZE_LIMIT_MAX}"
         if max(len(self.senders), len(self.deployers)) > ALLOWED_MAX:
@@ -219,7 +230,7 @@ class ChainRules(NamedOnly, _RulesTuple):
             return "a chain without a producer can't have an owner"
         if _NOBODY in (self.producer, self.owner):
             return "producer and owner must not be the zero address, whose key nobody has"
-        return self._fault_of_fee_rules()
+        return ""
 
     def _fault_of_fee_rules(self) -> str:
         if len(self.denied_senders) > ALLOWED_MAX:
@@ -436,12 +447,12 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
             f"block {change.block} can't go back from {rules.fork} to {after.fork}: "
             "accounts and contracts may rely on the later fork by then"
         )
-    if "gas_limit" in (fault := after.fault()):
-        fault += (
-            f", but block {change.block} would have gas_limit {after.gas_limit} "
+    if fault := after.fault_of_gas_limits():
+        raise Rejected(
+            f"{fault}, but block {change.block} would have gas_limit {after.gas_limit} "
             f"and transaction_gas_limit {after.transaction_gas_limit}"
         )
-    if fault:
+    if fault := after.fault():
         raise Rejected(fault)
 
 

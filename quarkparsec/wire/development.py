@@ -10,6 +10,7 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Meta
 
+from quarkparsec.errors import Rejected, WouldFail
 from quarkparsec.wire.borrowing import RecipientField, ShardKeyField, SlotField, WordField
 from quarkparsec.wire.queries import AtShard, BusMessage, Submission
 
@@ -18,7 +19,12 @@ MomentField = Annotated[int, Meta(ge=0)]
 """Seconds since 1970."""
 
 WOULD_FAIL: Final = "the transaction would fail"
-"""The refusal after `RequireSuccess`."""
+"""The verdict after `RequireSuccess`."""
+
+
+def refusal_of(verdict: str) -> Rejected:
+    """The error for a verdict in `Admitted`."""
+    return WouldFail(verdict) if verdict == WOULD_FAIL else Rejected(verdict)
 
 
 class AccountChange(msgspec.Struct, frozen=True, array_like=True):

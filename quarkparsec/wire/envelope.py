@@ -22,6 +22,7 @@ from quarkparsec.errors import (
     Corrupt,
     Elsewhere,
     InvalidInput,
+    NeedsMoreGas,
     PrunedHistory,
     QuarkparsecError,
     Rejected,
@@ -50,6 +51,8 @@ class Failure(msgspec.Struct, frozen=True, tag=True, rename={"reason": "words"})
 
     kind: str
     reason: str
+    subkind: str = ""
+    """A subclass of `kind`. A release that doesn't know it takes `kind`."""
 
 
 class Withdraw(msgspec.Struct, frozen=True, tag=True):
@@ -129,6 +132,9 @@ _KINDS: Final[dict[str, type[QuarkparsecError]]] = {
 }
 """The errors that keep their class on the way. Any other error is sent as its first base class in this table."""
 
+_SUBKINDS: Final = {NeedsMoreGas.__name__: NeedsMoreGas}
+"""Errors that keep their class, too. New ones belong here, because earlier releases refuse an unknown kind."""
+
 
 def encode_envelope(envelope: Envelope) -> bytes:
     """Encode the payload of a frame."""
@@ -149,15 +155,16 @@ def decode_envelope(payload: bytes) -> Envelope:
 
 def to_failure(error: QuarkparsecError) -> Failure:
     """The answer to a request that has raised `error`."""
-    names = [kind.__name__ for kind in type(error).__mro__ if kind.__name__ in _KINDS]
-    return Failure(names[0] if names else InvalidInput.__name__, str(error))
+    names = [kind.__name__ for kind in type(error).__mro__]
+    kind = next(filter(_KINDS.__contains__, names), InvalidInput.__name__)
+    return Failure(kind, str(error), next(filter(_SUBKINDS.__contains__, names), ""))
 
 
 def raise_failure(message: Message) -> Message:
     """Raise the error in a Failure; return any other message unchanged."""
     if not isinstance(message, Failure):
         return message
-    kind = _KINDS.get(message.kind)
+    kind = _SUBKINDS.get(message.subkind) or _KINDS.get(message.kind)
     if kind is None:
         raise InvalidInput(f"the peer reported an unknown kind of error: {message.kind}")
     raise kind(message.reason)

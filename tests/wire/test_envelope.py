@@ -9,11 +9,13 @@ from hypothesis import strategies as st
 from quarkparsec.errors import (
     Corrupt,
     InvalidInput,
+    NeedsMoreGas,
     PrunedHistory,
     QuarkparsecError,
     Rejected,
     Unavailable,
 )
+from quarkparsec.runners.evm.estimate import ExceedsAllowance
 from quarkparsec.types import Epoch, Fingerprint, Hash32, ShardId, ShardKey, Stage
 from quarkparsec.wire.envelope import (
     Envelope,
@@ -87,6 +89,13 @@ def test_an_error_arrives_with_its_type(kind: type[QuarkparsecError]) -> None:
     with pytest.raises(kind, match="the words") as caught:
         raise_failure(to_failure(kind("the words")))
     assert type(caught.value) is kind
+
+
+def test_a_later_type_arrives_as_its_base_class_at_a_release_that_does_not_know_it() -> None:
+    failure = to_failure(ExceedsAllowance(21_000))
+    with pytest.raises(NeedsMoreGas, match="21000"):
+        raise_failure(failure)
+    assert failure.kind == "Rejected"
 
 
 def test_a_more_specific_error_arrives_as_its_base_class() -> None:

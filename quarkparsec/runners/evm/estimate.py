@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import NeedsMoreGas, Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.call import CallResult, GasTooLow, available, call
@@ -32,8 +32,8 @@ class AlwaysFails(Rejected):
         """`output` is what the code reverted with."""
 
 
-class NeedsMoreGas(Rejected):
-    """The call runs out of gas with the highest limit that it may have."""
+class ExceedsAllowance(NeedsMoreGas):
+    """The error of an estimate, with the limit that didn't suffice."""
 
     def __init__(self, allowance: int) -> None:
         super().__init__(f"gas required exceeds allowance ({allowance})")
@@ -69,7 +69,7 @@ def estimate_gas(
         return Gas(TRANSFER_GAS)
     result = run(highest)
     if result is None or result.error == OUT_OF_GAS:
-        raise NeedsMoreGas(highest)
+        raise ExceedsAllowance(highest)
     if result.error is not None:
         raise AlwaysFails(result)
     guess = (result.gas_used + result.refund + CALL_STIPEND_GAS) * 64 // 63

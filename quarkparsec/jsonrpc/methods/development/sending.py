@@ -18,7 +18,7 @@ from quarkparsec.chain.transaction import ACCESS_LIST, decode_transaction
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import sign
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import NeedsMoreGas, Rejected, WouldFail
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_state
 from quarkparsec.jsonrpc.method import Client, Cost, Method
@@ -32,7 +32,7 @@ from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, Wei
-from quarkparsec.wire.development import WOULD_FAIL, RequireSuccess
+from quarkparsec.wire.development import RequireSuccess
 
 
 async def send_transaction(dev_api: DevApi, sending: Sending) -> str:
@@ -40,9 +40,7 @@ async def send_transaction(dev_api: DevApi, sending: Sending) -> str:
     async with dev_api.turn_to_sign:
         try:
             raw = await _send(dev_api, sending, may_skip_estimate=True)
-        except Rejected as refusal:
-            if str(refusal) != WOULD_FAIL:
-                raise
+        except WouldFail:
             raw = await _send(dev_api, sending, may_skip_estimate=False)
     if (failure := await dev_api.failure(Hash32(keccak(raw)))) is not None:
         raise failure
@@ -147,10 +145,8 @@ def _out_of_gas_with_data() -> Iterator[None]:
     """Hardhat's matchers need data in the error of every failed execution, and geth's for this one has none."""
     try:
         yield
-    except Rejected as refusal:
-        if str(refusal).startswith("gas required exceeds allowance"):
-            raise CallFailed(str(refusal), has_data=True) from refusal
-        raise
+    except NeedsMoreGas as refusal:
+        raise CallFailed(str(refusal), has_data=True) from refusal
 
 
 async def fees_of(dev_api: DevApi, sending: Sending, base_fee: Wei) -> tuple[int, int]:
