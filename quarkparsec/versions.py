@@ -28,11 +28,11 @@ from quarkparsec.errors import Incompatible
 RELEASE: Final = "0.8.0"
 
 PROTOCOL: Final = 10
-PROTOCOL_MIN: Final = 7
+PROTOCOL_MIN: Final = 8
 """The oldest protocol that a peer may speak."""
 
-REVISION_PROTOCOLS: Final = (7, 8, 9, 10)
-"""For each revision of the rules, the oldest protocol of a process that knows it."""
+REVISION_PROTOCOLS: Final = (8, 8, 9, 10)
+"""For each revision of the rules, the oldest protocol of a process that may work on a chain with it."""
 
 UPGRADED_PROTOCOL: Final = REVISION_PROTOCOLS[-1]
 """The oldest protocol of a process that knows the latest revision of the rules."""

@@ -82,7 +82,7 @@ class ReferredAccounts:
         """An account of another shard before the transaction that runs next, without what transfers do to it."""
         recipient, (first, last, may_pay) = address.recipient, self._at_both_ends(address)
         shard_id = self._past.before.shard(address.shard_key).place.shard_id
-        has_block = shard_id in self._participants if self._participants else first != last
+        has_block = shard_id in self._participants
         if has_block and recipient == self._draft.context.coinbase:
             last = last._replace(balance=last.balance - self._past.block(shard_id).fees)
         if not has_block or (first == last and not may_pay):

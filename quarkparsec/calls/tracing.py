@@ -233,7 +233,7 @@ class _Replay:
     def _first_log_index(self, position: int) -> int:
         """How many logs the cluster's block has before a transaction."""
         others = self._query.environment.other_logs
-        if not others:  # a gateway of release 0.3.0 doesn't say
+        if not others:  # the history index shows no logs
             return self._logs_before[position]
         return self._logs_before[position] + others[position - (self._query.position or 0)]
 

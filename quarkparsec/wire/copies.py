@@ -74,7 +74,7 @@ class PooledTransaction(msgspec.Struct, frozen=True, array_like=True):
     runs_code: bool
     needs: tuple[Need, ...]
     abandoned_gas: int = 0
-    """Only release 0.3.0 sets this field, and only that release reads it."""
+    """Unused. The fields after it are known by their positions."""
     waited_ms: int = 0
     replaced: tuple[bytes, ...] = ()
     """Earlier transactions with its nonce that were replaced without a higher price."""

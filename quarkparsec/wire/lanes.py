@@ -63,10 +63,10 @@ class Submitted(Struct, frozen=True, array_like=True):
     abandoned_gas: CountField = 0
     had_dry_run: bool = False
     is_overdue: bool = False
-    """Only release 0.3.0 sets these three fields, and only that release reads them."""
+    """These three are unused. The fields after them are known by their positions."""
     misses: CountField = 0
     fields: DecodedFields | None = None
-    """The decoded fields of the transaction; None from release 0.3.0."""
+    """The decoded fields of the transaction; without them, it is decoded again."""
     unpaid_ms: CountField = 0
     usual_key: ShardKeyField | None = None
 
@@ -101,7 +101,7 @@ class NotExecuted(Struct, frozen=True, array_like=True):
     index: CountField
     obstacle: Obstacle
     abandoned_gas: CountField = 0
-    """Only release 0.3.0 sets this field, and only that release reads it."""
+    """Unused. The fields after it are known by their positions."""
     needs: Needs = ()
     reason: str = ""
     """Why it is invalid, or why this node can't run it."""

@@ -76,7 +76,7 @@ class SlaveReport(Struct, frozen=True, tag=True):
     replicas: list[ReplicaReport]
     condition: Condition
     address: tuple[str, int] | None = None
-    """The host and the port on which it listens. Release 0.3.0 doesn't say."""
+    """The host and the port on which it listens."""
 
 
 class StandbyReport(Struct, frozen=True, tag=True):

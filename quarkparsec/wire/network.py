@@ -50,7 +50,7 @@ class NetworkStatus(BusMessage, frozen=True):
     has_evidence: bool = False
     """Whether a follower has stopped because it has caught the producer in a lie."""
     tenure: TenureStatus | None = None
-    """The highest tenure that the cluster has seen; None from a master of release 0.3.0."""
+    """The highest tenure that the cluster has seen."""
     lost_from: int = 0
     """This block of the cluster and all later ones contradict that tenure; 0 if none does."""
 

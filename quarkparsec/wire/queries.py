@@ -105,8 +105,7 @@ class Submission(msgspec.Struct, frozen=True, array_like=True, omit_defaults=Tru
     runs_code: bool
     """Whether it creates a contract or calls a known one. Otherwise it is treated as a transfer."""
     fields: DecodedFields | None = None
-    """The decoded fields of the transaction; None from a gateway of release 0.3.0, and in the snapshots of a
-    development chain."""
+    """The decoded fields of the transaction; None in the snapshots of a development chain."""
 
 
 class Admit(BusMessage, frozen=True):

@@ -28,7 +28,7 @@ class Lease(BusMessage, frozen=True):
 
     left_ms: int
     gateways: int = 0
-    """How many gateway processes follow the master. Release 0.3.0 doesn't say."""
+    """How many gateway processes follow the master."""
 
 
 class Follow(BusMessage, frozen=True):

@@ -83,7 +83,7 @@ class PastBlock(msgspec.Struct, frozen=True, array_like=True):
     indexes: tuple[int, ...] = ()
     """The index for each position, if no one number gives them all."""
     participants: tuple[int, ...] = ()
-    """The shards that have a block in its epoch. A gateway of release 0.3.0 doesn't say."""
+    """The shards that have a block in its epoch. Only tracers that show accounts need them."""
     other_logs: tuple[int, ...] = ()
     """For each transaction that is traced, how many logs other shards have before it in the block."""
     unpaid_tips: tuple[bytes, ...] = ()

@@ -1,4 +1,4 @@
-"""The code of the releases that can run beside this one, from git."""
+"""The code of earlier releases, from git."""
 
 import compileall
 import io
@@ -10,7 +10,7 @@ import pytest
 from tests.system.processes.running_cluster import ROOT
 
 LAST, OLD = "0.4.0", "0.3.0"
-"""The last release, and the last one that knows only revision 0 of the rules."""
+"""The oldest release that runs in one cluster with this one, and the oldest that follows it or is followed."""
 REVISIONS = {LAST: 1, OLD: 0}
 COMMITS = {
     LAST: "cecdfec96e95888a17d56879d18cc6839809308e",

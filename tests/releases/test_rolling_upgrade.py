@@ -5,7 +5,6 @@ The old processes run that release's own code, from git. QUARKPARSEC_UPGRADE_ORD
 
 import random
 import re
-import signal
 import subprocess
 import sys
 from contextlib import closing, contextmanager
@@ -21,7 +20,7 @@ from tests.conformance.blocks import readers
 from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.shown import Shown
 from tests.patience import PATIENCE_S, wait_for
-from tests.releases.last_release import LAST, LAUNCH, OLD, REVISIONS
+from tests.releases.last_release import LAST, LAUNCH, REVISIONS
 from tests.releases.old_answers import holds
 from tests.settings import amount
 from tests.system.faults.killing import check_books
@@ -39,8 +38,6 @@ TRANSACTIONS = 8
 PAUSE_S = 0.4
 """Between two batches, so that the load leaves time for starting a process."""
 CHANGE = {"gasLimit": hex(20_000_000)}
-OLD_SLAVE_ENDS = 0, -signal.SIGSEGV
-"""Now and then, a slave of release 0.3.0 crashes while it exits."""
 
 PREPARE = """
 import sys
@@ -80,8 +77,7 @@ class Upgrade:
         self.load.rpc = JsonRpc(self._cluster.urls[name == "gateway-0"])
         self.read_blocks()
         self.load.send(TRANSACTIONS, delegations=True)
-        may_crash = name.startswith("slave") and self.releases[name] == OLD
-        self._cluster.stop(name, OLD_SLAVE_ENDS if may_crash else (0,))
+        self._cluster.stop(name)
         self._cluster.start(name, code)
         self.releases[name] = release
         self.work_until(lambda: self._cluster.is_running(self.releases))
@@ -128,9 +124,8 @@ class Upgrade:
             assert ask(self.load.rpc, "eth_getTransactionReceipt", each)["status"] == "0x1"
             legs = ask(self.load.rpc, "qp_getTicket", each)["legs"]
             kinds = {int(leg["shardId"], 16): leg["kind"] for leg in legs}
-            # From revision 1 on, the calls of several homes share a ticket, which shows the legs of all.
-            others = () if self._old == OLD else kinds
-            assert kinds == dict.fromkeys((home, *others), "writeSet") | {there: "call"}
+            # The calls of several homes share a ticket, which shows the legs of all.
+            assert kinds == dict.fromkeys((home, *kinds), "writeSet") | {there: "call"}
         return self._leaders() == leaders
 
     def _leaders(self):
@@ -198,8 +193,7 @@ def check_blocks(upgrade, rpc, old, switch):
 def check_that_old_processes_are_refused(cluster, old, old_code):
     cluster.stop("gateway-2")
     cluster.start("gateway-2", old_code)
-    protocol = {OLD: 7, LAST: 8}[old]
-    refusal = f"this process release {old} with protocol version {protocol}. They can't work together: upgrade this"
+    refusal = f"this process release {old} with protocol version 8. They can't work together: upgrade this"
     wait_for(lambda: refusal in log_of(cluster, "gateway-2"), "the old gateway doesn't say why")
 
 
@@ -222,17 +216,14 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code):
 
 
 @pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
-@pytest.mark.parametrize(("old", "code"), [(OLD, "old_code"), (LAST, "last_code")])
-def test_a_release_is_upgraded_under_load_and_raises_its_revision(
-    tmp_path, request, old, code, seed
-):
-    old_code = request.getfixturevalue(code)
+def test_a_release_is_upgraded_under_load_and_raises_its_revision(tmp_path, last_code, seed):
+    old, old_code = LAST, last_code
     with cluster_of(old, old_code, tmp_path) as cluster:
         upgrade = Upgrade(cluster, old, seed)
         last = upgrade.replace_all_but_one(seed)
         upgrade.operator(0).request("admin_changeRules", CHANGE)
         # Until the last process is new, the others can go back.
-        back = sorted({"slave-0", cluster.view()["master"]} - {last}) if old == LAST else []
+        back = sorted({"slave-0", cluster.view()["master"]} - {last})
         for name in back:
             upgrade.replace(name, old, old_code)
         for name in back:

@@ -295,7 +295,6 @@ def test_a_shard_reports_that_it_is_working_while_its_tickets_get_answers() -> N
 
 
 def test_a_call_that_needs_a_turn_waits_until_the_rules_have_turns() -> None:
-    """Processes of release 0.3.0 may take part until then."""
     driven = opened(call())
     (submit,) = said_to_shard(driven.open_lane(2))
     refusal = lanes.NotExecuted(0, lanes.Obstacle.NEEDS_TURN, needs=read(NEW))

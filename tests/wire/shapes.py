@@ -22,23 +22,6 @@ from quarkparsec.wire.envelope import Message
 
 RELEASES: Final = Path(__file__).with_name("releases")
 
-ONLY_FOR_NEW_PEERS: Final = {"Submit", "SubmitResponse", "Fetch", "Fetched"}
-"""Kinds inside another message that are only sent under rules in which no older peer takes part."""
-
-RETIRED: Final = {
-    *(
-        "Execute",
-        "TicketExecuted",
-        "TicketRefused",
-        "MissingKeys",
-        "JoinedGroup",
-        "Retry",
-        "Reroute",
-    ),
-    *("RehearseTransaction", "NeedsAnswer"),
-}
-"""Kinds that release 0.3.0 sends only beside release 0.2.0, or only to its own sandboxes."""
-
 
 def present_shapes() -> dict[str, Any]:
     """The shape of everything that processes send each other, by name."""
@@ -70,25 +53,11 @@ def breaks(old: Any, new: Any, where: str) -> Iterator[str]:
                 yield from breaks(old[known], shape, f"{where}.{name}")
         gone = {key.rstrip("?") for key in old} - {key.rstrip("?") for key in new}
         yield from (f"{where}.{name} is gone" for name in sorted(gone))
-    elif _is_tagged(old) and _is_tagged(new) and len(old) != len(new):
-        yield from _breaks_of_union(old, new, where)
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for pair in zip(old, new, strict=True):
             yield from breaks(*pair, where)
     elif old != new:
         yield f"{where} was {old}, and is {new}"
-
-
-def _breaks_of_union(old: list[Any], new: list[Any], where: str) -> Iterator[str]:
-    by_tag = {each["#"]: each for each in new}
-    for each in old:
-        if each["#"] not in RETIRED:
-            yield from breaks(each, by_tag.pop(each["#"], None), f"{where}.{each['#']}")
-    yield from (f"{where}.{tag} is new" for tag in by_tag if tag not in ONLY_FOR_NEW_PEERS)
-
-
-def _is_tagged(shapes: Any) -> bool:
-    return isinstance(shapes, list) and all(isinstance(e, dict) and e.get("#") for e in shapes)
 
 
 def breaks_with_releases() -> list[str]:
@@ -98,8 +67,7 @@ def breaks_with_releases() -> list[str]:
         recorded = json.loads(path.read_text())
         if recorded.pop("protocol") >= PROTOCOL_MIN:
             for name, shape in recorded.items():
-                if name not in RETIRED:
-                    found += breaks(shape, present.get(name), f"{path.stem}: {name}")
+                found += breaks(shape, present.get(name), f"{path.stem}: {name}")
     return found
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from collections.abc import Container
 from pathlib import Path
 from typing import Any, Final
 
@@ -40,11 +39,11 @@ class MixedCluster:
                 command, cwd=code, env=tied_environment(), stdout=log, stderr=log
             )
 
-    def stop(self, name: str, statuses: Container[int] = (0,)) -> None:
+    def stop(self, name: str) -> None:
         process = self.running.pop(name)
         process.terminate()
         status = process.wait(PATIENCE_S)
-        assert status in statuses, f"{name} has ended with status {status}"
+        assert status == 0, f"{name} has ended with status {status}"
 
     def close(self) -> None:
         for process in self.running.values():
