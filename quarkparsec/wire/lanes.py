@@ -63,7 +63,7 @@ class Submitted(Struct, frozen=True, array_like=True):
     abandoned_gas: CountField = 0
     had_dry_run: bool = False
     is_overdue: bool = False
-    """These three are unused. The fields after them are known by their positions."""
+    """The last three fields are unused. Later ones are known by their positions."""
     misses: CountField = 0
     fields: DecodedFields | None = None
     """The decoded fields of the transaction; without them, it is decoded again."""

@@ -104,8 +104,8 @@ def test_calls_are_counted_among_the_legs() -> None:
 
 
 @pytest.mark.parametrize(("leg", "size"), [(CALL, b""), (CALL, b"\1"), (WRITE_SET, b"\2")])
-def test_only_a_call_with_several_transactions_has_a_size(leg, size) -> None:
-    with pytest.raises(InvalidInput, match="only a call with several"):
+def test_only_an_execution_leg_with_several_transactions_has_a_size(leg, size) -> None:
+    with pytest.raises(InvalidInput, match="only an execution leg with several"):
         Legs.from_item([[[*rlp.decode_list(leg.encode()), size]], b"", [], []])
 
 

@@ -63,9 +63,9 @@ class BorrowedReader:
         self._covered: Final[set[Recipient]] = set()
         """All borrowed accounts."""
         self._copies: Final[dict[Recipient, EntryCopy]] = {}
-        """Those from other shards, as they came. They go back in that form."""
+        """The borrowed accounts of other shards, as they came. They go back in that form."""
         self._guessed: Final[set[Recipient]] = set()
-        """Those that are stand-ins."""
+        """The borrowed accounts that are stand-ins."""
         self._references: Final[dict[Recipient, Entry]] = {}
         """What other shards know about accounts that don't live there either."""
         self._lent_codes: Final[dict[Hash32, bytes]] = {}
