@@ -7,7 +7,6 @@ from collections import Counter
 from typing import Any, Final
 
 import pytest
-from benchmarks.workloads import walks
 from eth_account.signers.local import LocalAccount
 from web3 import Web3
 
@@ -17,6 +16,7 @@ from quarkparsec.types import Recipient
 from tests.patience import PATIENCE_S, wait_for
 from tests.runners.assembler import assemble, deploying
 from tests.simulation.restless import ORACLE_INIT_CODE, restless
+from tests.system.processes import walks
 from tests.system.processes.payers import Payers
 from tests.system.processes.running_cluster import RunningCluster
 from tests.system.processes.wallet import home_shard, recipient
