@@ -13,6 +13,10 @@ from typing import NamedTuple
 import pytest
 
 from tests.serializability.violation import Violation
+from tests.settings import amount
+
+SEEDS = range(amount("SCENARIO_SEEDS", 1))
+"""The seeds of scripted scenarios. No verdict depends on them, which more of them show."""
 
 
 class Symptom(NamedTuple):

@@ -55,7 +55,7 @@ class AnyOrder:
         self.supervisor = kinds.supervisor(lambda one, known: one.executable.run(known), pool)
         self.timeline: Final = kinds.timeline(EMPTY)
         self.destinations: Final = destinations(self.worker, self.supervisor, self.timeline)
-        self.repeats: Final = random.choice((0.0, 0.3))
+        self.repeats = random.choice((0.0, 0.3))
         self.under_way: list[Any] = []
         self.acks: list[TransactionAck] = []
         self.violations: list[ProtocolViolation] = []
@@ -103,6 +103,9 @@ class AnyOrder:
                     place = ended.fingerprint._replace(n=number)
                     assert self.ended.setdefault(place, ending) == ending
 
+    def _stays_whole(self) -> bool:
+        return self.random.random() < 0.3
+
     def _pieces(self, message: Any) -> list[Any]:
         """Split a message about several transactions into several messages."""
         names = (
@@ -111,7 +114,7 @@ class AnyOrder:
         name = names[-1] if names else ""
         items = getattr(message, name, None)
         whole = isinstance(message, SpawnExecutor | TransactionRequest)
-        if whole or not isinstance(items, tuple) or self.random.random() < 0.3:
+        if whole or not isinstance(items, tuple) or self._stays_whole():
             return [message]
         kind = type(message)
         rest = {each: getattr(message, each) for each in names[:-1]}
@@ -133,10 +136,11 @@ def verdict(seed: int, kinds: Kinds = RIGHT, pool: int | None = None) -> str:
     net.run()
     net.send(SealOrder())  # late messages
     net.run()
-    return _compare(net, {candidate.hash: candidate for candidate in candidates})
+    return compare(net, {candidate.hash: candidate for candidate in candidates})
 
 
-def _compare(net: AnyOrder, candidates: dict[Any, Any]) -> str:
+def compare(net: AnyOrder, candidates: dict[Any, Any]) -> str:
+    """The verdict on a finished run of these transactions, which are given by their hashes."""
     if net.violations:
         return "violation"
     endings = [net.ended[place] for place in sorted(net.ended)]

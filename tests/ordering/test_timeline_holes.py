@@ -1,25 +1,30 @@
-"""The random runs find each bug of the published code (H1 to H13) when it is planted in our engines.
+"""A scripted run finds each bug of the published code (H1 to H13) when it is planted in our engines.
 
 The bugs are those of Anoma's v0.2 specification. Each class replaces one of our rules with the published one.
 """
 
 from __future__ import annotations
 
-from collections import Counter
-from functools import partial
 from typing import Any
 
 import pytest
 
 from quarkparsec.ordering.executor import Executor
-from quarkparsec.ordering.messages import KVSAcquireLock, KVSReadRequest, UpdateSeenAll, Writing
+from quarkparsec.ordering.messages import (
+    ExecuteTransaction,
+    KVSAcquireLock,
+    KVSReadRequest,
+    KVSWrite,
+    UpdateSeenAll,
+    Writing,
+)
 from quarkparsec.ordering.program import Success
 from quarkparsec.ordering.supervisor import Supervisor
 from quarkparsec.ordering.timeline import Timeline
 from quarkparsec.types import Fingerprint
-from tests.ordering.any_order import RIGHT, Kinds, verdict
-from tests.plants import Symptom, expect
-from tests.serializability.violation import require
+from tests.ordering.any_order import RIGHT, verdict
+from tests.ordering.random_transactions import KEYS
+from tests.ordering.scripted_order import Does, ScriptedOrder
 
 SEEDS = 150
 
@@ -159,7 +164,7 @@ class AssignsWatermarks(Timeline):
         self._seen = message.fingerprint
         covered = [each for each in self._closed if each.fingerprint <= self._seen]
         self._closed = [each for each in self._closed if each.fingerprint > self._seen]
-        for markers in covered:
+        for markers in sorted(covered, key=lambda each: each.fingerprint):
             self._open(markers)
 
 
@@ -171,49 +176,86 @@ class HasNoEmptyValue(Timeline):
             super()._serve(markers, keys)
 
 
-STALL, WRONG = Symptom("the verdict is stall"), Symptom("the verdict is wrong")
+K, L, M = KEYS[:3]
 
-TIMELINES = {
-    NoGate: WRONG,
-    LosesRequests: STALL,
-    SkipsPendingMays: WRONG,
-    GatesByTheReadWatermark: STALL,
-    OpensStrictlyBelow: STALL,
-    KeepsWillsOfFailures: STALL,
-    CollectsWhatIsPending: WRONG,
-    ForgetsOnRepeatedLocks: STALL,
-    AssignsWatermarks: STALL,
-    HasNoEmptyValue: STALL,
+
+def a_lock_comes_after_that_of_its_reader(net):
+    net.hold(KVSAcquireLock)
+    net.order(Does(eager=(L,), will=(K,)), Does(eager=(K,), will=(M,)))
+    net.release()
+
+
+def a_write_is_late_for_a_lazy_reader(net):
+    net.hold(KVSWrite)
+    net.order(Does(may=(K,)), Does(lazy=(K,), will=(L,)), Does(eager=(M,)))
+    net.release()
+
+
+def a_writer_fails(net):
+    net.order(Does(will=(K,), fails=True), Does(eager=(K,), will=(L,)))
+
+
+def a_read_is_asked_for_after_the_next_write(net):
+    net.hold(KVSReadRequest)
+    net.order(Does(will=(K,)), Does(lazy=(K,), will=(L,)), Does(eager=(M,), will=(K,)))
+    net.release()
+
+
+def a_lock_comes_again_after_its_write(net):
+    net.hold(UpdateSeenAll, write=False)  # or the timeline would forget the writer
+    net.order(Does(will=(K,)))
+    net.repeat(KVSAcquireLock)
+    net.release()
+    net.order(Does(eager=(K,), will=(L,)))
+
+
+def an_old_watermark_comes_between_a_new_one_and_a_readers_lock(net):
+    """A watermark may overtake a lock that only reads. Our worker waits for all locks, so the script sends it."""
+    net.order(Does(will=(K,)))
+    net.hold(KVSAcquireLock)
+    net.order(Does(eager=(K,)))
+    net.deliver(UpdateSeenAll(0, max(net.places), write=True))
+    net.repeat(UpdateSeenAll)
+    net.hold(UpdateSeenAll, write=True)
+    net.release()
+
+
+def a_reader_arrives_before_its_writer(net):
+    net.hold(ExecuteTransaction)
+    net.order(Does(will=(K,)), Does(lazy=(K,), will=(L,)))
+    net.release()
+
+
+FOUND_IN = {
+    NoGate: (a_lock_comes_after_that_of_its_reader, "wrong"),
+    LosesRequests: (a_write_is_late_for_a_lazy_reader, "stall"),
+    SkipsPendingMays: (a_write_is_late_for_a_lazy_reader, "wrong"),
+    GatesByTheReadWatermark: (a_write_is_late_for_a_lazy_reader, "stall"),
+    OpensStrictlyBelow: (a_writer_fails, "stall"),
+    KeepsWillsOfFailures: (a_writer_fails, "stall"),
+    WritesBeforeSuccess: (a_writer_fails, "wrong"),
+    CollectsWhatIsPending: (a_read_is_asked_for_after_the_next_write, "wrong"),
+    WorksInOrderOfArrival: (a_reader_arrives_before_its_writer, "stall"),
+    StepsOnReadsOnly: (a_writer_fails, "stall"),
+    ForgetsOnRepeatedLocks: (a_lock_comes_again_after_its_write, "stall"),
+    AssignsWatermarks: (an_old_watermark_comes_between_a_new_one_and_a_readers_lock, "stall"),
+    HasNoEmptyValue: (a_lock_comes_after_that_of_its_reader, "stall"),
 }
-SUPERVISORS = {WritesBeforeSuccess: WRONG, StepsOnReadsOnly: STALL}
 
 
-def verdicts(kinds: Kinds, pool: int | None = None) -> Counter[str]:
-    """Count the results of random runs."""
-    return Counter(verdict(seed, kinds, pool) for seed in range(SEEDS))
+def play(script, kinds):
+    net = ScriptedOrder(kinds, pool=1 if script is a_reader_arrives_before_its_writer else 3)
+    script(net)
+    return net.verdict()
 
 
-def check(kinds: Kinds, seed: int) -> None:
-    found = verdict(seed, kinds)
-    require(found == "ok", f"the verdict is {found}")
+def test_the_correct_engines_pass_random_runs() -> None:
+    assert {verdict(seed) for seed in range(SEEDS)} == {"ok"}
 
 
-def test_the_correct_engines_pass() -> None:
-    assert verdicts(RIGHT) == {"ok": SEEDS}
-
-
-@pytest.mark.parametrize("kind", TIMELINES, ids=lambda kind: str(kind.__doc__)[:3].strip(":"))
-def test_a_bug_in_the_timeline_is_found(kind: type[Timeline]) -> None:
-    expect(TIMELINES[kind], partial(check, RIGHT._replace(timeline=kind)), range(SEEDS))
-
-
-@pytest.mark.parametrize("kind", SUPERVISORS, ids=lambda kind: str(kind.__doc__)[:3])
-def test_a_bug_in_the_supervisor_is_found(kind: type[Supervisor]) -> None:
-    expect(SUPERVISORS[kind], partial(check, RIGHT._replace(supervisor=kind)), range(SEEDS))
-
-
-@pytest.mark.parametrize("pool", [1, 2])
-def test_a_pool_in_order_of_arrival_stalls(pool: int) -> None:
-    found = verdicts(RIGHT._replace(supervisor=WorksInOrderOfArrival), pool)
-    assert found["stall"] > 0
-    assert found.keys() <= {"ok", "stall"}
+@pytest.mark.parametrize("kind", FOUND_IN, ids=lambda kind: str(kind.__doc__)[:3].strip(":"))
+def test_a_planted_bug_is_found(kind) -> None:
+    script, symptom = FOUND_IN[kind]
+    engine = "timeline" if issubclass(kind, Timeline) else "supervisor"
+    assert play(script, RIGHT) == "ok"
+    assert play(script, RIGHT._replace(**{engine: kind})) == symptom

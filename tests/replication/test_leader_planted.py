@@ -1,11 +1,13 @@
-"""The simulated group finds each of these mistakes."""
+"""The simulated group finds each of these mistakes in a scripted scenario, which passes without it."""
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import pytest
 
+from quarkparsec.effects import Tick
 from quarkparsec.errors import InvariantBroken
 from quarkparsec.replication import backup_replica, leader
 from quarkparsec.replication.backup_replica import BackupReplica
@@ -13,10 +15,9 @@ from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.stream import WriteStream
 from quarkparsec.store import WriteBatch
 from quarkparsec.wire.replication import Reached, StreamReport
-from tests.plants import Symptom, expect
-from tests.replication.group import Group
-
-SEEDS = 60
+from tests.plants import SEEDS, Symptom, expect
+from tests.replication.group import ATTEMPT_MS, NAMES, Group
+from tests.replication.scribe import sealed
 
 NO_MAJORITY = Symptom(r"epoch \d+ is on [01] disks")
 
@@ -63,29 +64,95 @@ def anybody_leads(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-SYMPTOMS = {
-    a_write_is_safe_on_one_disk: NO_MAJORITY,
-    a_new_leader_keeps_its_sealed_record_to_itself: NO_MAJORITY,
-    a_backup_replica_attaches_anywhere: NO_MAJORITY,
-    a_backup_replica_confirms_what_it_has_not_written: NO_MAJORITY,
-    a_backup_replica_begins_the_stream_again: NO_MAJORITY,
-    anybody_leads: Symptom("the leader has lost a committed number"),
+def flow(group, *, deaf=(), slow=(), until=lambda: False):
+    """Deliver messages and finish writes until nothing is left. Messages to the `deaf` are lost, and the disks of
+    the `slow` wait. The master checks the disks after each step."""
+    for _ in range(3):  # a backup replica repeats its report
+        for name in NAMES:
+            group.feed(name, Tick())
+        while not until():
+            group.post = [each for each in group.post if each[0] not in deaf]
+            writing = [name for name in NAMES if group.replicas[name].writes and name not in slow]
+            if writing:
+                group.write(writing[0])
+            elif group.post:
+                group.deliver()
+            else:
+                break
+            group.check()
+
+
+def both_backups_are_slow_to_write(group):
+    group.act()
+    flow(group, slow=("bob", "cat"))
+    assert all(group.replicas[name].writes for name in ("bob", "cat"))
+
+
+def the_leader_restarts_with_a_record_that_only_it_has(group):
+    group.act()
+    flow(group, deaf=("bob", "cat"))
+    assert [name for name in NAMES if sealed(group.replicas[name].disk) == (1, 1)] == ["ann"]
+    group.start("ann")
+    flow(group)
+    assert group.head == (1, 1)
+
+
+def a_backup_restarts_after_two_attempts_at_an_epoch(group):
+    group.act()
+    flow(group, deaf=("ann",))
+    group.opened_ms = -ATTEMPT_MS
+    group.act()
+    flow(group, deaf=("cat",), until=lambda: group.head[0])
+    assert group.head == (1, 2)
+    group.start("bob")
+    flow(group, deaf=("cat",), slow=("ann",))
+
+
+def only_a_replica_without_the_last_block_runs(group):
+    group.act()
+    flow(group, deaf=("bob",), until=lambda: group.head[0])
+    assert group.head == (1, 1)
+    group.post.clear()
+    for name in ("ann", "cat"):
+        group.crash(name)
+    for _ in range(3):
+        group.act()
+    group.start("cat")
+    flow(group)
+
+
+FOUND_IN = {
+    a_write_is_safe_on_one_disk: both_backups_are_slow_to_write,
+    a_backup_replica_confirms_what_it_has_not_written: both_backups_are_slow_to_write,
+    a_new_leader_keeps_its_sealed_record_to_itself: the_leader_restarts_with_a_record_that_only_it_has,
+    a_backup_replica_attaches_anywhere: the_leader_restarts_with_a_record_that_only_it_has,
+    a_backup_replica_begins_the_stream_again: a_backup_restarts_after_two_attempts_at_an_epoch,
+    anybody_leads: only_a_replica_without_the_last_block_runs,
 }
 
 
-@pytest.mark.parametrize("plant", SYMPTOMS)
-def test_a_planted_bug_is_found(plant: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def play(script, seed):
+    group = Group(seed)
+    group.is_calm = True
+    flow(group)
+    assert group.is_ready
+    script(group)
+    return group
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("plant", FOUND_IN)
+def test_a_planted_bug_is_found(plant: Any, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    script = FOUND_IN[plant]
+    play(script, seed).run()
     plant(monkeypatch)
     monkeypatch.setattr(
         leader, "invariant", lambda *_: None
     )  # the checkers must find it themselves
-    expect(SYMPTOMS[plant], lambda seed: Group(seed).run(), range(SEEDS))
+    expect(NO_MAJORITY, partial(play, script), [seed])
 
 
 def test_a_leader_stops_rather_than_promise_a_write_without_a_quorum(monkeypatch) -> None:
     a_write_is_safe_on_one_disk(monkeypatch)
-    expect(
-        Symptom("replication rule 4", InvariantBroken),
-        lambda seed: Group(seed).run(),
-        range(SEEDS),
-    )
+    with pytest.raises(InvariantBroken, match="replication rule 4"):
+        play(both_backups_are_slow_to_write, 0)

@@ -8,6 +8,7 @@ import pytest
 from quarkparsec.following.follower import Follower
 from quarkparsec.root.following.role import Role
 from quarkparsec.root.following.tenures import Tenures
+from tests import plants
 from tests.serializability.violation import Violation
 from tests.settings import amount
 from tests.simulation.clusters import node
@@ -62,15 +63,22 @@ async def _nothing():
     pass
 
 
+GOES_ON = Appointments.a_follower_goes_on_with_the_deposed_producer
+KNOWS = Appointments.a_follower_knows_of_the_heir_but_reaches_only_the_deposed_producer
+
+
+@pytest.mark.parametrize("seed", plants.SEEDS)
+@pytest.mark.parametrize("script", [GOES_ON, KNOWS])
+def test_a_scripted_appointment_leaves_one_producer(script, seed):
+    script(Appointments(seed, lags=False))
+
+
+@pytest.mark.parametrize("seed", plants.SEEDS)
 @pytest.mark.parametrize("name", PLANTED)
-def test_a_planted_bug_about_tenures_is_found(name, monkeypatch):
+def test_a_planted_bug_about_tenures_is_found(name, seed, monkeypatch):
     patches, reason = PLANTED[name]
     for each in patches:
         monkeypatch.setattr(*each)
+    script = KNOWS if name == "imports from a deposed producer" else GOES_ON
     with pytest.raises(Violation, match=reason):
-        _play_until_violation()
-
-
-def _play_until_violation():
-    for seed in range(30):
-        Appointments(seed).play()
+        script(Appointments(seed, lags=False))

@@ -5,6 +5,7 @@ QUARKPARSEC_CLOCK_SEEDS=500 runs that many seeds instead of 6.
 
 import pytest
 
+from tests.plants import SEEDS
 from tests.serializability.violation import Violation
 from tests.settings import amount
 from tests.simulation.clocks.planted import PLANTED
@@ -16,9 +17,10 @@ def test_a_producer_and_a_follower_keep_time_and_history_whatever_befalls_their_
     ClockWorld(seed).run()
 
 
+@pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("name", PLANTED)
-def test_a_planted_bug_in_the_keeping_of_time_is_found_by_name(name, monkeypatch):
+def test_a_planted_bug_in_the_keeping_of_time_is_found_by_name(name, seed, monkeypatch):
     *patch, reason = PLANTED[name]
     monkeypatch.setattr(*patch)
     with pytest.raises(Violation, match=reason):
-        ClockWorld(0).run()
+        ClockWorld(seed).run()

@@ -60,6 +60,7 @@ def counts_after_crashes(name: str) -> set[int]:
             assert world.crashes == 1, (name, step)
             (count,) = shard_count_everywhere(world)
             counts.add(count)
+    assert counts, f"{name} takes no step"
     return counts
 
 

@@ -18,8 +18,8 @@ from quarkparsec.types import LockType
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.lanes import Prepare, TryLock
+from tests.plants import SEEDS
 from tests.simulation.scenarios import epochs, splits
-from tests.simulation.scenarios.scene import SEEDS
 
 pytestmark = pytest.mark.quick(promise="all shards commit a block, or none does")
 

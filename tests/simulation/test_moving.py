@@ -15,6 +15,7 @@ from quarkparsec.moving.states import SlaveDown, WritingTopology
 from quarkparsec.root.topology import Move
 from quarkparsec.types import ShardId
 from quarkparsec.wire.moves import MoveStage
+from tests import plants
 from tests.settings import setting
 from tests.simulation.moving.facts import MASTER, SLAVES, Wrong
 from tests.simulation.moving.world import Crash, World
@@ -80,14 +81,18 @@ def test_no_shard_is_lost_wherever_two_processes_crash(asked: str) -> None:
         run(seed, asked, set(chance.sample(crashes_of(seed % 10, asked), 2)))
 
 
-def is_found(asked: str = "move") -> bool:
-    """Whether a crash with one of the seeds exposes the bug."""
-    for seed in range(20):
-        for crash in crashes_of(seed, asked):
-            try:
-                run(seed, asked, {crash})
-            except Wrong:
-                return True
+def is_found() -> bool:
+    """Whether, with every seed, some crash exposes the bug."""
+    return all(
+        any(_is_wrong(seed, crash) for crash in crashes_of(seed, "move")) for seed in plants.SEEDS
+    )
+
+
+def _is_wrong(seed: int, crash: Crash) -> bool:
+    try:
+        run(seed, "move", {crash})
+    except Wrong:
+        return True
     return False
 
 

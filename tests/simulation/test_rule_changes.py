@@ -1,11 +1,10 @@
-"""Rules change in the middle of crashes, splits and failovers.
+"""Rules change in the middle of crashes and splits.
 
 The runs of test_simulation.py and test_replicas.py change rules, too, with every third seed.
 """
 
 import pytest
 
-from tests.simulation.replicas.world import ReplicatedWorld
 from tests.simulation.world import Machines, World
 
 SEEDS = range(0, 120, 3)
@@ -36,13 +35,3 @@ def test_the_runs_switch_to_true_blocks_and_change_rules_around_splits_and_crash
         if seen == facts.keys():
             return
     pytest.fail(f"the runs have only {seen}")
-
-
-def test_rules_change_while_masters_and_shard_leaders_fail():
-    for seed in SEEDS:
-        world = ReplicatedWorld(seed)
-        world.run()
-        assert any(root.upcoming for root in world.checker.roots)
-        if world.appointments and world.depositions:
-            return
-    pytest.fail("no run has both kinds of failover")

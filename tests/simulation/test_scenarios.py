@@ -8,11 +8,11 @@ from contextlib import nullcontext
 import pytest
 
 from quarkparsec.wire.lanes import Credits
-from tests.plants import expect
+from tests.plants import SEEDS, expect
 from tests.runners.evm.engines import plain
 from tests.simulation.planted import FOUND_IN, PLANTED
 from tests.simulation.scenarios import epochs
-from tests.simulation.scenarios.scene import SCENARIOS, SEEDS, Missed
+from tests.simulation.scenarios.scene import SCENARIOS, Missed
 from tests.simulation.symptoms import SYMPTOMS
 from tests.simulation.world import Machines
 

@@ -40,7 +40,8 @@ class Appointments(Stage):
 
     has_liar = False
 
-    def __init__(self, seed):
+    def __init__(self, seed, *, lags=True):
+        """`lags`: whether B and C may be behind at the start."""
         super().__init__(
             replace(honest().genesis, heartbeat_ms=HEARTBEAT_MS, confirmations=12, archive=True),
             seed,
@@ -54,7 +55,7 @@ class Appointments(Stage):
         self.clusters, goals = {}, {}
         for name in "ABC":
             goals[name] = blocks[
-                : len(blocks) if name == "A" else self.random.randint(1, len(blocks))
+                : len(blocks) if name == "A" or not lags else self.random.randint(1, len(blocks))
             ]
             Script(self, f"the past of {name}", goals[name])
             self.clusters[name] = Cluster(self, name, [f"the past of {name}"])
@@ -65,7 +66,7 @@ class Appointments(Stage):
     def play(self):
         """Returns how many clusters had lost blocks."""
         first = self.clusters["A"].master
-        first.do(lambda it: it.request(self.now_ms, it.role.resume, it.head))
+        self._resume()
         self._connect("C", "AB")
         if self.random.random() < 0.3:
             self._connect("B", "AC")
@@ -84,7 +85,35 @@ class Appointments(Stage):
         self.network.heal()
         return self._recover()
 
+    # --- scripts, which need no lag
+
+    def a_follower_goes_on_with_the_deposed_producer(self):
+        """Only when C has blocks of A that are lost, it hears of B's appointment. Then it has to tell A."""
+        self._depose_unnoticed(sources="A")
+        self._connect("C", "AB")
+        assert self._recover() == 2
+
+    def a_follower_knows_of_the_heir_but_reaches_only_the_deposed_producer(self):
+        """B tells its source C of the appointment, but C gets no block from it."""
+        self._connect("B", "C")
+        self._depose_unnoticed(sources=["the past of C"])
+        disk = self.clusters["C"].master.disk
+        self.run(lambda: Tenures(self.genesis, disk.safe).highest.appointment.number)
+        self._connect("C", "A")
+        assert self._recover() == 1
+
+    def _depose_unnoticed(self, sources):
+        """Appoint B, and let A go on. `sources`: those of C."""
+        self._resume()
+        self._connect("C", sources)
+        self._check()
+        self._appoint("B")
+        self.run_for(6 * HEARTBEAT_MS)
+
     # --- operators
+
+    def _resume(self):
+        self.clusters["A"].master.do(lambda it: it.request(self.now_ms, it.role.resume, it.head))
 
     def _connect(self, name, sources):
         node = self.nodes[name]

@@ -1,5 +1,6 @@
 """Scenarios of three masters and three replicas. At first, slave n leads shard n."""
 
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.effects import Tick
 from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.leader import ReplicaSaid
@@ -8,6 +9,7 @@ from quarkparsec.wire.epoch import Commit, Sealed
 from quarkparsec.wire.replication import FromLeader, Write
 from tests.simulation.replicas.etcd import EtcdWrite
 from tests.simulation.scenarios.scene import ReplicatedScene, scenario
+from tests.simulation.scenery import GAS_LIMIT
 
 
 def _commit_a_payment(scene, shard=0):
@@ -135,3 +137,18 @@ def a_backup_catches_up_by_blocks_while_garbage_is_deleted(scene):
     for slave in scene.slaves.values():  # so that the leader no longer has its last writes
         scene.restart(slave)
     scene.until_seen(FellBehind)
+
+
+@scenario(shards=1, stage=ReplicatedScene)
+def master_and_leader_fail_between_the_record_of_a_change_and_its_block(scene):
+    change = RuleChange(4, gas_limit=2 * GAS_LIMIT)
+    scene.master.do(lambda machine: machine.change_rules(scene.now_ms, change))
+    scene.until(lambda: scene.checker.roots[-1].upcoming, "the record")
+    scene.master.paused_until_ms = scene.now_ms + 5_000
+    scene.until(lambda: scene.depositions, "the end of the paused master")
+    scene.settle()
+    _replace_the_leader(scene)
+    assert scene.checker.roots[-1].upcoming
+    while len(scene.checker.roots) <= change.block:
+        _commit_a_payment(scene)
+    assert scene.checker.roots[-1].rules.gas_limit == change.gas_limit

@@ -17,7 +17,6 @@ from quarkparsec.limits import RESEND_MS
 from quarkparsec.types import home_key, shard_of
 from quarkparsec.wire.lanes import LaneMessages
 from tests.serializability.violation import require
-from tests.settings import amount
 from tests.simulation.contracts import DEPLOYER, NEWBORN, words
 from tests.simulation.faults import Faults
 from tests.simulation.gateway import Gateway
@@ -29,8 +28,6 @@ from tests.simulation.slow.world import SlowWorld
 from tests.simulation.traffic import CALL_GAS, CREATION_GAS, Traffic
 from tests.simulation.wallet import wallets
 from tests.simulation.world import CALM_MS, Machines, World
-
-SEEDS: Final = range(amount("SCENARIO_SEEDS", 1))
 
 SCRIPT_MS: Final = 60_000
 """Whatever a script waits for happens within this time."""
