@@ -20,6 +20,7 @@ from tests.cluster.bus.peers import Recorder
 from tests.cluster.moving_cluster import running, until
 from tests.cluster.one_loop import make_identity
 from tests.cluster.steady_loop import run_steadily
+from tests.patience import PATIENCE_S
 
 
 def test_a_gateway_hears_who_is_there_and_what_the_replicas_do(tmp_path: Path) -> None:
@@ -57,6 +58,6 @@ def test_a_report_of_another_kind_of_process_ends_its_connection(
             where, credentials = identity.config.masters[0], identity.credentials(role, "slave-0")
             stranger = await connect(where.host, where.port, credentials, Recorder())
             stranger.notify(report)
-            await asyncio.wait_for(stranger.lost.wait(), 10)
+            await asyncio.wait_for(stranger.lost.wait(), PATIENCE_S)
 
     run_steadily(scene())

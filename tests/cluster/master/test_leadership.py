@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from types import SimpleNamespace
 
 import pytest
 
+from cluster.master import leadership as leaderships
 from cluster.master.etcd_log import Deposed
 from cluster.master.leadership import LEASE_S, Leadership
 from quarkparsec.errors import Unavailable
@@ -14,6 +16,8 @@ from tests.cluster.running_etcd import RunningEtcd
 from tests.patience import PATIENCE_S
 
 pytestmark = pytest.mark.slow
+
+LONG_LEASE_MS = 3_600_000
 
 
 async def won(etcd: RunningEtcd, key: str, name: str) -> Leadership:
@@ -26,6 +30,13 @@ async def won(etcd: RunningEtcd, key: str, name: str) -> Leadership:
             await asyncio.sleep(0.01)
 
 
+@pytest.fixture
+def long_lease(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Leases outlast any pause of a busy machine."""
+    monkeypatch.setattr(leaderships, "LEASE_S", LONG_LEASE_MS // 1_000)
+
+
+@pytest.mark.usefixtures("long_lease")
 def test_one_of_many_masters_wins_and_the_next_one_when_it_resigns(etcd: RunningEtcd) -> None:
     async def scene() -> None:
         found = await asyncio.gather(
@@ -41,13 +52,23 @@ def test_one_of_many_masters_wins_and_the_next_one_when_it_resigns(etcd: Running
     asyncio.run(scene())
 
 
-def test_a_leadership_that_is_renewed_outlives_its_lease(etcd: RunningEtcd) -> None:
+@pytest.mark.usefixtures("long_lease")
+def test_a_leadership_that_is_renewed_outlives_its_lease(
+    etcd: RunningEtcd, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    clock = SimpleNamespace(now_ms=0)
+    monkeypatch.setattr(leaderships, "awake_or_asleep_ms", lambda: clock.now_ms)
+
     async def scene() -> None:
         leadership = await won(etcd, "renewal", "master-0")
-        with pytest.raises(TimeoutError):
-            async with asyncio.timeout(2 * LEASE_S):
-                await leadership.keep()
-        assert leadership.left_ms() > 0
+        keeping = asyncio.create_task(leadership.keep())
+        for _ in range(4):
+            clock.now_ms += LONG_LEASE_MS // 2
+            async with asyncio.timeout(PATIENCE_S):
+                while leadership.left_ms() <= LONG_LEASE_MS // 2:
+                    assert not keeping.done()
+                    await asyncio.sleep(0.01)
+        keeping.cancel()
         assert await Leadership.win(etcd.access, "renewal", "master-1") is None
         await leadership.resign()
 

@@ -30,6 +30,7 @@ from tests.cluster.sandboxed import (
     no_other_shard,
 )
 from tests.cluster.steady_loop import run_steadily
+from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble, returning
 from tests.state.words import new_account
 
@@ -134,7 +135,7 @@ def test_a_starving_call_starts_over_when_it_gets_the_priority(
             return sorted(each._is_lowered for each in calls._sandboxes if not each.is_free)
 
         async def until(wanted: list[bool]) -> None:
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(PATIENCE_S):
                 while lowered() != wanted:  # noqa: ASYNC110 - no event says when
                     await asyncio.sleep(0.01)
 

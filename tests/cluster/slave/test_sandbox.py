@@ -31,6 +31,7 @@ from tests.cluster.sandboxed import (
     no_other_shard,
     sandbox_pids,
 )
+from tests.patience import PATIENCE_S
 
 pytestmark = pytest.mark.slow
 
@@ -79,7 +80,7 @@ def play(scene: Callable[[Sandbox, int], Awaitable[None]]) -> None:
 
 async def gone(pid: int) -> None:
     """Wait until a process has ended."""
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(PATIENCE_S):
         while is_alive(pid):  # noqa: ASYNC110 - it isn't a child of this process
             await asyncio.sleep(0.01)
 

@@ -22,6 +22,7 @@ from quarkparsec.jsonrpc.service import Service
 from quarkparsec.types import Epoch, Hash32, ShardKey
 from tests.cluster.free_port import free_port
 from tests.jsonrpc.cluster import Did, MemoryCluster
+from tests.patience import PATIENCE_S
 
 
 class LiveCluster(MemoryCluster):
@@ -91,12 +92,14 @@ class Caller:
         """The next message."""
         if self.early:
             return self.early.pop(0)
-        return orjson.loads((await self.socket.receive(timeout=20)).data)
+        return orjson.loads((await self.socket.receive(timeout=PATIENCE_S)).data)
 
     async def request(self, method: str, *params: object) -> Any:
         """The answer to a request."""
         await self.send(method, *params)
-        while "method" in (message := orjson.loads((await self.socket.receive(timeout=20)).data)):
+        while "method" in (
+            message := orjson.loads((await self.socket.receive(timeout=PATIENCE_S)).data)
+        ):
             self.early.append(message)
         return message.get("result", message.get("error"))
 

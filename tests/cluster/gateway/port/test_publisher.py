@@ -15,6 +15,7 @@ from quarkparsec.wire.network import NetworkStatus
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.cluster import TOKEN, Did, sign, transfer_log
+from tests.patience import PATIENCE_S
 
 
 def run(scene: Callable[[LiveCluster, str], Coroutine[Any, Any, None]]) -> None:
@@ -216,7 +217,7 @@ def test_a_client_that_wants_the_same_logs_too_often_is_disconnected(
             seal_log(cluster, 1)
             await greedy.hear_notifications(2)
             cluster.seal({1: [Did(sign(nonce=2), logs=(transfer_log(2), transfer_log(3)))]})
-            while (await greedy.socket.receive(timeout=20)).data is not None:
+            while (await greedy.socket.receive(timeout=PATIENCE_S)).data is not None:
                 pass
             assert await modest.request("eth_chainId")
 
@@ -232,7 +233,7 @@ def test_the_subscribers_of_a_reporter_that_fails_are_disconnected(
             await other.request("eth_subscribe", "syncing")
             monkeypatch.setattr(cluster, "root_blocks", None)
             cluster.seal({0: []})
-            assert (await caller.socket.receive(timeout=20)).data is None
+            assert (await caller.socket.receive(timeout=PATIENCE_S)).data is None
             assert await other.request("eth_chainId")
 
     run(scene)
@@ -256,7 +257,7 @@ def test_only_those_who_would_miss_a_pruned_block_are_disconnected(monkeypatch, 
                 cluster.first_kept = 3
             ((_, told),) = await in_time.hear_notifications(1)
             assert told["number" if kind == "newHeads" else "blockNumber"] == "0x3"
-            await behind.socket.receive(timeout=20)
+            await behind.socket.receive(timeout=PATIENCE_S)
             assert behind.socket.closed
 
     run(scene)

@@ -19,6 +19,7 @@ from quarkparsec.jsonrpc.quotas import MemoryBudget
 from quarkparsec.types import Address, Recipient, ShardKey
 from tests.cluster.gateway.port.live_cluster import LiveCluster, calling, serving
 from tests.cluster.steady_loop import run_steadily
+from tests.patience import PATIENCE_S
 
 PAGE = "https://wallet.example"
 NONCE = "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=="
@@ -48,7 +49,9 @@ def test_requests_and_batches_are_answered_as_over_http() -> None:
                     expected = await response.read()
                 for send in (caller.socket.send_bytes, lambda text: send_text(caller, text)):
                     await send(body)
-                    assert (await caller.socket.receive(timeout=20)).data.encode() == expected
+                    assert (
+                        await caller.socket.receive(timeout=PATIENCE_S)
+                    ).data.encode() == expected
 
     async def send_text(caller: Any, text: bytes) -> None:
         await caller.socket.send_str(text.decode())
@@ -129,7 +132,7 @@ def test_a_message_that_is_too_large_closes_the_socket() -> None:
             await caller.socket.send_bytes(b" " * (RPC_BODY_BYTES_MAX - 1))
             assert (await caller.hear())["error"]["code"] == -32700
             await caller.socket.send_bytes(b" " * (RPC_BODY_BYTES_MAX + 1))
-            closing = await caller.socket.receive(timeout=20)
+            closing = await caller.socket.receive(timeout=PATIENCE_S)
             assert (closing.type, closing.data) == (aiohttp.WSMsgType.CLOSE, 1009)
 
     run(scene)
@@ -149,7 +152,9 @@ def test_a_client_that_does_not_read_its_notifications_is_disconnected(
                 cluster.seal({0: []})
                 await reader.hear_notifications(1)
             heard = 0
-            while (await sleeper.socket.receive(timeout=20)).type is aiohttp.WSMsgType.TEXT:
+            while (
+                await sleeper.socket.receive(timeout=PATIENCE_S)
+            ).type is aiohttp.WSMsgType.TEXT:
                 heard += 1
             assert heard < 200 * SUBSCRIPTIONS_PER_CONNECTION_MAX
             assert await reader.request("eth_chainId")
