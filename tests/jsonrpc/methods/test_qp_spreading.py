@@ -5,6 +5,7 @@ import json
 
 import pytest
 import rlp
+from eth_bloom import BloomFilter
 from trie import HexaryTrie
 
 from cluster.commands.loadtest import token
@@ -65,6 +66,15 @@ def filled(chain):
     )
 
 
+def logs_of(receipt, contract):
+    """The topics and data of a receipt's logs. They must be the contract's, and make up the bloom."""
+    logs = receipt["logs"]
+    assert {log["address"] for log in logs} == {contract.lower()}
+    items = [contract, *(topic for log in logs for topic in log["topics"])]
+    assert int(receipt["logsBloom"], 16) == int(BloomFilter.from_iterable(map(raw, items)))
+    return [(log["topics"], log["data"]) for log in logs]
+
+
 def test_a_token_has_the_same_receipts_and_runs_where_its_callers_live(chain):
     holders = [raw(each.address) for each in chain.accounts]
     tokens, found = twins(chain, token.CREATION_CODE), []
@@ -76,7 +86,7 @@ def test_a_token_has_the_same_receipts_and_runs_where_its_callers_live(chain):
         ]
         calls = [{"to": each, "data": "0x" + token.balance_call(one).hex()} for one in holders]
         balances = [int(chain.request("eth_call", call), 16) for call in calls]
-        found.append(([(one["gasUsed"], one["logsBloom"] != "0x") for one in receipts], balances))
+        found.append(([(one["gasUsed"], logs_of(one, each)) for one in receipts], balances))
         shards = [
             chain.request("qp_getTransactionStatus", one["transactionHash"])["shardId"]
             for one in receipts[1:]

@@ -101,4 +101,4 @@ def test_a_receipt_with_tens_of_thousands_of_logs_delays_no_other_client(target:
     with target.payers() as payers, ThreadPoolExecutor(3) as clients:
         statuses = {reply.status for reply in clients.map(target.post, bodies)}
     payers.check()
-    assert statuses <= {200, 503}
+    assert statuses - {503} == {200}

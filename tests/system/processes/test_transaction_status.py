@@ -84,12 +84,19 @@ def test_any_gateway_can_follow_an_acknowledged_transaction_into_its_block(
 def test_the_first_query_about_a_receipt_is_answered_with_it(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     door = JsonRpc(cluster.url)
-    sent = door.request("eth_sendRawTransaction", signed_payment(w3, ALICE))
-    began_s = time.monotonic()
-    if receipt := door.request("eth_getTransactionReceipt", sent):
-        assert receipt["transactionHash"] == sent
-    else:  # on a busy machine, a block may take longer than a query waits
-        assert time.monotonic() - began_s >= RECEIPT_WAIT_MS / 1_000
+
+    def is_answered_at_the_first_query() -> bool:
+        """On a busy machine, a block may take longer than a query waits. Then another payment has to show it."""
+        sent = door.request("eth_sendRawTransaction", signed_payment(w3, ALICE))
+        began_s = time.monotonic()
+        if receipt := door.request("eth_getTransactionReceipt", sent):
+            assert receipt["transactionHash"] == sent
+            return True
+        assert time.monotonic() - began_s >= RECEIPT_WAIT_MS / 1_000, "the query doesn't wait"
+        committed(door, sent)
+        return False
+
+    wait_for(is_answered_at_the_first_query, "no first query gets its receipt")
     receipt = door.request("eth_sendRawTransactionSync", signed_payment(w3, ALICE), "0x2710")
     assert receipt == door.request("eth_getTransactionReceipt", receipt["transactionHash"])
     with pytest.raises(Refused, match="waits for an earlier nonce"):
