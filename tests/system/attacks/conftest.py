@@ -18,15 +18,18 @@ def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Target]:
     with RunningCluster(tmp_path_factory.mktemp("attacked") / "data", *flags) as cluster:
         target = Target(cluster)
         target.transfer()
-        yield target
+        with target.watch:
+            yield target
 
 
 @pytest.fixture
 def target(running: Target) -> Iterator[Target]:
-    """The cluster. After the test, the same processes must be running, without errors in their logs."""
+    """The cluster. After the test, the same processes must be running, without errors or freezes."""
     before = running.pids()
     running.new_faults()
+    running.watch.freezes.clear()
     yield running
     assert running.pids() == before
     assert running.new_faults() == []
     running.transfer()
+    assert running.watch.freezes == []

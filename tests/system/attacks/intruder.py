@@ -6,6 +6,7 @@ import contextlib
 import secrets
 import socket
 import time
+from collections.abc import Callable
 from types import TracebackType
 from typing import Final, Self
 
@@ -13,6 +14,9 @@ from cluster.identity import Identity
 from quarkparsec.types import Hash32
 from quarkparsec.wire.session import Peer, Phase, Role, Session
 from tests.patience import PATIENCE_S
+
+WITNESSES: Final = 50
+"""Handshakes by which the turns of a peer's event loop are counted. Unlike seconds, they slow down with the peer."""
 
 
 class Intruder:
@@ -34,6 +38,7 @@ class Intruder:
             nonce=secrets.token_bytes(32),
             initiator=True,
         )
+        self._identity, self._port = identity, port
         self._socket: Final = socket.create_connection(("127.0.0.1", port), PATIENCE_S)
 
     def __enter__(self) -> Self:
@@ -69,6 +74,18 @@ class Intruder:
 
     def _read(self, size: int) -> bytes:
         return self._socket.recv(size, socket.MSG_WAITALL)
+
+    def is_closed_at_once(self, meanwhile: Callable[[], None] = lambda: None) -> bool:
+        """Whether the peer closes the connection before it has served a few others, and so not at some deadline."""
+        for _ in range(WITNESSES):
+            meanwhile()
+            if self.is_closed_within(0):
+                return True
+            with Intruder(
+                self._identity, self._port, peer=Peer(Role.GATEWAY, "witness")
+            ) as witness:
+                witness.prove()
+        return False
 
     def is_closed_within(self, seconds: float) -> bool:
         """Whether the peer closes the connection within this time, whatever it sends before."""

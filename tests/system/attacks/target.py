@@ -14,6 +14,7 @@ from cluster.identity import Identity, load_identity
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from tests.patience import wait_for
 from tests.system.attacks.http_client import Reply, post
+from tests.system.processes.freezes import Watch
 from tests.system.processes.payers import Payers
 from tests.system.processes.running_cluster import RunningCluster
 
@@ -34,6 +35,8 @@ class Target:
         self.admin_port: Final = cluster.admin_port
         self.identity: Final[Identity] = load_identity(cluster.data_dir / "cluster.json")
         self.cluster: Final = cluster
+        self.watch: Final = Watch(cluster.data_dir)
+        """While its context is open, it notes each freeze during a request or before a receipt."""
         self._read: Final[dict[str, int]] = {}
         self._ids: Final = itertools.count(1)
 
@@ -49,7 +52,8 @@ class Target:
         """Send a JSON body to the public port. A large one waits if earlier attacks have spent the budget."""
 
         def attempt() -> Reply | None:
-            reply = post(self.port, body, headers)
+            with self.watch.waiting("a request"):
+                reply = post(self.port, body, headers)
             return None if reply.body.startswith(b"too many large ") else reply
 
         return wait_for(attempt, "the budget didn't recover", 0.2)
@@ -104,11 +108,12 @@ class Target:
         fields = {"value": 0, "gas": GAS, "nonce": nonce, "chainId": 20803} | fees | fields
         raw = HONEST.sign_transaction(fields).raw_transaction
         transaction_hash = self.request("eth_sendRawTransaction", raw.to_0x_hex())["result"]
-        receipt = wait_for(
-            lambda: self.request("eth_getTransactionReceipt", transaction_hash)["result"],
-            "an honest client got no receipt",
-            0.02,
-        )
+        with self.watch.waiting("an honest transaction"):
+            receipt = wait_for(
+                lambda: self.request("eth_getTransactionReceipt", transaction_hash)["result"],
+                "an honest client got no receipt",
+                0.02,
+            )
         assert receipt["status"] == "0x1"
         found: dict[str, Any] = receipt
         return found

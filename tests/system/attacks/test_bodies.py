@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import random
 import socket
-import time
+from contextlib import suppress
 
 import orjson
 import pytest
 
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
+from quarkparsec.jsonrpc.method import Cost
 from quarkparsec.jsonrpc.rpc_error import (
     INTERNAL_ERROR,
     INVALID_PARAMS,
@@ -29,6 +30,7 @@ from tests.system.attacks.bodies import (
 )
 from tests.system.attacks.http_client import END_OF_HEAD, read_all
 from tests.system.attacks.target import Target
+from tests.system.processes.running_cluster import RunningCluster
 
 pytestmark = [pytest.mark.processes, pytest.mark.quick(promise="a client can't stop the node")]
 
@@ -67,16 +69,16 @@ def test_each_member_of_a_nested_batch_gets_an_answer(target: Target) -> None:
     assert answers[1]["result"] == "0x5143"
 
 
-def test_a_batch_of_expensive_calls_exhausts_the_clients_budget(target: Target) -> None:
+def test_a_batch_of_expensive_calls_exhausts_the_clients_budget(tmp_path) -> None:
+    """The budget pays for one call a second, and the members of a small batch pay all at once."""
+    flags = ("--client-budget", str(Cost.EXECUTION.value), "--shards", "1", "--slaves", "1")
     call = request("eth_call", [{"to": "0x" + "00" * 20}, "latest"])
-    codes = set()
-    for _ in range(40):
-        answers = target.post(b"[" + b",".join([call] * 100) + b"]").json()
-        codes |= {answer.get("error", {}).get("code") for answer in answers}
-        if LIMIT_EXCEEDED in codes:
-            break
-    assert codes <= {None, LIMIT_EXCEEDED}
-    wait_for(lambda: "result" in target.request("eth_chainId"), "the budget doesn't recover")
+    with RunningCluster(tmp_path / "data", *flags) as cluster:
+        target = Target(cluster)
+        answers = target.post(b"[" + b",".join([call] * 8) + b"]").json()
+        outcomes = {each.get("result") or tuple(each["error"].values()) for each in answers}
+        assert outcomes == {"0x", (LIMIT_EXCEEDED, "too many requests")}
+        wait_for(lambda: "result" in target.post(call).json(), "the budget doesn't recover")
 
 
 def test_mutated_requests_never_meet_an_internal_error(target: Target) -> None:
@@ -117,15 +119,12 @@ def test_a_streamed_body_is_refused_at_the_limit_and_its_client_disconnected(
         ("127.0.0.1", target.port), PATIENCE_S, next(NEW_CLIENTS)
     ) as connection:
         connection.sendall(head)
-        sent, deadline = 0, time.monotonic() + 10
-        try:
-            while time.monotonic() < deadline:
+        sent = 0
+        with target.watch.waiting("the sender") as wait, suppress(ConnectionError):
+            while True:
+                assert not wait.freeze, "the server keeps reading"
                 connection.sendall(chunk)
                 sent += len(chunk)
-        except ConnectionError:
-            pass
-        else:
-            pytest.fail("the server kept reading")
         assert sent > RPC_BODY_BYTES_MAX
     assert target.resident_bytes()["master-0"] - before < RESIDENT_GROWTH_MAX
 

@@ -21,16 +21,14 @@ from quarkparsec.wire.moves import Arrived, MoveId, PoolClosed
 from quarkparsec.wire.operations import RemoveSlave, Reshard
 from quarkparsec.wire.root_queries import Follow, RootCommitted
 from quarkparsec.wire.session import Peer, Role
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
 from tests.system.attacks.http_client import holding
 from tests.system.attacks.intruder import Intruder
 from tests.system.attacks.target import Target
+from tests.system.processes.freezes import COMPUTING_S_MAX
 from tests.system.processes.running_cluster import RunningCluster
 
 pytestmark = pytest.mark.processes
-
-AT_ONCE_S = 2.0
-"""Well before the handshake's deadline, even on a busy machine."""
 
 PORTS = ("master-0", "slave-0", "slave-1")
 
@@ -53,51 +51,51 @@ def test_random_bytes_close_the_connection(target: Target, port: int) -> None:
     for _ in range(50):
         with Intruder(target.identity, port) as one:
             one.send(chance.randbytes(chance.randrange(4, 2_000)))
-            assert one.is_closed_within(AT_ONCE_S)
+            assert one.is_closed_at_once()
 
 
 @pytest.mark.parametrize("size", [257, 2**16, 2**31, 2**32 - 1])
 def test_a_long_frame_before_the_proof_is_refused_unread(intruder: Intruder, size: int) -> None:
     intruder.send(size.to_bytes(4, "big"))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def test_a_long_frame_after_hello_is_refused_unread(intruder: Intruder) -> None:
     intruder.say_hello()
     intruder.send((2**20).to_bytes(4, "big"))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def test_a_too_long_frame_closes_the_connection_even_with_the_secret(intruder: Intruder) -> None:
     intruder.prove()
     intruder.send((FRAME_BYTES_MAX + 17).to_bytes(4, "big"))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def test_garbage_instead_of_a_proof_closes_the_connection(intruder: Intruder) -> None:
     intruder.say_hello()
     intruder.send(frame(bytes(32)))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def test_a_peer_with_another_secret_is_disconnected(target: Target, port: int) -> None:
     with Intruder(target.identity, port, secret=b"x" * 32) as intruder:
         intruder.say_hello()
         intruder.send(frame(bytes(range(32))))
-        assert intruder.is_closed_within(AT_ONCE_S)
+        assert intruder.is_closed_at_once()
 
 
 def test_a_peer_of_another_chain_is_disconnected(target: Target, port: int) -> None:
     with Intruder(target.identity, port, genesis_hash=Hash32(bytes(32))) as intruder:
         intruder.say_hello()
-        assert intruder.is_closed_within(AT_ONCE_S)
+        assert intruder.is_closed_at_once()
 
 
 def test_the_peers_own_proof_sent_back_is_refused(intruder: Intruder) -> None:
     intruder.say_hello()
     _hello, proof = intruder.read_frame(), intruder.read_frame()
     intruder.send(frame(proof))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def test_a_frame_with_a_wrong_tag_closes_the_connection(intruder: Intruder) -> None:
@@ -105,20 +103,20 @@ def test_a_frame_with_a_wrong_tag_closes_the_connection(intruder: Intruder) -> N
     forged = bytearray(intruder.session.send(encode_envelope(Envelope(1, Follow()))))
     forged[-1] ^= 1
     intruder.send(bytes(forged))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def test_a_repeated_frame_closes_the_connection(intruder: Intruder) -> None:
     intruder.prove()
     intruder.send(2 * intruder.session.send(encode_envelope(Envelope(NOTICE + 2, Follow()))))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def test_a_missing_frame_closes_the_connection(intruder: Intruder) -> None:
     intruder.prove()
     intruder.session.send(b"this one never arrives")
     intruder.send(intruder.session.send(encode_envelope(Envelope(2, Follow()))))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 @pytest.mark.parametrize(
@@ -136,14 +134,14 @@ def test_a_missing_frame_closes_the_connection(intruder: Intruder) -> None:
 def test_a_malformed_message_closes_the_connection(intruder: Intruder, payload: bytes) -> None:
     intruder.prove()
     intruder.send(intruder.session.send(payload))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def test_a_gateway_cannot_give_orders(intruder: Intruder) -> None:
     intruder.prove()
     for message in (HasWork(ShardId(0), 1, Work.READY), RootCommitted(b"")):
         intruder.send(intruder.session.send(encode_envelope(Envelope(NOTICE, message))))
-    assert intruder.is_closed_within(AT_ONCE_S)
+    assert intruder.is_closed_at_once()
 
 
 def new_slave_at(target: Target, process: str, name: str = "slave-7") -> Intruder:
@@ -167,9 +165,10 @@ def test_a_slave_that_was_not_added_waits_at_the_master_and_changes_nothing(
         for number, order in enumerate(orders):
             envelope = Envelope(2 * number + 1, order)
             slave.send(slave.session.send(encode_envelope(envelope)))
-        for _ in range(4):  # without beats, it would soon be disconnected for its silence
-            slave.send(slave.session.send(encode_envelope(Envelope(NOTICE, Beat()))))
-            assert not slave.is_closed_within(AT_ONCE_S / 4)
+        beat = encode_envelope(
+            Envelope(NOTICE, Beat())
+        )  # or it would be disconnected for its silence
+        assert not slave.is_closed_at_once(lambda: slave.send(slave.session.send(beat)))
         target.transfer()
     after = target.request("qp_getCluster")["result"]
     assert [after[name] for name in ("shardCount", "slaves")] == [
@@ -181,7 +180,7 @@ def test_slaves_disconnect_a_slave_that_was_not_added(target: Target) -> None:
     for process in ("slave-0", "slave-1"):
         with new_slave_at(target, process) as slave:
             slave.prove()
-            assert slave.is_closed_within(AT_ONCE_S)
+            assert slave.is_closed_at_once()
 
 
 def test_the_number_of_slaves_that_wait_to_be_added_is_limited(
@@ -191,7 +190,7 @@ def test_the_number_of_slaves_that_wait_to_be_added_is_limited(
         for number in range(STRANGE_SLAVES_MAX + 1):
             slave = new_slave_at(target, "master-0", f"new-{number}")
             stack.enter_context(slave).prove()
-        assert slave.is_closed_within(AT_ONCE_S)
+        assert slave.is_closed_at_once()
 
 
 def test_silent_peers_are_disconnected_at_the_handshakes_deadline(target: Target) -> None:
@@ -200,9 +199,10 @@ def test_silent_peers_are_disconnected_at_the_handshakes_deadline(target: Target
     half = [Intruder(target.identity, port) for port in target.bus_ports.values()]
     for one in half:
         one.say_hello()
-    for one in (*silent, *half):
-        assert one.is_closed_within(HANDSHAKE_TIMEOUT_MS / 1000 + 3)
-        one.__exit__(None, None, None)
+    with target.watch.waiting("a silent peer", blocked_s_max=HANDSHAKE_TIMEOUT_MS / 1000 + 3):
+        for one in (*silent, *half):
+            assert one.is_closed_within(PATIENCE_S)
+            one.__exit__(None, None, None)
     assert time.monotonic() - started > HANDSHAKE_TIMEOUT_MS / 1000 - 1
 
 
@@ -210,7 +210,7 @@ def test_silent_peers_give_way_to_new_ones(target: Target) -> None:
     port = target.bus_ports["slave-0"]
     silent = [Intruder(target.identity, port) for _ in range(HANDSHAKES_MAX)]
     with Intruder(target.identity, port) as newcomer:
-        assert silent[0].is_closed_within(AT_ONCE_S)
+        assert silent[0].is_closed_at_once()
         newcomer.prove()
     for one in silent:
         one.__exit__(None, None, None)
@@ -222,13 +222,16 @@ def test_a_slave_can_reconnect_while_attackers_hold_every_port(tmp_path: Path) -
         for port in target.bus_ports.values():
             siege.enter_context(holding(port, 200))
         time.sleep(0.5)
-        cluster.kill("slave-0")
-        killed = time.monotonic()
-        wait_for(
-            lambda: all(shard["available"] for shard in cluster.rpc("qp_getCluster")["shards"]),
-            "the slave doesn't come back",
-        )
-        target.transfer()
-        assert (
-            time.monotonic() - killed < 30
-        )  # no longer than without the attackers, on a busy machine
+        with (
+            target.watch,
+            target.watch.waiting("the slave", 3 * COMPUTING_S_MAX),
+        ):  # it has to start
+            cluster.kill("slave-0")
+            wait_for(
+                lambda: all(
+                    shard["available"] for shard in cluster.rpc("qp_getCluster")["shards"]
+                ),
+                "the slave doesn't come back",
+            )
+            target.transfer()
+        assert target.watch.freezes == []

@@ -52,7 +52,7 @@ def attack(target: Target, chance: random.Random) -> int:
             with Intruder(target.identity, port) as intruder:
                 intruder.say_hello()
                 intruder.send(chance.randbytes(500))
-                assert intruder.is_closed_within(2)
+                assert intruder.is_closed_at_once()
     return len(bodies) + 150
 
 

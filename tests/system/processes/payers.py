@@ -1,7 +1,8 @@
 """Honest clients during an attack. One on every shard pays all the time, and counts the blocks until each receipt.
 
 Each client alternately pays an account on its own shard and one on the next. They run in a separate process, so that
-an attack from the test's process doesn't slow them down.
+an attack from the test's process doesn't slow them down. A node that freezes makes no blocks, so they also watch it
+(`freezes`).
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from types import TracebackType
 from typing import Any, Final, Self
@@ -23,6 +24,7 @@ from eth_account.signers.local import LocalAccount
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import ShardId
 from tests.patience import PATIENCE_S
+from tests.system.processes.freezes import Watch
 from tests.system.processes.json_rpc import JsonRpc, Query, Refused
 from tests.system.processes.running_cluster import ROOT, RunningCluster
 from tests.system.processes.wallet import SHARDS, somebody
@@ -47,12 +49,14 @@ class Payers:
     def __init__(self, cluster: RunningCluster, funder: LocalAccount) -> None:
         self.waits: dict[ShardId, list[int]] = {}
         """For how many blocks each payment waited, by the payer's shard."""
+        self._freezes: list[str] = []
         self._cluster: Final = cluster
         self._funder: Final = funder
         self._process: subprocess.Popen[bytes] | None = None
 
     def check(self) -> None:
-        """Fail if a payment had to wait for too many blocks."""
+        """Fail if a payment had to wait for too many blocks, or for a node that had frozen."""
+        assert not self._freezes, self._freezes
         longest = {shard_id: max(waits) for shard_id, waits in self.waits.items()}
         assert max(longest.values()) <= BLOCKS_MAX, f"blocks until a receipt, by shard: {longest}"
 
@@ -60,7 +64,10 @@ class Payers:
         _fund(self._cluster.url, self._funder)
         command = [sys.executable, "-m", "tests.system.processes.payers", self._cluster.url]
         self._process = subprocess.Popen(
-            command, cwd=ROOT, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+            [*command, self._cluster.data_dir],
+            cwd=ROOT,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
         )
         assert self._process.stdout is not None
         self._process.stdout.readline()  # every client has made a few payments
@@ -76,7 +83,7 @@ class Payers:
         said, _ = self._process.communicate(b"stop\n", timeout=2 * PATIENCE_S)
         if error is None:
             assert self._process.returncode == 0, "an honest client got no receipt"
-            waits: dict[str, list[int]] = orjson.loads(said)
+            waits, self._freezes = orjson.loads(said)
             self.waits = {ShardId(int(shard)): taken for shard, taken in waits.items()}
 
 
@@ -91,16 +98,28 @@ def _fund(url: str, funder: LocalAccount) -> None:
             pay(rpc, funder, _payer(shard).address, 100 * ETHER)
 
 
-def pay(rpc: JsonRpc, sender: LocalAccount, to: str, value: int) -> int:
-    """Make one payment. Returns for how many blocks it waited in the pool."""
+def pay(
+    rpc: JsonRpc,
+    sender: LocalAccount,
+    to: str,
+    value: int,
+    gets_ahead: Callable[[], None] = lambda: None,
+) -> int:
+    """Make one payment. Returns for how many blocks it waited in the pool.
+
+    `gets_ahead` is called when the payment is admitted, and for each new block that is seen afterwards.
+    """
     began = time.monotonic()
     nonce = int(ask(rpc, "eth_getTransactionCount", sender.address, "pending"), 16)
     raw = sign(sender, to, value, nonce)
     ask(rpc, "eth_sendRawTransaction", raw)
-    head = int(ask(rpc, "eth_blockNumber"), 16)
+    gets_ahead()
+    seen = head = int(ask(rpc, "eth_blockNumber"), 16)
     transaction_hash = "0x" + keccak(bytes.fromhex(raw[2:])).hex()
     while (receipt := ask(rpc, "eth_getTransactionReceipt", transaction_hash)) is None:
         assert time.monotonic() - began < PATIENCE_S, "no receipt"
+        if seen < (seen := int(ask(rpc, "eth_blockNumber"), 16)):
+            gets_ahead()
         time.sleep(POLL_S)
     assert receipt["status"] == "0x1"
     return max(0, int(receipt["blockNumber"], 16) - head)
@@ -136,22 +155,31 @@ def ask_all(rpc: JsonRpc, queries: Sequence[Query]) -> list[Any]:
         return [ask(rpc, method, *arguments) for method, arguments in queries]
 
 
-def _work(url: str, shard: int, waits: list[int], stop: threading.Event) -> None:
+def _work(url: str, shard: int, waits: list[int], stop: threading.Event, watch: Watch) -> None:
     """Make payments until `stop` is set."""
     rpc, payer = JsonRpc(url), _payer(shard)
     receivers = itertools.cycle((payer.address, _payer((shard + 1) % SHARDS).address))
+
+    def pay_next() -> None:
+        with watch.waiting(f"a payment of shard {shard}") as wait:
+            waits.append(pay(rpc, payer, next(receivers), 1, wait.gets_ahead))
+
     while not stop.is_set():
-        waits.append(pay(rpc, payer, next(receivers), 1))
+        pay_next()
         stop.wait(PAUSE_S)
-    waits += [pay(rpc, payer, next(receivers), 1) for _ in range(LAST_PAYMENTS)]
+    for _ in range(LAST_PAYMENTS):
+        pay_next()
 
 
-def main(url: str) -> None:
+def main(url: str, data_dir: str) -> None:
     """Let all clients pay until a line arrives on standard input, then print how long they waited."""
     stop = threading.Event()
     waits: dict[str, list[int]] = {str(shard): [] for shard in range(SHARDS)}
-    with ThreadPoolExecutor(SHARDS) as threads:
-        work = [threads.submit(_work, url, int(shard), own, stop) for shard, own in waits.items()]
+    with Watch(data_dir) as watch, ThreadPoolExecutor(SHARDS) as threads:
+        work = [
+            threads.submit(_work, url, int(shard), own, stop, watch)
+            for shard, own in waits.items()
+        ]
         while min(map(len, waits.values())) < CALM_PAYMENTS and not any(
             one.done() for one in work
         ):
@@ -162,8 +190,8 @@ def main(url: str) -> None:
         stop.set()
     for one in work:
         one.result()
-    sys.stdout.buffer.write(orjson.dumps(waits))
+    sys.stdout.buffer.write(orjson.dumps([waits, watch.freezes]))
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])
