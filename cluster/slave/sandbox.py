@@ -24,6 +24,7 @@ import socket
 import subprocess
 import sys
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable
 from enum import Enum, auto
 from functools import cache
@@ -200,8 +201,7 @@ class Sandbox(asyncio.Protocol):
         """Start the process. This takes milliseconds, unless the EVM is still being loaded."""
         ours, theirs = socket.socketpair()
         ours.setblocking(False)
-        with theirs:
-            self._number = fork_server().begin(theirs)
+        self._number = fork_server().begin(theirs)
         await asyncio.get_running_loop().create_connection(lambda: self, sock=ours)
         try:
             async with asyncio.timeout(START_TIMEOUT_MS / 1000):
@@ -254,6 +254,10 @@ class ForkServerLink:
         self._numbers: Final = itertools.count(1)
         self._process: psutil.Process | None = None
         self._control: socket.socket | None = None
+        self._in_transit: Final[deque[socket.socket]] = deque()
+        """The sockets that were passed on, and not acknowledged yet. The oldest is first."""
+        self._listening: asyncio.AbstractEventLoop | None = None
+        """The loop that waits for acknowledgements, while any is due."""
 
     def fork(self) -> None:
         """Load the EVM, and start the process as a copy of this one. That takes less time and memory than `start`.
@@ -295,12 +299,23 @@ class ForkServerLink:
         return self._control
 
     def begin(self, end: socket.socket) -> int:
-        """Start a sandbox with this end of a socket pair. Returns the sandbox's number."""
-        control, number = self.start(), next(self._numbers)
-        with contextlib.suppress(
-            OSError
-        ):  # then the other end of the pair reports a lost connection
-            socket.send_fds(control, [_padded(f"begin {number}")], [end.fileno()])
+        """Start a sandbox with this end of a socket pair, which is closed afterwards. Returns the sandbox's number.
+
+        On macOS, a socket that its sender closes before it is received may arrive broken. So it stays open until the
+        fork server acknowledges it, as in `multiprocessing.reduction`, but without blocking the loop.
+        """
+        number = next(self._numbers)
+        with contextlib.ExitStack() as unsent:
+            unsent.enter_context(end)
+            control = self.start()
+            try:
+                socket.send_fds(control, [_padded(f"begin {number}")], [end.fileno()])
+            except OSError:  # the other end of the pair reports a lost connection
+                return number
+            unsent.pop_all()
+        self._in_transit.append(end)
+        self._listening = asyncio.get_running_loop()
+        self._listening.add_reader(control.fileno(), self._read_acknowledgements, control)
         return number
 
     def lower(self, number: int) -> None:
@@ -319,8 +334,26 @@ class ForkServerLink:
             self._process.wait()
             self._process = None
         if self._control is not None:
+            self._close_passed(len(self._in_transit), self._control)
             self._control.close()
             self._control = None
+
+    def _read_acknowledgements(self, control: socket.socket) -> None:
+        """Each is one byte. If the server has died instead, closing the sockets tells their sandboxes."""
+        try:
+            count = len(control.recv(len(self._in_transit)))
+        except BlockingIOError:
+            return
+        except OSError:
+            count = 0
+        self._close_passed(count or len(self._in_transit), control)
+
+    def _close_passed(self, count: int, control: socket.socket) -> None:
+        for _ in range(count):
+            self._in_transit.popleft().close()
+        if self._listening is not None and not self._in_transit:
+            self._listening.remove_reader(control.fileno())
+            self._listening = None
 
     def _order(self, order: str) -> None:
         if self._control is not None:

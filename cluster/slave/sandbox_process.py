@@ -4,7 +4,7 @@ The first one is the *fork server*. It has the EVM loaded, which takes most of a
 sandbox. So a new sandbox is ready within milliseconds, and shares the memory of the loaded code. A slave forks its
 first fork server from itself. It sends orders of one length over a stream socket:
 
-    begin N, with a socket      start sandbox N, which talks to the slave over that socket
+    begin N, with a socket      acknowledge the socket with one byte, and start sandbox N, which talks over it
     lower N                     give sandbox N the lowest priority for the rest of its life
     end N                       kill sandbox N
 
@@ -145,7 +145,12 @@ class ForkServer:
     def work(self) -> None:
         """Carry out orders until the slave is gone."""
         while True:
-            order, sockets, _, _ = socket.recv_fds(self._control, FORK_ORDER_BYTES, 1)
+            try:
+                order, sockets, _, _ = socket.recv_fds(self._control, FORK_ORDER_BYTES, 1)
+                if sockets:
+                    self._control.sendall(b"A")
+            except ConnectionError:  # the slave has ended before it read an acknowledgement
+                return
             if not order:
                 return
             verb, number = order.split()

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import itertools
 import os
 import resource
 import signal
+import socket
 import time
 from collections.abc import Awaitable, Callable
 
 import pytest
 
 from cluster.slave import sandbox as sandbox_module
-from cluster.slave.sandbox import Sandbox, Stopped, fork_server
+from cluster.slave.sandbox import ForkServerLink, Sandbox, Stopped, fork_server
+from cluster.slave.sandbox_process import ForkServer
 from quarkparsec.calls.messages import WAITED_TOO_LONG
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS
@@ -201,3 +204,34 @@ def test_sandboxes_die_with_the_fork_server_and_a_new_one_is_started() -> None:
         await settled()
 
     play(scene)
+
+
+@pytest.mark.parametrize("fate", [signal.SIGCONT, signal.SIGKILL], ids=["receives", "dies"])
+def test_a_passed_socket_stays_open_until_the_fork_server_has_it_or_dies(fate) -> None:
+    async def scene(link: ForkServerLink, ends: list[socket.socket]) -> None:
+        link.start()
+        server = link._process
+        server.suspend()
+        for end in ends:
+            link.begin(end)
+        for _ in range(10):
+            await asyncio.sleep(0)
+        assert all(end.fileno() >= 0 for end in ends)
+        server.send_signal(fate)
+        async with asyncio.timeout(PATIENCE_S):
+            while any(end.fileno() >= 0 for end in ends):  # noqa: ASYNC110 - closing is no event
+                await asyncio.sleep(0.01)
+        assert not asyncio.get_running_loop().remove_reader(link._control)
+
+    with contextlib.ExitStack() as stack:
+        link = stack.enter_context(contextlib.closing(ForkServerLink()))
+        pairs = [[stack.enter_context(end) for end in socket.socketpair()] for _ in range(3)]
+        asyncio.run(scene(link, [theirs for _, theirs in pairs]))
+
+
+def test_the_fork_server_ends_quietly_if_its_slave_leaves_an_acknowledgement_unread() -> None:
+    ours, theirs = socket.socketpair()
+    with theirs:
+        theirs.sendall(b"A")
+        ours.close()
+        assert ForkServer(theirs).work() is None
