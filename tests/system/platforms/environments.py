@@ -31,18 +31,19 @@ def create_lowest(folder):
 def create(folder, requirements, differences):
     """An environment with these packages. Returns its Python."""
     versions, pins = versions_in(CONSTRAINTS) | differences, folder / "versions.txt"
-    _uv("venv", "--python", sys.executable, folder)
+    uv("venv", "--python", sys.executable, folder)
     (folder / KEEP).touch()
     pins.write_text("".join(f"{name}=={version}\n" for name, version in versions.items()))
     limits = ("--constraints", pins, "--build-constraints", CONSTRAINTS)
-    _uv("pip", "install", "--python", folder, *limits, *requirements)
-    listed = json.loads(_uv("pip", "list", "--python", folder, "--format", "json"))
+    uv("pip", "install", "--python", folder, *limits, *requirements)
+    listed = json.loads(uv("pip", "list", "--python", folder, "--format", "json"))
     loose = {canonical(each["name"]) for each in listed} - {*versions, "quarkparsec"}
     assert not loose, f"these need a pinned version: {sorted(loose)}"
     return folder / "bin" / "python"
 
 
-def _uv(*arguments):
+def uv(*arguments):
+    """Run uv, and return what it prints."""
     # uv reads neither pip's settings nor, unless told to, the system's certificates.
     settings = {"UV_SYSTEM_CERTS": "1"}
     if index := os.environ.get("PIP_INDEX_URL"):
