@@ -1,19 +1,29 @@
-"""Lists what programs rely on in a release: commands, flags, methods, fields and metrics, one in each line.
+"""Lists what programs rely on in a release: commands, flags, methods, fields, metrics and Python names.
 
     python -m tests.releases.make_interface COMMIT [PORT]
 
-writes the list of a commit to `interfaces/`. `listing.py` makes it, with the code of that commit.
+writes the two lists of a commit to `interfaces/`. `listing.py` and `python_listing.py` make them, with the code of
+that commit. The Python names are those of today's promised ones that it has, so run this right after the release.
 """
 
+import re
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+from references.python_names import promised_names
+
+from cluster import ROOT
 from tests.cluster.free_port import free_cluster_port
 from tests.releases.last_release import check_out
 
 LISTS = Path(__file__).with_name("interfaces")
+_HEADINGS = re.findall(
+    r"^## ([\d.]+) \(commit (\w{7})", (ROOT / "CHANGELOG.md").read_text(), re.MULTILINE
+)
+RELEASES = dict(reversed(_HEADINGS))
+"""The commit of each release in the changelog, as its lists are named. The oldest is first."""
 
 
 def interface_of(code, port=0):
@@ -28,10 +38,21 @@ def interface_of(code, port=0):
     return set(done.stdout.splitlines())
 
 
+def python_names_of(code):
+    """The lines for the promised names that the checkout in the folder `code` has."""
+    command = [sys.executable, Path(__file__).with_name("python_listing.py")]
+    names = "\n".join(promised_names())
+    return subprocess.check_output(command, cwd=code, input=names, text=True).splitlines()
+
+
 def main(commit, port=0):
     with tempfile.TemporaryDirectory() as folder:
-        lines = interface_of(check_out(Path(folder), commit), port)
-    (LISTS / f"{commit[:7]}.txt").write_text("".join(f"{line}\n" for line in sorted(lines)))
+        code = check_out(Path(folder), commit)
+        lists = {"": interface_of(code, port), "-python": python_names_of(code)}
+    for suffix, lines in lists.items():
+        (LISTS / f"{commit[:7]}{suffix}.txt").write_text(
+            "".join(f"{line}\n" for line in sorted(lines))
+        )
 
 
 if __name__ == "__main__":

@@ -2,12 +2,10 @@
 
 import pytest
 
-from tests.releases.make_interface import LISTS, interface_of
+from tests.releases.make_interface import LISTS, RELEASES, interface_of
 from tests.system.processes.running_cluster import ROOT
 
 pytestmark = pytest.mark.processes
-
-RELEASES = ("505ee70", "b273210", "edd686b", "cecdfec")
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -21,7 +19,7 @@ def today():
 
 
 def listed(release):
-    return set((LISTS / f"{release}.txt").read_text().splitlines())
+    return set((LISTS / f"{RELEASES[release]}.txt").read_text().splitlines())
 
 
 def required(lines):

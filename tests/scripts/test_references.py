@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import re
 from importlib import import_module
 
@@ -11,7 +10,6 @@ import pytest
 from references.command import WRITERS
 from references.files import struct_table
 from references.markdown import PART, escaped, table, with_parts
-from references.python_names import public_names
 
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput
@@ -72,17 +70,6 @@ def test_a_field_is_shown_with_its_docstring_and_its_default():
 def test_a_field_without_a_docstring_is_refused():
     with pytest.raises(InvalidInput, match=r"Unexplained\.later needs a docstring"):
         struct_table(Unexplained)
-
-
-def test_imported_and_private_names_are_not_promised():
-    source = "from a import b, c\n__all__ = ['c']\nD: int = 1\nE, _f = 1, 2\nclass G: h = 1\ndef i(): j = 1"
-    assert list(public_names(ast.parse(source + "\nT = TypeVar('T')"))) == [
-        "c",
-        "D",
-        "E",
-        "G",
-        "i",
-    ]
 
 
 def test_every_promised_name_can_be_imported_as_the_manual_spells_it():
