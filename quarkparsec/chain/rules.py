@@ -8,8 +8,8 @@ A block that names its rules is a *true block*: its transactions are listed in t
 roots are Ethereum's over that list (`serial_order`). Block 0 and the blocks of data format 5 name none. They have the
 rules of the genesis file, and list their transactions by shard.
 
-To add a rule, give `ChainRules` and `RuleChange` a field without a position (`named_only`), with the behaviour so far
-as its default. Both encode it by its name (`_NAMED`). Earlier releases can't read that, so it needs a revision.
+To add a rule, list it in `_LATER_RULES`, and give `ChainRules` and `RuleChange` an attribute with its default. It has
+no position in their tuples, and is encoded by its name. docs/contributing.md has all steps.
 
 A *revision* is a change of rules that a release brings. No block records it beforehand: a block just names a higher
 one than its parent.
@@ -72,13 +72,13 @@ _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """The sender of calls that name none. No transaction comes from it."""
 
 
-_OF_FEE_RULES: Final = (
-    "base_fee_doubling_s",
-    "min_base_fee",
-    "fixed_base_fee",
-    "denied_senders",
-)
-"""The fields that came with that revision."""
+_LATER_RULES: Final = {
+    "base_fee_doubling_s": FEE_RULES,
+    "min_base_fee": FEE_RULES,
+    "fixed_base_fee": FEE_RULES,
+    "denied_senders": FEE_RULES,
+}
+"""The fields without a position, in the order of their encoding, and the revision that has brought each."""
 
 
 class _PermissionsTuple(NamedTuple):
@@ -146,7 +146,7 @@ class _RulesTuple(NamedTuple):
 class ChainRules(NamedOnly, _RulesTuple):
     """The rules of some consecutive blocks."""
 
-    named_only = _OF_FEE_RULES
+    named_only = tuple(_LATER_RULES)
 
     base_fee_doubling_s: int = 0
     """The time in which a full cluster doubles the base fee (`load`). With 0, the fee moves with every block."""
@@ -303,7 +303,7 @@ class _ChangeTuple(NamedTuple):
 class RuleChange(NamedOnly, _ChangeTuple):
     """New values for some rules. The others are None, and stay as they are by then."""
 
-    named_only = _OF_FEE_RULES
+    named_only = tuple(_LATER_RULES)
     base_fee_doubling_s: int | None = None
     min_base_fee: int | None = None
     fixed_base_fee: int | None = None
@@ -312,7 +312,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
     @property
     def revision(self) -> int:
         """The oldest revision whose blocks can record it."""
-        return FEE_RULES if self.values.keys() & _OF_FEE_RULES else 0
+        return max((_LATER_RULES.get(name, 0) for name in self.values), default=0)
 
     @property
     def values(self) -> dict[str, Any]:
@@ -361,7 +361,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
 
 _NAMED: Final = {
     "spread_contracts": b"spread",
-    **{name: name.encode() for name in (*_OF_FEE_RULES, "revision")},
+    **{name: name.encode() for name in (*_LATER_RULES, "revision")},
 }
 """The fields that are encoded with a name, in their order. No name may have 20 bytes, as an allowed account has.
 The revision is last, where every release looks for it."""
