@@ -32,6 +32,9 @@ SHARDS = 8
 EXCHANGES = 4
 ETHER = 10**18
 FEE_CAP = 100 * 10**9
+WIDE_SWAP_GAS = 6_000_000
+"""Three such gas limits fill a batch, so a shard's fourth swap comes after the first batches of the other shards.
+With one batch each, the shards would take their turns in order, unless one happened to be late."""
 HISTORY = bytes.fromhex("0000f90827f1c53a10cb7a02335b175320002935")
 """The contract of EIP-2935."""
 PRECOMPILES = [number.to_bytes(20, "big") for number in (2, 4, 0x100)]
@@ -157,7 +160,8 @@ class Load:
         """Let every sender swap, until a block lists the swaps of several shards in turn. Returns that block."""
 
         def swap():
-            self._send([self._swap(sender, at_home=True) for sender in self._senders])
+            senders = self._senders
+            self._send([self._swap(sender, WIDE_SWAP_GAS, at_home=True) for sender in senders])
             numbers = sorted({int(receipt["blockNumber"], 16) for receipt in self.settle()})
             blocks = (Shown.read(self.rpc, number) for number in numbers)
             return next((shown for shown in blocks if shown.is_interleaved), None)
@@ -199,10 +203,10 @@ class Load:
         to, data = self._dice.choice(self._targets), self._generator.data()
         return self._sign(sender, to, data, 150_000, self._dice.choice((0, 5)))
 
-    def _swap(self, sender, *, at_home=False):
+    def _swap(self, sender, gas=exchange.SWAP_GAS, *, at_home=False):
         used = self._dice.choice(self.exchanges)
         data = used.swap_call(0, self._dice.randint(10**15, 10**16))
-        return self._sign(sender, used.router, data, exchange.SWAP_GAS, at_home=at_home)
+        return self._sign(sender, used.router, data, gas, at_home=at_home)
 
     def _token_transfer(self, sender):
         """Whether the sender has enough depends on the transfers before it."""
