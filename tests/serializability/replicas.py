@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from typing import Final
 
 from quarkparsec.chain.block import ShardBlock
@@ -29,6 +30,9 @@ from quarkparsec.types import (
 )
 from tests.serializability.reexecution import Reexecution
 from tests.serializability.violation import blame, require
+
+_decode_account: Final = lru_cache(10_000)(Account.decode)
+"""Every block's checks read all accounts again, and few of them have changed."""
 
 
 class Replica:
@@ -73,7 +77,7 @@ class Replica:
     def own_entries(self) -> Iterator[tuple[Recipient, Account]]:
         """The entries that belong to this shard."""
         for key, encoded in self.store.scan(ACCOUNT, prefix_stop(ACCOUNT)):
-            account = Account.decode(encoded)
+            account = _decode_account(encoded)
             if self.state.is_own(account):
                 yield Recipient(key[len(ACCOUNT) :]), account
 

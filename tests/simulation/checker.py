@@ -63,6 +63,8 @@ class Checker:
         self._live_orders: Final[dict[Hash32, list[Place]]] = {}
         """Block hash → the order in which the shard executed the legs of lane 2."""
         self._root_disk: Final = root_disk
+        self._last_stored: list[tuple[Epoch, bytes]] = []
+        self._last = audit.roots[-1]
         self._shards: Final = shards
 
     @property
@@ -73,7 +75,10 @@ class Checker:
     def follow_roots(self) -> None:
         """Read the root blocks that have become durable."""
         chain = RootStore(self._root_disk.safe)
-        last = chain.head()
+        stored = list(chain.rows(chain.head_number(), chain.head_number() + 1))
+        if not stored or stored != self._last_stored:  # most calls find the same head
+            self._last_stored, self._last = stored, chain.head()
+        last = self._last
         head = last.number
         known = chain.topology().shard_count
         require(

@@ -17,7 +17,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
 from quarkparsec.gateway.placement import Placement
 from quarkparsec.root.directory import Directory
-from quarkparsec.shard.candidate import candidates_of
+from quarkparsec.shard.candidate import Candidate, candidates_of
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.queries import Submission
@@ -63,6 +63,8 @@ class Gateway:
         self._head = world.checker.roots[0]
         self._random: Final = random
         self._answer_ms_max: Final = random.choice(RESPONSE_MS_MAX)
+        self._candidates: Final[dict[tuple[bytes, int, bool], Candidate]] = {}
+        """Clients send the same transactions hundreds of times."""
 
     def hear(self) -> None:
         """Perhaps read the new root blocks."""
@@ -126,7 +128,10 @@ class Gateway:
         shard = self._world.pools.get(ShardId(submission.shard_id))
         if shard is None or shard.machine is None:
             return
-        (candidate,) = candidates_of([submission], transaction.chain_id)
+        route = submission.raw, submission.frame_key, submission.runs_code
+        if (candidate := self._candidates.get(route)) is None:
+            (candidate,) = candidates_of([submission], transaction.chain_id)
+            self._candidates[route] = candidate
         with suppress(Rejected):
             shard.do(partial(admit_one, self._world.now_ms, candidate))
             self.placement.remember([(transaction, submission.frame_key)])
