@@ -36,6 +36,7 @@ class JsonRpc:
     def __init__(self, url: str) -> None:
         self._url: Final = url
         self._session: Final = requests.Session()
+        self._session.trust_env = False  # looking for proxies is a fifth of a request's work
 
     def request(self, method: str, *arguments: Any) -> Any:
         """The result of one request."""

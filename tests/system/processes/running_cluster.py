@@ -18,6 +18,7 @@ from tests.cluster.free_port import free_cluster_port
 from tests.patience import PATIENCE_S, wait_for
 
 ROOT: Final = Path(__file__).parents[3]
+_AUTHORITIES: Final = os.environ.get("SSL_CERT_FILE")
 
 
 class RunningCluster:
@@ -69,7 +70,11 @@ class RunningCluster:
         command += ["--start-timeout-s", str(PATIENCE_S)]
         with (self.data_dir.parent / "launcher.log").open("ab") as log:
             self._launcher = subprocess.Popen(
-                [*command, *self._flags], cwd=self._folder, stdout=log, stderr=log
+                [*command, *self._flags],
+                cwd=self._folder,
+                env=_environment(),
+                stdout=log,
+                stderr=log,
             )
 
     def stop(self) -> None:
@@ -144,7 +149,7 @@ class RunningCluster:
 
     def rpc(self, method: str, *params: Any) -> Any:
         """The result of one JSON-RPC request. Raises RuntimeError for an error."""
-        answer = self.web3().provider.make_request(method, params)  # type: ignore[arg-type]
+        answer = HTTPProvider(self.url).make_request(method, params)  # type: ignore[arg-type]
         if "error" in answer:
             raise RuntimeError(str(answer["error"]))
         return answer["result"]
@@ -164,6 +169,15 @@ class RunningCluster:
         except Exception:  # noqa: BLE001 - requests raises many errors while the port is closed
             return False
         return all(slave["connected"] for slave in view["slaves"])
+
+
+def _environment() -> dict[str, str]:
+    """The tests' own, without certificate authorities unless a test has named one.
+
+    aiohttp reads them twice when it is imported, which is a tenth of a process's start.
+    """
+    is_named = os.environ.get("SSL_CERT_FILE") != _AUTHORITIES
+    return {**os.environ, **({} if is_named else {"SSL_CERT_FILE": os.devnull})}
 
 
 def _descendants(pid: int) -> list[int]:
