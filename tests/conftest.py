@@ -4,6 +4,7 @@ import gc
 import os
 import signal
 from importlib.util import find_spec
+from itertools import chain
 
 import hypothesis
 import pytest
@@ -61,11 +62,17 @@ def pytest_itemcollected(item):
         item.add_marker("quick")
 
 
+@pytest.hookimpl(trylast=True)  # after the shuffling
 def pytest_collection_modifyitems(items):
     if PART:  # a file on the command line is collected in any case
         items[:] = [item for item in items if tiers.part_of(item.path) == PART]
     if IS_QUICK:
         items[:] = [item for item in items if item.get_closest_marker("quick")]
+    groups = {}
+    for item in items:
+        group = item.path.parent if item.get_closest_marker("together") else item
+        groups.setdefault(group, []).append(item)
+    items[:] = chain.from_iterable(groups.values())
 
 
 @pytest.hookimpl(wrapper=True)

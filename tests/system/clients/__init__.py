@@ -1,1 +1,3 @@
 """Real clients, unmodified and with their default settings, against a real cluster."""
+
+MARKERS = ("together",)
