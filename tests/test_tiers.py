@@ -92,6 +92,7 @@ def test_a_skipped_test_fails_on_request(tmp_path, skips, summary):
             "-p",
             "tests.conftest",
             "--continue-on-collection-errors",
+            "--override-ini=markers=quick",
         ],
         cwd=tmp_path,
         env=os.environ | {"PYTHONPATH": str(ROOT), "QUARKPARSEC_SKIPS": skips},
