@@ -11,21 +11,21 @@ from typing import Final
 
 import pytest
 
+from tests import needs
 from tests.settings import PREFIX, setting
 
 
 class Checkout:
     """A checkout of one GitHub repository, at the path that an environment variable names."""
 
-    def __init__(self, repository: str, name: str) -> None:
+    def __init__(self, need: needs.Need, name: str) -> None:
         path, variable = setting(name), PREFIX + name
         self.is_there: Final = bool(path)
         self.root: Final = Path(path or "nowhere").resolve()
         if path and not self.root.is_dir():
             raise pytest.UsageError(f"{variable}: there is no folder {path}")
-        reason = f"needs a checkout of {repository}: {variable}=its-path scripts/test --all"
-        self.needed: Final = pytest.mark.skipif(not self.is_there, reason=reason)
+        self.needed: Final = need.unless(self.is_there)
 
 
-ETHEREUM_TESTS: Final = Checkout("ethereum/tests", "ETHEREUM_TESTS")
-EXECUTION_APIS: Final = Checkout("ethereum/execution-apis", "EXECUTION_APIS")
+ETHEREUM_TESTS: Final = Checkout(needs.ETHEREUM_TESTS, "ETHEREUM_TESTS")
+EXECUTION_APIS: Final = Checkout(needs.EXECUTION_APIS, "EXECUTION_APIS")

@@ -11,7 +11,7 @@ import pytest
 
 from cluster.engine import start_engine
 from cluster.open_files import allow_open_files
-from tests import tiers
+from tests import needs, tiers
 from tests.settings import IS_QUICK, PART, setting
 
 # A shell's background job ignores Ctrl-C, and the processes that tests interrupt would inherit that.
@@ -86,7 +86,9 @@ def pytest_make_collect_report():
 
 
 def _without_skip(report):
-    """With QUARKPARSEC_SKIPS=fail, a test that lacks a program or a file fails instead of being skipped."""
+    """With QUARKPARSEC_SKIPS=fail, a test that lacks a program or a file fails, unless tests/needs.py excuses it."""
     if report.skipped and setting("SKIPS") == "fail" and not hasattr(report, "wasxfail"):
-        report.outcome, report.longrepr = "failed", f"this test must run. {report.longrepr[2]}"
+        reason = report.longrepr[2]
+        if not needs.excuse(reason, report.fspath):
+            report.outcome, report.longrepr = "failed", f"this test must run. {reason}"
     return report

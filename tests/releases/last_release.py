@@ -5,8 +5,7 @@ import io
 import subprocess
 import tarfile
 
-import pytest
-
+from tests.needs import HISTORY
 from tests.system.processes.running_cluster import ROOT
 
 LAST, OLD = "0.4.0", "0.3.0"
@@ -26,7 +25,7 @@ def check_out(folder, commit):
     try:
         packed = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
     except (FileNotFoundError, subprocess.CalledProcessError):
-        pytest.skip(f"needs git, and a clone that has commit {commit[:8]}")
+        HISTORY.skip(f"commit {commit[:8]}")
     with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         archive.extractall(folder)  # noqa: S202

@@ -17,11 +17,10 @@ from benchmarks.reads import Served
 from cluster import ROOT
 from cluster.commands.loadtest.report import Latency
 from quarkparsec.errors import InvalidInput, Unavailable
+from tests.needs import HISTORY
 from tests.scripts.benchmarks.small_run import results_of
 
-needs_git = pytest.mark.skipif(
-    not (shutil.which("git") and (ROOT / ".git").exists()), reason="needs a clone, and git"
-)
+needs_git = HISTORY.unless(shutil.which("git") and (ROOT / ".git").exists())
 
 
 def test_without_anvil_and_npm_it_says_what_to_install(

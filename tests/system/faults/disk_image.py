@@ -16,8 +16,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-import pytest
-
+from tests.needs import ROOT_USER
 from tests.patience import wait_for
 
 SHUTDOWN: Final = 0x8004587D
@@ -72,7 +71,7 @@ def mounted_image(folder: Path, size_bytes: int) -> Iterator[DiskImage]:
         run("mkfs.ext4", "-q", "-F", "-b", "4096", str(disk.image))
         disk.mount()
     except (OSError, subprocess.CalledProcessError):
-        pytest.skip("only root can mount a disk")
+        ROOT_USER.skip()
     try:
         yield disk
     finally:

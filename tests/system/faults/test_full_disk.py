@@ -13,6 +13,7 @@ from eth_account.signers.local import LocalAccount
 
 from cluster.disk.free_space import DISK_RESERVE_BYTES
 from cluster.local.troubles import troubles_of
+from tests.needs import ROOT_USER
 from tests.system.faults.damage import fill
 from tests.system.processes.json_rpc import JsonRpc, Refused
 from tests.system.processes.payers import ETHER, pay, sign
@@ -30,7 +31,7 @@ def disk(tmp_path: Path) -> Iterator[Path]:
     size = DISK_RESERVE_BYTES + 256 * 2**20
     mount = ["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(tmp_path)]
     if os.geteuid() != 0 or subprocess.run(mount, check=False, capture_output=True).returncode:
-        pytest.skip("only root can mount a small disk")
+        ROOT_USER.skip()
     yield tmp_path
     subprocess.run(["umount", "--lazy", str(tmp_path)], check=True)
 

@@ -1,10 +1,10 @@
 """The benchmarks' network of hosts on this machine, for tests."""
 
-import pytest
 from benchmarks.distant import namespaces
 from benchmarks.distant.namespaces import CLIENT, address
 
 from quarkparsec.errors import Unavailable
+from tests.needs import ROOT_USER
 
 __all__ = ["CLIENT", "Network", "address"]
 
@@ -16,4 +16,4 @@ class Network(namespaces.Network):
         try:
             return super().__enter__()
         except Unavailable as error:
-            pytest.skip(str(error))
+            ROOT_USER.skip(error)

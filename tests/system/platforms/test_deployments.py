@@ -22,6 +22,7 @@ import pytest
 import yaml
 
 from cluster import ROOT
+from tests.needs import ROOT_USER
 from tests.patience import PATIENCE_S
 from tests.system.platforms import confined
 from tests.system.platforms.using import PAYEE, Run, ask, output_of, pay_and_call, wait_for_url
@@ -58,7 +59,7 @@ def namespaces() -> None:
     if not all(map(shutil.which, programs)):
         pytest.skip(f"needs util-linux's {', '.join(programs)}")
     if subprocess.run(["unshare", "--net", "true"], capture_output=True).returncode:
-        pytest.skip("this machine doesn't allow namespaces to this user")
+        ROOT_USER.skip()
 
 
 def image(arguments: list[str]) -> Deployment:

@@ -19,6 +19,7 @@ import pytest
 from environment import PYTHONS
 
 from cluster import ROOT
+from tests import needs
 from tests.patience import PATIENCE_S
 from tests.system.platforms.using import output_of, pay_and_call, wait_for_url
 from tests.system.processes.running_cluster import RunningCluster
@@ -30,10 +31,7 @@ TREE: Final = ("README.md", "setup.cfg", "cluster", "genesis", "quarkparsec", "s
 
 pytestmark = [
     pytest.mark.processes,
-    pytest.mark.skipif(
-        not INTERPRETERS,
-        reason=f"needs Python {min(PYTHONS)} and {max(PYTHONS)}: QUARKPARSEC_PYTHONS=path:path",
-    ),
+    needs.PYTHONS.unless(INTERPRETERS),
 ]
 
 

@@ -1,0 +1,38 @@
+name: Tests
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  all:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      # Debian 12 with Python 3.11, git and Node.js 20. On Ubuntu itself, Chromium is only a snap.
+      image: node:20-bookworm
+      # Tests mount disks and make networks. They also wait for orphaned processes, which only an init removes.
+      options: --privileged --init --shm-size 1g
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0 # the tests of upgrades run earlier releases
+          persist-credentials: false
+      - name: Let root use the runner's clone
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: .ci/run
+        env:
+          # Only the public test vectors may be missing.
+          QUARKPARSEC_WITHOUT: ethereum-tests execution-apis

@@ -1,0 +1,58 @@
+"""What some tests need, and a machine may be unable to get. A test that lacks one is skipped with its `reason`.
+
+With QUARKPARSEC_SKIPS=fail, every skip fails, except for the needs whose names are in QUARKPARSEC_WITHOUT. Then the
+test's file is noted in the file QUARKPARSEC_LEFT_OUT, from which `.ci/run` writes its last lines.
+"""
+
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from tests.settings import setting
+
+
+class Need(NamedTuple):
+    name: str
+    reason: str
+    """What it is, and how to get it."""
+
+    def unless(self, is_there):
+        """A marker that skips its tests unless the need is met."""
+        return pytest.mark.skipif(not is_there, reason=self.reason)
+
+    def skip(self, cause=None):
+        pytest.skip(f"{self.reason} ({cause})" if cause else self.reason)
+
+
+ETHEREUM_TESTS = Need(
+    "ethereum-tests",
+    "needs Ethereum's test vectors: clone ethereum/tests from GitHub, and set QUARKPARSEC_ETHEREUM_TESTS to its path",
+)
+EXECUTION_APIS = Need(
+    "execution-apis",
+    "needs Ethereum's JSON-RPC schemas and recorded answers: clone ethereum/execution-apis from GitHub, "
+    "and set QUARKPARSEC_EXECUTION_APIS to its path",
+)
+HISTORY = Need(
+    "history", "needs earlier releases: install git, and run in a clone with the whole history"
+)
+PYTHONS = Need(
+    "pythons",
+    "needs the oldest and the newest supported Python: set QUARKPARSEC_PYTHONS=path:path, "
+    "or install micromamba for .ci/run",
+)
+ROOT_USER = Need(
+    "root", "needs mounts and network namespaces: run as root, and give a container --privileged"
+)
+NEEDS = (ETHEREUM_TESTS, EXECUTION_APIS, HISTORY, PYTHONS, ROOT_USER)
+
+
+def excuse(reason, file):
+    """Whether the run may go without what a skip names. If so, its file is noted as left out."""
+    excused = (setting("WITHOUT") or "").split()
+    need = next((each for each in NEEDS if each.name in excused and each.reason in reason), None)
+    if need and (notes := setting("LEFT_OUT")):
+        with Path(notes).open("a") as noted:
+            noted.write(f"{need.reason}\t{file}\n")
+    return need is not None
