@@ -438,8 +438,9 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
     """Raise Rejected unless a chain with these rules can make the change."""
     after = rules.changed(change)
     if change.revision > rules.revision:
+        later = (name for name in change.values if _LATER_RULES.get(name, 0) > rules.revision)
         raise Rejected(
-            f"rules for the base fee and denied senders need revision {change.revision} of the rules, "
+            f"rules for {', '.join(later)} need revision {change.revision} of the rules, "
             "which begins once every process is upgraded and connected"
         )
     if FORKS.index(after.fork) < FORKS.index(rules.fork):
