@@ -24,6 +24,11 @@ class Need(NamedTuple):
     def skip(self, cause=None):
         pytest.skip(f"{self.reason} ({cause})" if cause else self.reason)
 
+    def note_left_out(self, file):
+        if notes := setting("LEFT_OUT"):
+            with Path(notes).open("a") as noted:
+                noted.write(f"{self.reason}\t{file}\n")
+
 
 ETHEREUM_TESTS = Need(
     "ethereum-tests",
@@ -52,7 +57,6 @@ def excuse(reason, file):
     """Whether the run may go without what a skip names. If so, its file is noted as left out."""
     excused = (setting("WITHOUT") or "").split()
     need = next((each for each in NEEDS if each.name in excused and each.reason in reason), None)
-    if need and (notes := setting("LEFT_OUT")):
-        with Path(notes).open("a") as noted:
-            noted.write(f"{need.reason}\t{file}\n")
+    if need:
+        need.note_left_out(file)
     return need is not None

@@ -90,6 +90,7 @@ def test_nothing_is_excused_on_a_machine_that_has_everything(clone):
 @pytest.mark.parametrize(("allowed", "summary"), [("", "5 failed"), ("root", "4 failed")])
 def test_the_caller_can_say_what_may_be_missing(clone, allowed, summary):
     add_a_test_for_each_need(clone)
+    write_program(clone.parent / "bin" / "actionlint", "exit 0")
     status, said = run(clone, QUARKPARSEC_WITHOUT=allowed)
     assert status == 1
     assert summary in said

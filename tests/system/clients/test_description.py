@@ -12,6 +12,8 @@ from referencing import Registry
 from referencing.jsonschema import DRAFT7
 from websockets.sync.client import ClientConnection, connect
 
+from tests import needs
+from tests.checkouts import EXECUTION_APIS
 from tests.jsonrpc import execution_apis
 from tests.system.clients.examples import FOLLOWED_BY, Example, answered, missing, refused
 from tests.system.clients.scene import Scene
@@ -76,6 +78,8 @@ def complaints(document: Any, example: Example, result: object) -> list[str]:
 def test_every_method_gives_what_it_describes(
     cluster: RunningCluster, scene: Scene, document: Any
 ) -> None:
+    if not EXECUTION_APIS.is_there:  # then it runs without the published schemas
+        needs.EXECUTION_APIS.note_left_out("tests/system/clients/test_description.py")
     wrong, checked = {}, set()
     exceptional = missing(scene)
     with connect(cluster.url.replace("http", "ws"), max_size=None) as line:
