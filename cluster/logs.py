@@ -21,7 +21,7 @@ import msgspec
 
 LEVELS: Final = ("debug", "info", "warning", "error", "critical")
 INDENT: Final = "    "
-REPORT_BUG: Final = "this is a bug, please report it with this log"
+REPORT_BUG: Final = "this is a bug, please report it with this log, as docs/SECURITY.md says"
 
 _UNPRINTABLE: Final = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
 _LEVEL: Final = re.compile(r'[\d-]+ [\d:.]+ ([A-Z]+) |\{"time":"[^"]*","level":"([a-z]+)"')

@@ -260,4 +260,4 @@ groups:
         annotations:
           summary: "{{ $labels.process }} has answered with an internal error"
           description: >-
-            This is a bug. Please report it with the traceback from the log.
+            This is a bug. Please report it with the traceback from the log, as docs/SECURITY.md says.
