@@ -1,5 +1,6 @@
 """A slave goes on answering while it builds its shards from a large genesis file."""
 
+import asyncio
 import threading
 from contextlib import closing
 
