@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import json
 import time
+from contextlib import closing
+from http.client import HTTPConnection
 from typing import Any
 
 import pytest
 from eth_account.signers.local import LocalAccount
 
 from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
+from tests.system.attacks.bodies import request
+from tests.system.processes.failover import paused
 from tests.system.processes.json_rpc import JsonRpc, Refused
 from tests.system.processes.running_cluster import RunningCluster
 from tests.system.processes.running_gateway import running_gateway
@@ -84,17 +89,27 @@ def test_any_gateway_can_follow_an_acknowledged_transaction_into_its_block(
 def test_the_first_query_about_a_receipt_is_answered_with_it(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     door = JsonRpc(cluster.url)
+    senders, payees = (cluster.rpc("qp_getCluster")["shards"][each]["slave"] for each in (1, 2))
+    assert senders != payees
 
     def is_answered_at_the_first_query() -> bool:
-        """On a busy machine, a block may take longer than a query waits. Then another payment has to show it."""
-        sent = door.request("eth_sendRawTransaction", signed_payment(w3, ALICE))
-        began_s = time.monotonic()
-        if receipt := door.request("eth_getTransactionReceipt", sent):
-            assert receipt["transactionHash"] == sent
-            return True
-        assert time.monotonic() - began_s >= RECEIPT_WAIT_MS / 1_000, "the query doesn't wait"
-        committed(door, sent)
-        return False
+        """The payee's slave is paused until the query is under way, so the receipt can't be there before.
+
+        On a busy machine, the block may then take longer than a query waits, and another payment has to show it.
+        """
+        raw = signed_payment(w3, ERIN)
+        with closing(HTTPConnection("127.0.0.1", cluster.port, PATIENCE_S)) as query:
+            with paused(cluster, payees):
+                sent, began_s = door.request("eth_sendRawTransaction", raw), time.monotonic()
+                body = request("eth_getTransactionReceipt", [sent])
+                query.request("POST", "/", body, {"Content-Type": "application/json"})
+                for _ in range(3):  # these go the same way, and come later
+                    assert door.request("eth_getTransactionByHash", sent)["blockHash"] is None
+            receipt = json.load(query.getresponse())["result"]
+        if receipt is None:
+            assert time.monotonic() - began_s >= RECEIPT_WAIT_MS / 1_000, "the query doesn't wait"
+            committed(door, sent)
+        return receipt is not None and receipt["transactionHash"] == sent
 
     wait_for(is_answered_at_the_first_query, "no first query gets its receipt")
     receipt = door.request("eth_sendRawTransactionSync", signed_payment(w3, ALICE), "0x2710")
