@@ -133,12 +133,10 @@ class Journal:
             if isinstance(what, set):
                 what.discard(where)
                 continue
-            if not isinstance(what, dict):
-                setattr(what, where, old)
-            elif old is None:
-                what.pop(where, None)
+            if isinstance(what, dict):
+                _restore(what, where, old)
             else:
-                what[where] = old
+                setattr(what, where, old)
             if where not in _PAYMENT_FIELDS:
                 self.version = object()
 
@@ -504,3 +502,10 @@ class Journal:
     def _set_word(self, entry: Entry, slot: Slot, old: int | None, word: int) -> None:
         self.undo.append((entry.storage, slot, old))
         entry.storage[slot], self.version = word, object()
+
+
+def _restore(words: dict[bytes, int], key: bytes, old: int | None) -> None:
+    if old is None:
+        words.pop(key, None)
+    else:
+        words[key] = old
