@@ -7,6 +7,7 @@ from pathlib import Path
 
 import quarkparsec
 from quarkparsec.root.states import Refuted
+from quarkparsec.state import journal
 from quarkparsec.store import MemoryStore
 from tests.serializability.violation import require
 from tests.simulation.contracts import words
@@ -28,6 +29,11 @@ ERRORS = (MemoryError, RecursionError, KeyError)
 """A lack of memory, a lack of stack, and a bug."""
 
 
+def _set_field(*arguments):
+    """The journal's `setattr` as a call that can fail. Nothing else could interrupt a rollback halfway."""
+    setattr(*arguments)
+
+
 class Injector:
     """Counts the calls within machines. The one with the number `fails_at` raises an error."""
 
@@ -45,17 +51,19 @@ class Injector:
         if self.has_failed:
             return work()
         before = sys.gettrace()
+        journal.setattr = _set_field
         sys.settrace(self._count)
         try:
             return work()
         finally:
             sys.settrace(before)
+            vars(journal).pop("setattr", None)
 
     def _count(self, frame, *_):
         code = frame.f_code
         # A generator is also resumed to be closed, and Python ignores errors there. A disk writes all or nothing.
         is_spared = code.co_flags & CO_GENERATOR or code is MemoryStore._put.__code__
-        if code.co_filename.startswith(PRODUCT) and not is_spared:
+        if (code.co_filename.startswith(PRODUCT) or code is _set_field.__code__) and not is_spared:
             self.calls.append(code)
             if len(self.calls) == self._fails_at:
                 raise self.error

@@ -121,7 +121,7 @@ FALSE_BLOCK = "an honest producer signs a false block"
 
 PLANTS = {
     _swallow_errors: (produce, "payments", "BlockDraft.include", f"{FALSE_BLOCK}|no liveness"),
-    _trust_the_journal: (produce, "a batch", "_restore", FALSE_BLOCK),
+    _trust_the_journal: (produce, "a batch", "_set_field", FALSE_BLOCK),
     _forget_the_stand_ins: (
         produce,
         "a creation",
