@@ -25,7 +25,7 @@ from tests.simulation.halves import small_pieces
 from tests.simulation.traffic import draw_traffic
 from tests.simulation.world import Machines, World
 
-FIRST_SEED = 371
+FIRST_SEED = 467
 """The first seed to try. It finds a suitable run at once, unless the simulator has changed."""
 
 
