@@ -1,4 +1,7 @@
-"""One cluster for all attacks, and a check after each one that it did no harm."""
+"""A cluster for each file of attacks, and a check after each attack that it did no harm.
+
+The files don't share one: how much a process's memory grows depends on what its allocator has been through.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from tests.system.attacks.target import Target
 from tests.system.processes.running_cluster import RunningCluster
 
 
-@pytest.fixture(scope="package")
+@pytest.fixture(scope="module")
 def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Target]:
     """A new cluster that has already executed a payment. It treats its clients as a public chain does."""
     flags = ("--client-budget", str(RPC_BUDGET_PER_SECOND), "--rpc.allow-unprotected-txs=false")
