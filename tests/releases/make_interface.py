@@ -1,6 +1,6 @@
 """Lists what programs rely on in a release: commands, flags, methods, fields, metrics and Python names.
 
-    python -m tests.releases.make_interface COMMIT [PORT]
+    PYTHONPATH=scripts python -m tests.releases.make_interface COMMIT [PORT]
 
 writes the two lists of a commit to `interfaces/`. `listing.py` and `python_listing.py` make them, with the code of
 that commit. The Python names are those of today's promised ones that it has, so run this right after the release.
