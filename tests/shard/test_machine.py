@@ -11,7 +11,7 @@ from quarkparsec.errors import Corrupt
 from quarkparsec.shard import states
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import Event
+from quarkparsec.shard.events import Event, RunsUndone
 from quarkparsec.shard.machine import TRANSITIONS, ShardMachine
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, ShardId, ShardKey
@@ -249,6 +249,17 @@ def test_a_committed_block_is_replayed_after_a_crash() -> None:
     again.welcome(1, summary_of(sealed).block_hash)
     assert again.machine.blocks.place(transaction_hash) == (1, 0)
     assert again.machine.root_head.epoch == 1
+
+
+def test_a_replay_without_faults_reports_no_undone_runs() -> None:
+    driven = joined()
+    driven.admit(ALICE, 0)
+    driven.open()
+    (sealed,) = driven.seal()
+    again = Driven(driven.store)
+    again.hold = RunsUndone
+    again.welcome(1, summary_of(sealed).block_hash)
+    assert (len(again.announced), again.held) == (1, [])
 
 
 def test_a_crash_loses_admitted_transactions_but_no_sealed_ones() -> None:

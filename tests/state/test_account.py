@@ -58,6 +58,8 @@ def test_an_altered_account_is_invalid_or_another_canonical_one(
         [0, 0, bytes(31), bytes(32), 0],
         [0, 0, bytes(32), bytes(33), 0],
         [0, 0, [bytes(32)], bytes(32), 0],
+        [0, 0, [b""] * 32, bytes(32), 0],
+        [0, 0, bytes(32), [b""] * 32, 0],
         [0, 0, bytes(32), bytes(32), 2**32],
         [b"\x00", 0, bytes(32), bytes(32), 0],
     ],

@@ -199,6 +199,15 @@ def test_warmth_and_transient_storage_end_with_the_transaction(journal: Journal)
     assert journal.transient_storage(ALICE, slot(1)) == 0
 
 
+def test_each_key_whose_warmth_is_asked_for_is_recorded_in_order(journal: Journal) -> None:
+    journal.make_warm(ALICE)
+    asked = journal.record_accesses()
+    assert not journal.is_warm(CONTRACT)
+    assert journal.make_warm(BOB)
+    assert journal.is_warm(ALICE)
+    assert list(asked) == [CONTRACT, BOB, ALICE]
+
+
 def test_the_original_word_is_the_one_at_the_start_of_the_transaction(journal: Journal) -> None:
     journal.set_storage(CONTRACT, slot(1), 12)
     journal.set_storage(CONTRACT, slot(1), 13)

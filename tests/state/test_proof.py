@@ -10,11 +10,11 @@ from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.state.account import Account
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import read_head
-from quarkparsec.state.tables import ACCOUNT_NODE
+from quarkparsec.state.tables import ACCOUNT_NODE, storage_node_prefix
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Recipient, home_key
 from tests.state.model import Model, ModelEntry, fresh_store
-from tests.state.opening import open_state, working_on
+from tests.state.opening import open_state, rows, working_on
 from tests.state.words import CODES, OTHER_KEY, at_home, slot
 from tests.trie.stored_trie import proves
 
@@ -107,6 +107,13 @@ def test_an_earlier_state_has_the_proofs_that_it_had_then(
         proofs[read_head(store)] = prove(store, recipient, slots)
         change(store, number)
     assert {then: prove(store, recipient, slots, then) for then in proofs} == proofs
+
+
+def test_an_earlier_account_is_proven_although_its_storage_is_gone(store: MemoryStore) -> None:
+    then, proof = read_head(store), prove(store, CONTRACT, [])
+    change(store, 1)
+    store.write({key: None for key, _ in rows(store, storage_node_prefix(CONTRACT))}, sync=True)
+    assert prove(store, CONTRACT, [], then) == proof
 
 
 def test_a_state_is_not_proven_if_too_much_has_changed_since(

@@ -49,7 +49,7 @@ def test_a_step_is_followed_and_a_jump_is_not(world, error_s, ahead_s, words):
     assert bool(words) == bool(world.producer.warning)
 
 
-@pytest.mark.parametrize(("days", "is_believed"), [(179, True), (181, False)])
+@pytest.mark.parametrize(("days", "is_believed"), [(179, True), (180, True), (181, False)])
 def test_a_start_believes_a_pause_of_half_a_year_and_an_operator_any(world, days, is_believed):
     world.true_ms += days * DAY_MS
     world.producer.start()

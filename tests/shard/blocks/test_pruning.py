@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -76,6 +76,20 @@ def test_the_new_half_deletes_old_blocks(most: int) -> None:
         assert keys(store, table) == []
     assert keys(store, rows.HEADER)[0] == rows.epoch_key(rows.HEADER, 9)
     assert keys(shards.stores[PARENT], rows.ENTRY) == kept
+
+
+def test_a_piece_does_not_scan_the_rows_that_earlier_ones_have_deleted() -> None:
+    shards = world()
+    shards.split()
+    sweep(shards)
+    store = shards.stores[CHILD]
+    entry_keys = keys(store, rows.ENTRY)
+    with patch.object(pruning, "GARBAGE_ROWS_MAX", 2):  # one for each half
+        store.write(collect(store), sync=False)
+        reader = Mock(wraps=store)
+        assert entry_keys[1] in collect(reader)
+    starts = [each.args[0] for each in reader.scan.call_args_list]
+    assert [each for each in starts if each.startswith(rows.ENTRY)] == entry_keys[:1]
 
 
 def test_only_blocks_delete_garbage_so_all_replicas_delete_the_same_rows() -> None:

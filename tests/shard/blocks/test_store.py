@@ -114,3 +114,13 @@ def test_undecodable_bytes_are_corrupt() -> None:
         blocks.transaction(TransactionPlace(Epoch(1), 0))
     with pytest.raises(Corrupt):
         blocks.sealed_record()
+
+
+def test_a_header_whose_allow_lists_are_lost_is_corrupt() -> None:
+    driven = driven_over_three_blocks()
+    key = rows.epoch_key(rows.HEADER, 1)
+    rules = driven.genesis.rules._replace(senders=frozenset({BOB.recipient}))
+    stored = rows.decode_header_row(driven.store.get(key))._replace(rules=rules)
+    driven.store.write({key: rows.header_row(stored)}, sync=False)
+    with pytest.raises(Corrupt, match="its rules are missing"):
+        BlockStore(driven.store).block(Epoch(1))

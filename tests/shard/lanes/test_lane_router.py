@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -13,6 +14,7 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.types import LockType, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.borrowing import Need
 from tests.runners.scene import SENDER, Scene, recipient
+from tests.shard.neighbours import PEOPLE, Neighbours, sign
 
 HERE, THERE, ABSENT = map(ShardId, (0, 2, 3))
 LANE_ROUTER = LaneRouter(HERE, 4, frozenset({HERE, ShardId(1), THERE}))
@@ -112,3 +114,11 @@ def test_nothing_is_needed_of_the_shard_that_executes() -> None:
 
 def test_keys_map_to_shards() -> None:
     assert LANE_ROUTER.shard_of_key(ShardKey(0xFFFFFFFE)) == 2
+
+
+def test_the_needs_of_a_local_payment_are_not_worked_out_although_a_shard_is_absent() -> None:
+    sender, receiver, _ = PEOPLE[0]
+    payment = sign(sender, 0, receiver.recipient, value=1)
+    with patch.object(LaneRouter, "needs_of", return_value=()) as needs_of:
+        settled = Neighbours().run(payment, present=LANE_ROUTER.present)
+    assert (settled.done(payment).receipt.status, needs_of.call_count) == (1, 0)

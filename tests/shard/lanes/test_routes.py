@@ -10,8 +10,8 @@ from quarkparsec.shard.lanes.routes import LEFT_BEHIND_MAX
 from quarkparsec.types import LockType, home_key
 from quarkparsec.wire.lanes import TryLock
 from tests.runners.assembler import assemble
-from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign
-from tests.shard.programs import COUNTER
+from tests.shard.neighbours import DEPLOYER, PEOPLE, Neighbours, contract_at, salt_for_home, sign
+from tests.shard.programs import COUNTER, CREATE2_DEPLOYER
 from tests.simulation.contracts import CHILD, FACTORY, ROUTER, words
 
 ENTRANCE, MAKER = contract_at(0), contract_at(1, 3)
@@ -113,6 +113,13 @@ def test_calls_stay_with_a_router_whose_state_would_be_costly_to_borrow(before, 
     assert [trade(shards, ALICE, 3) for _ in range(3)] == [0, shard, shard]
 
 
+def test_the_accounts_that_a_router_looks_at_do_not_count_as_its_slots():
+    slots = [f"{slot} SLOAD POP" for slot in range(LEFT_BEHIND_MAX)]
+    balances = [f"0x{each.recipient.hex()} BALANCE POP" for each in PEOPLE[0]]
+    shards = exchange(" ".join(slots + balances))
+    assert [trade(shards, ALICE, 3) for _ in range(2)] == [0, 3]
+
+
 @pytest.mark.parametrize("terms", [{"any_key": False}, {"revision": 1}], ids=str)
 def test_other_rules_have_no_routes_no_references_and_no_requested_keys(terms):
     shards = exchange()
@@ -161,6 +168,19 @@ def test_a_contract_gets_the_key_of_the_router_although_its_creation_had_a_route
     )
     assert shard_that_runs(shards, order(shards, ALICE, maker, salt)) == 0
     assert shards.contracts[create2_address(maker, salt, CHILD)] == home_key(ENTRANCE)
+
+
+def test_a_deployer_in_every_shard_gives_its_child_the_senders_key_in_spite_of_a_route():
+    shards, usual_key = exchange(deployer=CREATE2_DEPLOYER), home_key(ALICE.recipient)
+    salt = salt_for_home(CHILD, 2)
+    call = sign(ALICE, 0, DEPLOYER, data=words(salt) + CHILD)
+    waiting = [replace(shards.candidate(call), frame_key=3, usual_key=usual_key)]
+    for _ in range(MISSES_MAX):
+        settled = shards.run(*waiting)
+        if settled.places(call):
+            break
+        waiting = settled.learned
+    assert shards.contracts[create2_address(DEPLOYER, salt, CHILD)] == usual_key
 
 
 @pytest.mark.parametrize("is_known", [True, False], ids=["known factory", "new factory"])

@@ -92,6 +92,14 @@ def test_the_writes_grow_with_what_arrives_and_not_with_what_waits():
     assert file.written_bytes < 2 * 350 * size_bytes
 
 
+def test_a_write_of_several_frames_names_what_has_left_only_once():
+    gone, *pool = [waiting(each) for each in range(FRAME_TRANSACTIONS_MAX + 2)]
+    file = File().update([gone])
+    before = file.contents
+    assert file.update(pool).read() == pool
+    assert file.contents.removeprefix(before).count(gone.hash) == 1
+
+
 def test_after_a_failed_write_the_next_one_is_whole():
     file = File().update([waiting(0)])
     file.contents += b"torn"

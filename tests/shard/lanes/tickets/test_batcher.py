@@ -10,7 +10,7 @@ import pytest
 
 from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
+from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX, BATCH_MIN
 from quarkparsec.types import Recipient
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
@@ -163,6 +163,15 @@ def test_a_batch_has_a_limit() -> None:
     assert [call.size for call in settled.legs(ExecutionLeg)] == [BATCH_MAX, 5]
     commits = said(settled, lanes.CommitTicket)
     assert [sum(bool(member.returned) for member in each.by_members) for each in commits] == [1, 1]
+
+
+def test_batches_double_within_a_round_and_only_the_first_sets_the_size_for_the_next() -> None:
+    shards = crowded({TOKEN: b"\0"})
+    hints = shards.hints[home_of(TOKEN)]
+    hints.learn_batch_size(BATCH_MIN)
+    settled = shards.run(*calls_of(CROWD[SHARDS[1]], 3 * BATCH_MIN, TOKEN, 30_000))
+    assert [call.size for call in settled.legs(ExecutionLeg)] == [BATCH_MIN, 2 * BATCH_MIN]
+    assert hints.batch_size == 2 * BATCH_MIN
 
 
 # --- runs

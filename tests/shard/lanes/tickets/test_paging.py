@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
-from quarkparsec.shard.lanes.tickets.paging import PAGE_SLOTS_MAX, UNPAGED_FETCHES, Pager
+from quarkparsec.shard.lanes.tickets.paging import (
+    PAGE_GROWTH,
+    PAGE_SLOTS_MAX,
+    UNPAGED_FETCHES,
+    Pager,
+)
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import ShardId, home_key
 from quarkparsec.wire.borrowing import Need
@@ -37,3 +42,11 @@ def test_no_page_is_longer_than_the_limit():
     made = Pager(lambda _, __, count: SLOTS[:1] * count)
     sizes = [len(made.with_page(slots_of(BOOK, SLOTS[0]))) for _ in range(2 * PAGE_SLOTS_MAX)]
     assert max(sizes) == 1 + PAGE_SLOTS_MAX
+
+
+def test_the_storage_is_not_scanned_for_a_fetch_that_gets_no_page():
+    counts = []
+    made = Pager(lambda _, __, count: counts.append(count) or [])
+    for _ in range(UNPAGED_FETCHES + 1):
+        made.with_page(slots_of(BOOK, SLOTS[0]))
+    assert counts == [PAGE_GROWTH]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from msgspec.structs import replace
 
 from quarkparsec.shard.lanes.block_time import BlockTime
@@ -12,7 +13,7 @@ from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.submitter import Submitter
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Epoch, ShardId
-from tests.shard.neighbours import RULES, Neighbours, contract_at, sign
+from tests.shard.neighbours import PEOPLE, RULES, Neighbours, contract_at, sign
 from tests.shard.programs import COUNTER
 from tests.simulation.wallet import wallets
 
@@ -31,3 +32,12 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
     run_in_shard(draft, offered, router, BlockTime(), Hints())
     ((_, item),) = Submitter(draft, router, 200, Hints().routes).submit(0)
     assert [each.unpaid_ms for each in item.transactions] == [1, 4, 3, 5, 2, 0]
+
+
+@pytest.mark.parametrize(("destinations", "asks"), [((1, 1), False), ((1, 2), True)])
+def test_a_shard_asks_for_another_turn_only_if_a_call_cannot_join_this_one(destinations, asks):
+    shards = Neighbours({contract_at(each): COUNTER for each in destinations})
+    calls = [sign(PEOPLE[0][at], 0, contract_at(it)) for at, it in enumerate(destinations)]
+    settled = shards.run(*calls, turn=0)
+    assert [len(settled.places(each)) for each in calls] == [1, 1]
+    assert shards.wanting_turns == ([0] if asks else [])

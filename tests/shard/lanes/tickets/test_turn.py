@@ -18,8 +18,10 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets import fetching_loan, turn_run
+from quarkparsec.shard.lanes.tickets.batcher import Batcher
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.submitter import ALWAYS_NEW, SETBACKS_MAX, Submitter
+from quarkparsec.shard.lanes.tickets.turn import Turn
 from quarkparsec.shard.lanes.tickets.turn_run import FETCHES, TOO_MUCH_CODE
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Demand, Epoch, Recipient, ShardId
@@ -177,6 +179,24 @@ def test_the_turn_goes_by_rank_and_then_by_arrival_whatever_others_pay(old_place
     assert (destination, item.is_turn) == (2, False)
     submitter.hear(destination, lanes.SubmitResponse(item.number, 0, ()))
     assert [(to, each.is_turn) for to, each in submitter.submit(0)] == [(1, True)]
+
+
+def test_a_shard_hears_its_own_submission_before_a_turn_may_go_on(monkeypatch):
+    """The sender's second call is submitted to its own shard in the middle of a step."""
+    events, submit, hear, advance = [], Submitter.submit, Batcher.hear, Turn.advance
+
+    def submitting(*arguments):
+        messages = submit(*arguments)
+        events.extend("submitted" for destination, _ in messages if destination == 0)
+        return messages
+
+    monkeypatch.setattr(Submitter, "submit", submitting)
+    monkeypatch.setattr(Batcher, "hear", lambda *it: events.append("heard") or hear(*it))
+    monkeypatch.setattr(Turn, "advance", lambda *it: events.append("turn") or advance(*it))
+    shards = Neighbours(relay(contract_at(0), contract_at(1)))
+    shards.run(sign(ALICE, 0, contract_at(1)), sign(ALICE, 1, contract_at(0)))
+    assert events[events.index("submitted") + 1] == "heard"
+    assert shards.slot(contract_at(1), 0) == 2
 
 
 # --- one shard, with the test as the others
