@@ -157,8 +157,7 @@ def find_transaction(
 ) -> FoundTransaction | None:
     """Look for a transaction in the shard's blocks, then in its pool."""
     place = blocks.place(transaction_hash)
-    found = blocks.transaction(place) if place is not None else None
-    if place is not None and found is not None:
+    if place is not None and (found := blocks.transaction(place)) is not None:
         return to_found(shard_id, place, found)
     pooled = pool.find(transaction_hash)
     if pooled is None:

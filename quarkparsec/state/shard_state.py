@@ -292,8 +292,7 @@ class ShardState:
             rewrites |= {
                 recipient: rewrite
                 for recipient, change in changes.items()
-                if recipient not in rewrites
-                and (rewrite := self._unswept(recipient, change)) is not None
+                if (rewrite := self._unswept(recipient, change)) is not None
             }
         return rewrites
 
@@ -301,8 +300,10 @@ class ShardState:
         if change.before is not None and self.is_own(change.before):
             return None
         encoded = self._store.get(account_key(recipient))
-        stored = None if encoded is None else decode_account(encoded)
-        return Rewrite(stored, change.before) if stored and stored != change.before else None
+        if encoded is None:
+            return None
+        stored = decode_account(encoded)
+        return None if stored == change.before else Rewrite(stored, change.before)
 
     def _stored_code(self, code_hash: Hash32) -> bytes:
         return read_code(self._store, code_hash)

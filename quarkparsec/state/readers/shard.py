@@ -51,8 +51,7 @@ class ShardReader:
         """This shard's own entry of a recipient, whether that lives here or not."""
         row = self._rows.get(recipient)
         if row is None:
-            account = self.source.account(recipient)
-            row = Entry(recipient, account, account.shard_key if account else home_key(recipient))
+            row = Entry(recipient, self.source.account(recipient), home_key(recipient))
             self.place(row)
             return row
         # A contract lives where it was created, even if its address was borrowed for that.
