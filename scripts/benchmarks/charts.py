@@ -9,10 +9,6 @@ from matplotlib import rc_context
 from matplotlib.figure import Figure
 
 INK: Final = "#424a53"
-BLUE: Final = "#0969da"
-GREEN: Final = "#1a7f37"
-ORANGE: Final = "#bc4c00"
-PURPLE: Final = "#8250df"
 GRID: Final = "#e1e4e8"
 DOTS_PER_INCH: Final = 150
 
