@@ -25,8 +25,11 @@ KNOWN_SEEDS = sorted(Path(__file__).with_name("seeds").glob("*.txt"))
 @pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
 @pytest.mark.quick(promise="a receipt is final")
 def test_the_promises_hold_despite_crashes_and_lost_messages(first: int) -> None:
+    traces = set()
     for seed in range(first, min(first + SEEDS_PER_TEST, SEEDS)):
         outcome = _simulate(seed)
+        assert outcome.trace not in traces, "different seeds give the same run"
+        traces.add(outcome.trace)
         assert outcome.acknowledged > 0
         assert outcome.epochs > 0
 
@@ -40,10 +43,6 @@ def test_a_seed_that_once_failed_still_passes(path: Path, shuffle: Shuffle) -> N
 def test_a_seed_gives_the_same_run_with_any_hash_seed() -> None:
     traces = {_trace_in_another_process(hash_seed) for hash_seed in ("0", "4711")}
     assert len(traces) == 1
-
-
-def test_different_seeds_give_different_runs() -> None:
-    assert len({simulate(seed).trace for seed in range(5)}) == 5
 
 
 def _simulate(seed: int, shuffle: Shuffle | None = None) -> Outcome:
