@@ -35,7 +35,8 @@ def test_a_killed_launcher_leaves_no_process_behind_and_the_cluster_can_start_ag
         cluster.kill_launcher()
         cluster.start()
         now = {cluster.pid(name) for name in cluster.names()}
-        assert not any(map(is_alive, before))
+        # They are orphans, which count as alive until the first process of the system has reaped them.
+        wait_for(lambda: not any(map(is_alive, before)), "a process outlives its launcher")
         assert all(map(is_alive, now))
         receipt: Any = cluster.web3().eth.get_transaction_receipt(paid["transactionHash"])
         assert receipt == paid
