@@ -166,6 +166,11 @@ class ChainRules(NamedOnly, _RulesTuple):
         return bool(self.senders or self.deployers or self.denied_senders)
 
     @property
+    def later_rules(self) -> set[str]:
+        """The names of the rules from later revisions that don't have their defaults."""
+        return {name for name in _LATER_RULES if getattr(self, name) != getattr(ChainRules, name)}
+
+    @property
     def least_base_fee(self) -> int:
         """The base fee below which the operator lets no block go; 0 if there is no such rule."""
         return self.fixed_base_fee or self.min_base_fee

@@ -3,6 +3,7 @@
 import pytest
 
 from quarkparsec.chain.rules import (
+    LATEST_REVISION,
     UPCOMING_CHANGES_MAX,
     ChainRules,
     RuleChange,
@@ -132,15 +133,15 @@ def test_the_number_of_upcoming_changes_is_limited():
 
 
 @pytest.mark.parametrize(
-    ("name", "value", "none"),
+    ("name", "revision", "value", "none"),
     [
-        ("base_fee_doubling_s", 72, 0),
-        ("min_base_fee", 25 * 10**9, 0),
-        ("fixed_base_fee", 2**63 - 1, 0),
-        ("denied_senders", frozenset({OTHER, bytes(20)}), frozenset()),
+        ("base_fee_doubling_s", 3, 72, 0),
+        ("min_base_fee", 3, 25 * 10**9, 0),
+        ("fixed_base_fee", 3, 2**63 - 1, 0),
+        ("denied_senders", 3, frozenset({OTHER, bytes(20)}), frozenset()),
     ],
 )
-def test_a_rule_of_revision_3_can_be_set_and_taken_back(name, value, none):
+def test_a_later_rule_can_be_set_and_taken_back_from_its_revision_on(name, revision, value, none):
     on, off = RuleChange(5, **{name: value}), RuleChange(9, **{name: none})
     latest = CANCUN.revised(1)
     assert with_change(latest, [on], off) == (on, off)
@@ -148,9 +149,9 @@ def test_a_rule_of_revision_3_can_be_set_and_taken_back(name, value, none):
     assert getattr(decode_rules(latest.changed(on).encode()), name) == value
     assert latest.changed(on).changed(off).encode() == latest._replace(since=9).encode()
     # That is where earlier releases look, before they read anything else.
-    assert rlp.decode(latest.changed(on).encode())[-1] == [b"revision", b"\3"]
-    with pytest.raises(Rejected, match="need revision 3"):
-        with_change(CANCUN.revised(1, 2), [], on)
+    assert rlp.decode(latest.changed(on).encode())[-1] == [b"revision", bytes([LATEST_REVISION])]
+    with pytest.raises(Rejected, match=f"need revision {revision}"):
+        with_change(CANCUN.revised(1, revision - 1), [], on)
 
 
 @pytest.mark.parametrize(

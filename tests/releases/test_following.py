@@ -2,6 +2,7 @@
 
 import pytest
 
+from quarkparsec.chain.rules import LATEST_REVISION
 from tests.patience import wait_for
 from tests.releases.last_release import LAST, OLD, REVISIONS
 from tests.releases.stored import unpack
@@ -49,7 +50,10 @@ def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_up
             pay_at(producer, 2)
             last = catch_up(new, producer)
             rise = int(new.rpc("qp_getRules", hex(last))["since"], 16)
-            assert [revision_of(new, each) for each in (rise - 1, rise)] == [REVISIONS[release], 3]
+            assert [revision_of(new, each) for each in (rise - 1, rise)] == [
+                REVISIONS[release],
+                LATEST_REVISION,
+            ]
             with cluster_in(
                 tmp_path, "old", *following, "--follow", new.url, installed=old
             ) as follower:
@@ -60,7 +64,7 @@ def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_up
 
 
 def check_that_it_stops_before(rise, follower):
-    words = f"from block {rise} on, the chain goes on with revision 3"
+    words = f"from block {rise} on, the chain goes on with revision {LATEST_REVISION}"
 
     def has_stopped():
         return words in (network_of(follower)["trouble"] or "") and head_of(follower) == rise - 1

@@ -15,7 +15,8 @@ import pytest
 from cluster.config import load_config
 from cluster.disk.checkpoint import is_database
 from cluster.exit_status import INCOMPATIBLE
-from quarkparsec.versions import RELEASE
+from quarkparsec.chain.rules import LATEST_REVISION
+from quarkparsec.versions import DATA_FORMAT, RELEASE
 from tests.conformance.blocks import readers
 from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.shown import Shown
@@ -167,7 +168,8 @@ def log_of(cluster, pattern):
 def switches(cluster):
     """The first block of the new revision, as often as a master has logged it."""
     said = re.findall(
-        r"from block (\d+) on, the chain has revision 3 of the rules", log_of(cluster, "master-*")
+        rf"from block (\d+) on, the chain has revision {LATEST_REVISION} of the rules",
+        log_of(cluster, "master-*"),
     )
     return list(map(int, said))
 
@@ -181,7 +183,7 @@ def check_blocks(upgrade, rpc, old, switch):
     rules = rpc.request_all([("qp_getRules", [hex(each.number)]) for each in upgrade.blocks])
     after = upgrade.blocks[switch:]
     before = [0] + [REVISIONS[old]] * (switch - 1)
-    assert [int(each["revision"], 16) for each in rules] == before + [3] * len(after)
+    assert [int(each["revision"], 16) for each in rules] == before + [LATEST_REVISION] * len(after)
     assert any(shown.is_interleaved for shown in after)
     for shown in upgrade.blocks[1:]:
         readers.check_is_true(shown)
@@ -211,7 +213,8 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code):
         command, cwd=old_code, capture_output=True, text=True, timeout=PATIENCE_S
     )
     assert ended.returncode == INCOMPATIBLE, ended.stdout + ended.stderr
-    assert f"has data format 9, from a newer release; release {old} reads only" in ended.stderr
+    refusal = f"has data format {DATA_FORMAT}, from a newer release; release {old} reads only"
+    assert refusal in ended.stderr
     assert list(map(rows, databases)) == before
 
 

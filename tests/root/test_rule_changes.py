@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from quarkparsec.chain.load import FULL, record_of
-from quarkparsec.chain.rules import RuleChange, decode_rules
+from quarkparsec.chain.rules import LATEST_REVISION, RuleChange, decode_rules
 from quarkparsec.errors import Rejected
 from quarkparsec.root.following.successor import check_successor
 from quarkparsec.root.rule_changes import outlook_of
 from quarkparsec.root.states import AllUpgraded, LinkDown
 from quarkparsec.types import Demand
-from quarkparsec.versions import FORMAT_ROW
+from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount, to_amount
 from tests.root.changing_rules import (
@@ -29,8 +29,10 @@ PAYEE = b"\xc1" * 19 + b"\x01"
 
 def test_a_new_chain_begins_with_true_blocks_of_the_latest_revision():
     driven = joined()
-    assert driven.store.get(FORMAT_ROW) == b"9"
-    assert block(driven).rules == GENESIS.rules._replace(since=1, history_since=1, revision=3)
+    assert driven.store.get(FORMAT_ROW) == FORMAT_MARK
+    assert block(driven).rules == GENESIS.rules._replace(
+        since=1, history_since=1, revision=LATEST_REVISION
+    )
 
 
 def test_a_chain_of_revision_0_rises_with_the_first_epoch_after_the_upgrade():
@@ -41,9 +43,13 @@ def test_a_chain_of_revision_0_rises_with_the_first_epoch_after_the_upgrade():
     open_orders(driven)
     driven.give(AllUpgraded())
     changed = block(driven).rules  # the first block with new rules brings a mark of its own
-    assert (changed.since, changed.revision, driven.store.get(FORMAT_ROW)) == (3, 0, b"9")
+    assert (changed.since, changed.revision, driven.store.get(FORMAT_ROW)) == (3, 0, FORMAT_MARK)
     driven = joined(driven.store)
-    assert block(driven).rules == block(driven).rules == changed._replace(since=4, revision=3)
+    assert (
+        block(driven).rules
+        == block(driven).rules
+        == changed._replace(since=4, revision=LATEST_REVISION)
+    )
 
 
 def test_an_older_chain_switches_with_the_first_epoch_after_the_upgrade():
@@ -57,7 +63,7 @@ def test_an_older_chain_switches_with_the_first_epoch_after_the_upgrade():
         change(driven, MORE_GAS)
     assert block(driven).rules is None
     first = block(joined(driven.store)).rules
-    assert (first.since, first.revision) == (3, 3)
+    assert (first.since, first.revision) == (3, LATEST_REVISION)
 
 
 def test_a_change_opens_an_epoch_and_holds_from_the_next_one():

@@ -5,6 +5,7 @@ The runs of test_simulation.py and test_replicas.py change rules, too, with ever
 
 import pytest
 
+from quarkparsec.chain.rules import LATEST_REVISION
 from tests.simulation.world import Machines, World
 
 SEEDS = range(0, 120, 3)
@@ -24,7 +25,7 @@ def test_the_runs_switch_to_true_blocks_and_change_rules_around_splits_and_crash
         facts = {
             "switch": roots[1].rules is None and roots[-1].rules is not None,
             "rise": [each.rules and each.rules.revision for each in (roots[1], roots[-1])]
-            == [0, 3],
+            == [0, LATEST_REVISION],
             "fork": roots[-1].rules.fork == "osaka",
             "coinbase": roots[-1].header.coinbase != roots[0].header.coinbase,
             "split": any(a.upcoming and a.shard_count < roots[-1].shard_count for a in roots),

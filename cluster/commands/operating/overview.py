@@ -189,7 +189,7 @@ def _value(name: str, value: str | bool | list[str]) -> str | int:
         return how_many(value, NOBODY if name == "deniedSenders" else EVERYBODY)
     if name in FEE_RULES:
         return shown_fee_rule(name, int(value, 16))
-    return int(value, 16) if name.endswith("Limit") else value
+    return int(value, 16) if "{:,}" in _RULES[name] else value
 
 
 def _process(process: Mapping[str, Any], now_s: float) -> Text:

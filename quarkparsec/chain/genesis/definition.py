@@ -180,8 +180,9 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             self.transaction_gas_limit,
             self.base_fee,
         )
+        rules = self.rules._replace(base_fee_doubling_s=0)
         is_usual = self.permissions == USUAL_PERMISSIONS and not (
-            self.producer or self.spread_contracts or self.rules.least_base_fee
+            self.producer or self.spread_contracts or rules.later_rules
         )
         choices = (self.fork, self.contract_calls, self.contract_key, self.shuffle)
         return keccak(
@@ -195,7 +196,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
                     digest_of(self.well_known),
                     *sorted(self.everywhere),
                     *([b"development"] if self.development else ()),
-                    *([] if is_usual else [self.rules._replace(base_fee_doubling_s=0).encode()]),
+                    *([] if is_usual else [rules.encode()]),
                 ]
             )
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.blocks import BlockId
@@ -191,7 +191,7 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
     }
     assert door.request("qp_getRules", "0x2") == old
     upcoming = [{"atBlock": "0x4", "gasLimit": hex(2**25)}]
-    true = old | {"trueBlocks": True, "revision": "0x3"}
+    true = old | {"trueBlocks": True, "revision": hex(LATEST_REVISION)}
     assert door.request("qp_getRules") == true | {"since": "0x3", "upcoming": upcoming}
     assert door.request("qp_getRules", "pending") == true | {
         "since": "0x4",

@@ -43,7 +43,7 @@ def test_an_argument_is_described_by_its_name_and_its_parser(door: Door) -> None
 
 
 def test_every_method_has_a_schema_for_its_result() -> None:
-    assert set(RESULTS) == set(METHODS)
+    assert set(RESULTS) == set(METHODS), "see RESULTS in quarkparsec/jsonrpc/schemas/results.py"
 
 
 def test_every_argument_has_a_schema() -> None:

@@ -97,7 +97,7 @@ def test_every_method_gives_what_it_describes(
     described = {entry["name"] for entry in document["methods"]}
     sys.stdout.write(f"{len(checked)} of {len(described)} methods as described\n")
     assert wrong == {}
-    assert set(checked) == described
+    assert set(checked) == described, "each method needs an example in examples.py"
 
 
 def test_a_wrong_request_is_refused_with_geths_code_and_words(

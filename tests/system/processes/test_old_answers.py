@@ -173,6 +173,7 @@ def check(cluster: RunningCluster, queries: list[Query], before: list[Any]) -> N
     assert [(query, was, now) for query, was, now in compared if was != now] == []
 
 
+@pytest.mark.quick
 def test_every_method_is_asked_or_has_a_reason_not_to_be() -> None:
     receipt = dict.fromkeys(("transactionHash", "transactionIndex", "blockHash", "blockNumber"))
     some = (*about_transaction(receipt), *about_block("", ""), *about_account("", "0x0", ""))
@@ -180,7 +181,10 @@ def test_every_method_is_asked_or_has_a_reason_not_to_be() -> None:
         "ots_getContractCreator ots_getTransactionBySenderAndNonce ots_searchTransactionsAfter"
     )
     asked = {method for method, _ in some} | set(searches.split())
-    assert set(METHODS) - asked == set(" ".join(NOT_ABOUT_OLD_BLOCKS.values()).split())
+    excused = set(" ".join(NOT_ABOUT_OLD_BLOCKS.values()).split())
+    assert set(METHODS) - asked == excused, (
+        "ask it in this file, or list it in NOT_ABOUT_OLD_BLOCKS"
+    )
 
 
 @pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd isn't installed")

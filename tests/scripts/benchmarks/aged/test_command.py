@@ -21,10 +21,12 @@ from tests.scripts.benchmarks.small_run import results_of
 from tests.system.clients.toolbox import CHROMIUM
 
 
+@pytest.mark.quick
 def test_every_read_method_is_timed() -> None:
     sample = Sample(0, "0x1", "0x", "0x", {"fingerprint": {}, "shardId": "0x0"}, "0x1")
     timed = set(map(method_of, requests(sample)))
-    assert timed == METHODS.keys() - NOT_READS | {"page_getHistory", "page_getSources"}
+    reads = METHODS.keys() - NOT_READS | {"page_getHistory", "page_getSources"}
+    assert timed == reads, "see `requests` and NOT_READS in scripts/benchmarks/aged/requests.py"
 
 
 def test_growth_is_more_than_noise_or_a_refusal() -> None:
