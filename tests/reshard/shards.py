@@ -61,7 +61,6 @@ from quarkparsec.types import (
 from quarkparsec.wire.epoch import Tickets
 from tests.reshard.signing import CHAIN_ID, Wish
 from tests.shard.shuffling import Lane, Shuffling
-from tests.state.opening import working_on
 
 COINBASE: Final = Recipient(b"\xc0" * 19 + b"\x01")
 CHAIN: Final = BlockContext(
@@ -246,7 +245,11 @@ class Shards:
         self.epoch += 1
         here = frozenset(self.states)
         neighbours = {each: LaneRouter(each, self.count, here) for each in here}
-        drafts = {each: _Draft(working_on(self.states[each]), self.context()) for each in here}
+        context = self.context()
+        drafts = {
+            shard_id: _Draft(context.working_state(state, state.place), context)
+            for shard_id, state in sorted(self.states.items())
+        }
         for shard_id, draft in drafts.items():
             sweep(draft, self.states[shard_id])
         pools = defaultdict(list)

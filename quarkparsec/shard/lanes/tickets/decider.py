@@ -123,11 +123,9 @@ class Decider:
         if not can_share:
             self.end_leg(loan)
         decision = self._try(task, ticket, loan, wounds, is_first=is_first)
-        if (
-            decision is not Decision.EXECUTED
-            or not can_share
-            or self._draft.journal.has_created_or_deleted
-        ):
+        # The home of a new or deleted account must learn of that before any other transaction runs.
+        is_last = not can_share or self._draft.journal.has_created_or_deleted
+        if decision is not Decision.EXECUTED or is_last:
             self.end_leg(loan)
         return decision
 
