@@ -64,9 +64,8 @@ def run_in_evm(
             if _has_interrupted_journal(error):
                 raise
             journal.faults.append(Fault(transaction.hash, error))
-            if (
-                journal.accounts.missing
-            ):  # another run would take the stand-ins for the true values
+            # Another run would take the stand-ins for the true values.
+            if journal.accounts.missing:
                 return _missing(journal, transaction)
             journal.rollback(0)
             journal.forget_run()

@@ -94,9 +94,9 @@ class BorrowedReader:
 
         A replay has all copies from the start.
         """
-        self._lender = lender
         for copy in copies:
             self._borrow(copy)
+        self._lender = lender  # last, so that a copy that raises leaves no lender behind
 
     def end_loan(self) -> None:
         """The run is over. What it has borrowed stays."""
