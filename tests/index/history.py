@@ -1,6 +1,7 @@
 """A shard's database with random blocks, and a plain list of their transactions that searches are compared with."""
 
 import random
+from functools import partial
 from typing import NamedTuple
 
 from quarkparsec.chain.block import BodyEntry, ShardBlock
@@ -208,6 +209,9 @@ class History:
         dice, (first, last) = self.dice, self.random_range()
         recipients = dice.sample(ACCOUNTS, dice.choice((0, 1, 1, 20)))
         topics = [dice.sample(TOPICS, dice.choice((0, 1, 4))) for _ in range(dice.randrange(5))]
+        self.compare_logs(first, last, recipients, topics, dice.choice((None, 1, 5)))
+
+    def compare_logs(self, first, last, recipients, topics, count_max=None):
         wanted = LogFilter(
             frozenset(recipients), tuple(frozenset(each) or None for each in topics)
         )
@@ -224,7 +228,7 @@ class History:
                 *(row.epoch, row.transaction_index, row.log_index, row.transaction_hash),
                 Log(row.recipient, tuple(row.topics), row.data),
             )
-            for row in self.find_logs(first, last, recipients, topics, dice.choice((None, 1, 5)))
+            for row in self.find_logs(first, last, recipients, topics, count_max)
         ]
         require(found == expected, "a search for logs differs from a scan")
 
@@ -234,6 +238,11 @@ class History:
             dice.sample(ACCOUNTS, dice.choice((1, 3))) for _ in range(dice.choice((0, 1, 1, 2)))
         ]
         is_reversed, with_untraced = dice.random() < 0.5, dice.random() < 0.5
+        self.compare_accounts(
+            first, last, groups, is_reversed=is_reversed, with_untraced=with_untraced
+        )
+
+    def compare_accounts(self, first, last, groups, *, is_reversed=False, with_untraced=True):
         expected, passed_over = [], []
         for block in (each for each in self.blocks if first <= each.number <= last):
             is_untraced = block.number in self.untraced and bool(groups)
@@ -262,3 +271,28 @@ class History:
 def involved_in(sent, is_untraced):
     others = [log.recipient for log in sent.logs] if is_untraced else sent.callees
     return {sent.sender, sent.target, *others}
+
+
+def live(seed):
+    """Let random things happen to a shard, and compare random searches after each."""
+    history = History(seed)
+    events = {
+        partial(history.grow, 6): 8,
+        partial(history.grow, 6, is_old_release=True): 2,
+        partial(history.grow, 1, skips=(2**32 - 3, 2**33)): 0.3,
+        history.index: 4,
+        partial(history.index, 1): 4,
+        history.interrupt_indexing: 1,
+        history.index_during_a_rewind: 1,
+        history.replace_blocks_that_wait_for_a_batch: 1,
+        history.trace: 3,
+        history.rewind: 1,
+        history.restart: 1,
+        history.forget_states: 0.3,
+        history.prune: 0.4,
+        history.split_off: 0.2,
+    }
+    for event in history.dice.choices(list(events), list(events.values()), k=50):
+        event()
+        history.check_logs()
+        history.check_accounts()
