@@ -5,15 +5,15 @@ the memory and of the code. The gas runs out anywhere, and some accounts live in
 """
 
 import random
+from typing import NamedTuple
 
 from quarkparsec.chain.fork import FORKS
-from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.instructions.table import ALL
 from tests.conformance.random_programs import CALLS, Generator
 from tests.runners.assembler import push
-from tests.runners.evm.engines import native, plain
-from tests.runners.scene import KEY, SENDER, Scene, recipient
+from tests.runners.evm.engines import require_agreement
+from tests.runners.scene import SENDER, Scene, recipient
 
 CONTRACTS = [recipient(number) for number in range(1, 5)]
 """A seed gives each a program."""
@@ -76,33 +76,45 @@ def hurting(dice):
     return code + dice.choice((*ends, dice.randbytes(dice.randint(0, 12))))
 
 
-def results(seed, codes, data):
-    dice = random.Random(seed)
-    scene = Scene(fork=dice.choice(FORKS), shard_count=dice.choice((1, 1, 2)))
-    for contract, code in zip(CONTRACTS, codes, strict=True):
-        scene.contract(contract, code, balance=dice.choice((0, 40)))
-    scene.contract(DELEGATING, b"\xef\x01\x00" + dice.choice(TARGETS))
-    journal, found = scene.journal, []
-    for to, code in zip(CONTRACTS, codes, strict=True):
-        creates = dice.random() < 0.1
-        gas = dice.choice((dice.randint(30_000, 70_000), 200_000)) + 70_000 * creates
-        fields = {
-            "data": code if creates else data,
-            "value": dice.choice((0, 5)),
-            "gas_limit": gas,
-        }
-        transaction = scene.transaction(None if creates else to, **fields)
-        found.append(
-            (execute(scene.working, transaction, KEY, scene.block), set(journal.accessed))
-        )
-    return found, scene.working.changes()
+class Case(NamedTuple):
+    """Programs for the first of CONTRACTS, and transactions. Without further fields, the first program is called."""
+
+    codes: list[bytes]
+    transactions: tuple[dict, ...] = ({"to": CONTRACTS[0]},)
+    balances: tuple[int, ...] = (0,) * len(CONTRACTS)
+    delegate: bytes = NOBODY
+    fork: str = "osaka"
+    shard_count: int = 1
+
+    def results(self):
+        scene, found = Scene(fork=self.fork, shard_count=self.shard_count), []
+        for contract, code, balance in zip(CONTRACTS, self.codes, self.balances, strict=False):
+            scene.contract(contract, code, balance=balance)
+        scene.contract(DELEGATING, b"\xef\x01\x00" + self.delegate)
+        for fields in self.transactions:
+            found.append((scene.outcome(**fields), set(scene.journal.accessed)))
+        return found, scene.working.changes()
+
+
+def random_transaction(dice, to, code, data):
+    creates = dice.random() < 0.1
+    gas = dice.choice((dice.randint(30_000, 70_000), 200_000)) + 70_000 * creates
+    fields = {"to": None, "data": code} if creates else {"to": to, "data": data}
+    return fields | {"value": dice.choice((0, 5)), "gas_limit": gas}
 
 
 def compare(seed):
     dice, generator = random.Random(seed), Generator(seed, TARGETS, "osaka")
     codes = [hurting(dice) if dice.random() < 0.5 else generator.program() for _ in CONTRACTS]
     data = generator.data()
-    with plain():
-        expected = results(seed, codes, data)
-    with native():
-        assert results(seed, codes, data) == expected, f"the interpreters differ for seed {seed}"
+    case = Case(
+        codes,
+        tuple(
+            random_transaction(dice, *each, data) for each in zip(CONTRACTS, codes, strict=True)
+        ),
+        tuple(dice.choice((0, 40)) for _ in CONTRACTS),
+        dice.choice(TARGETS),
+        dice.choice(FORKS),
+        dice.choice((1, 1, 2)),
+    )
+    require_agreement(case.results, f"seed {seed}")

@@ -7,10 +7,10 @@ import pytest
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.evm.instructions import opcodes as op
 from quarkparsec.runners.evm.native import host
-from tests.plants import Symptom, expect
+from tests.plants import expect
 from tests.runners.assembler import assemble, returning
-from tests.runners.evm.engines import native, running_in
-from tests.runners.evm.native.fuzzing import CONTRACTS, compare, edge
+from tests.runners.evm.engines import DIFFERENT, native, require_agreement, running_in
+from tests.runners.evm.native.fuzzing import CONTRACTS, Case, compare, edge
 from tests.runners.scene import Scene, recipient
 from tests.settings import IS_QUICK, amount
 
@@ -18,7 +18,8 @@ CONTRACT = recipient(1)
 BATCH = 500
 """Seeds of one test."""
 BATCHES = max(1, amount("EVM_PROGRAMS", 20_000, quick=2_000) // len(CONTRACTS) // BATCH)
-DIFFERENT = Symptom("the interpreters differ", AssertionError)
+SEARCHED = 20_000
+"""So many seeds show each planted mistake hundreds of times, so no lucky one is needed. The first ends the search."""
 
 
 @pytest.mark.parametrize("batch", range(BATCHES))
@@ -57,27 +58,44 @@ def test_keccak_is_right_across_its_block_boundaries():
             assert scene.execute(CONTRACT, data=data).output == keccak(data)
 
 
-@pytest.mark.parametrize(
-    "plant",
-    [
+def expect_a_difference(*programs):
+    """These programs must show a planted mistake, and random ones must be varied enough to show it, too."""
+    case = Case([assemble(each) for each in programs])
+    expect(DIFFERENT, lambda _: require_agreement(case.results, programs), [0])
+    expect(DIFFERENT, compare, range(SEARCHED))
+
+
+SECOND = f"0x{CONTRACTS[1].hex()}"
+IN_THE_MACHINE = {
+    "a shift wraps around": (
         {op.SAR: lambda _, a, b: b.signed_shift(a & 255)},
+        [f"5 256 SAR {returning(1)}"],
+    ),
+    "return data has no end": (
         {op.RETURNDATACOPY: lambda m, *words: m.copy(m.returned(), *words)},
+        ["1 0 0 RETURNDATACOPY"],
+    ),
+    "a delegate has its own storage": (
         {
             op.DELEGATECALL: lambda m, gas, to, *rest: m.begin_call(
                 op.STATICCALL, gas, to, None, *rest
             )
         },
-    ],
-    ids=["a shift wraps around", "return data has no end", "a delegate has its own storage"],
-)
-@pytest.mark.skipif(IS_QUICK, reason="each plant is compiled")
-def test_a_mistake_in_the_machine_is_found(plant, monkeypatch):
+        [f"0 0 0 0 {SECOND} GAS DELEGATECALL", "1 0 SSTORE"],
+    ),
+}
+
+
+@pytest.mark.parametrize("mistake", IN_THE_MACHINE)
+@pytest.mark.slow
+def test_a_mistake_in_the_machine_is_found(mistake, monkeypatch):
     native()
     from quarkparsec.runners.evm.native import compiler
 
+    plant, programs = IN_THE_MACHINE[mistake]
     monkeypatch.setattr(compiler, "MEANINGS", compiler.MEANINGS | plant)
     with running_in(host.NativeInterpreter(compiler.load(compiler.compile_machine())).run):
-        expect(DIFFERENT, compare, range(BATCH))
+        expect_a_difference(*programs)
 
 
 RETURN_TO_CALLER = host._Host._return_to_caller
@@ -89,14 +107,11 @@ def return_without_undoing(self, frame, gas, *, has_failed):
         self._registers[host._RESUME] = host.at.CALL_FAILED
 
 
-@pytest.mark.parametrize(
-    ("name", "plant"),
-    [
-        ("_return_to_caller", return_without_undoing),
-        ("_set_return_data", lambda *_: None),
-    ],
-    ids=["a failed callee isn't undone", "old return data stays"],
-)
-def test_a_mistake_in_the_host_is_found(name, plant, monkeypatch):
-    monkeypatch.setattr(host._Host, name, plant)
-    expect(DIFFERENT, compare, range(BATCH))
+def test_a_failed_callee_that_is_not_undone_is_found(monkeypatch):
+    monkeypatch.setattr(host._Host, "_return_to_caller", return_without_undoing)
+    expect_a_difference(f"0 0 0 0 0 {SECOND} GAS CALL", "1 0 SSTORE 0 0 REVERT")
+
+
+def test_return_data_that_is_not_set_is_found(monkeypatch):
+    monkeypatch.setattr(host._Host, "_set_return_data", lambda *_: None)
+    expect_a_difference(f"0 0 32 0 4 GAS STATICCALL RETURNDATASIZE {returning(1)}")

@@ -1,6 +1,8 @@
 """The cache and the write buffer of the native interpreter change no result, over many transactions of one block."""
 
 import random
+from operator import methodcaller
+from typing import NamedTuple
 
 import pytest
 
@@ -8,9 +10,9 @@ from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.evm.native import host, layout
 from quarkparsec.runners.evm.native.state_cache import StateCache
 from quarkparsec.state.journal import Journal
-from tests.plants import Symptom, expect
-from tests.runners.assembler import assemble, deploying
-from tests.runners.evm.engines import native, plain
+from tests.plants import expect
+from tests.runners.assembler import assemble, deploying, returning
+from tests.runners.evm.engines import DIFFERENT, native, plain, require_agreement
 from tests.runners.scene import COINBASE, KEY, OTHER_KEY, SENDER, Scene, recipient
 from tests.settings import amount
 
@@ -20,7 +22,8 @@ TARGETS = [*CONTRACTS, *CONTRACTS, DELEGATING, NOBODY, SENDER, (4).to_bytes(20)]
 BATCH = 100
 """Seeds of one test."""
 BATCHES = max(1, amount("EVM_PROGRAMS", 20_000, quick=2_000) // 20 // BATCH)
-DIFFERENT = Symptom("the interpreters differ", AssertionError)
+SEARCHED = 10_000
+"""So many seeds show each planted mistake hundreds of times, so no lucky one is needed. The first ends the search."""
 
 
 def statement(dice):
@@ -48,41 +51,60 @@ def program(dice):
     return assemble(" ".join([*[statement(dice) for _ in range(dice.randint(1, 6))], ending]))
 
 
-def results(seed):
-    dice = random.Random(seed)
-    scene = Scene(any_key=dice.random() < 0.9)
-    for contract in CONTRACTS:
-        key = dice.choice((KEY, KEY, OTHER_KEY))
-        scene.contract(contract, program(dice), balance=dice.choice((0, 3)), shard_key=key)
-    scene.contract(DELEGATING, b"\xef\x01\x00" + dice.choice(CONTRACTS))
-    journal, block, found = scene.journal, scene.block, []
-    for _ in range(12):
-        listed = ((dice.choice(CONTRACTS), (bytes(32),)),) if dice.random() < 0.1 else ()
-        transaction = scene.transaction(
-            dice.choice(CONTRACTS), data=bytes(dice.randrange(3)), access_list=listed
-        )
-        outcome = execute(scene.working, transaction, dice.choice((KEY, OTHER_KEY)), block)
-        found.append((outcome, set(journal.accessed), dict(journal.originals)))
-        interfere(dice, journal)
-    return found, scene.working.changes()
+class Block(NamedTuple):
+    """The first of CONTRACTS, and what happens to them."""
+
+    contracts: list[dict]
+    """Arguments of `Scene.contract`."""
+    steps: list
+    """A transaction's fields and `key`, or a function that changes the journal between two transactions."""
+    delegate: bytes = NOBODY
+    any_key: bool = True
+
+    def results(self):
+        scene = Scene(any_key=self.any_key)
+        for contract, fields in zip(CONTRACTS, self.contracts, strict=False):
+            scene.contract(contract, **fields)
+        scene.contract(DELEGATING, b"\xef\x01\x00" + self.delegate)
+        journal, context, found = scene.journal, scene.block, []
+        for step in self.steps:
+            if callable(step):
+                step(journal)
+                continue
+            fields = dict(step)
+            key = fields.pop("key", KEY)
+            outcome = execute(scene.working, scene.transaction(**fields), key, context)
+            found.append((outcome, set(journal.accessed), dict(journal.originals)))
+        return found, scene.working.changes()
 
 
-def interfere(dice, journal):
-    """What else happens to a journal between two transactions."""
+def random_steps(dice):
+    """A transaction, and what else may happen to a journal before the next one."""
+    listed = ((dice.choice(CONTRACTS), (bytes(32),)),) if dice.random() < 0.1 else ()
+    to, key = dice.choice(CONTRACTS), dice.choice((KEY, OTHER_KEY))
+    yield {"to": to, "key": key, "data": bytes(dice.randrange(3)), "access_list": listed}
     chance, contract = dice.random(), dice.choice(CONTRACTS)
     if chance < 0.1:
-        journal.rollback(0)
+        yield methodcaller("rollback", 0)
     elif chance < 0.2:
-        journal.set_storage(contract, bytes(32), 9)
+        yield methodcaller("set_storage", contract, bytes(32), 9)
     elif chance < 0.25:
-        journal.set_code(contract, program(dice))
+        yield methodcaller("set_code", contract, program(dice))
 
 
 def compare(seed):
-    with plain():
-        expected = results(seed)
-    with native():
-        assert results(seed) == expected, f"the interpreters differ for seed {seed}"
+    dice = random.Random(seed)
+    keys = dice.choices((KEY, KEY, OTHER_KEY), k=len(CONTRACTS))
+    block = Block(
+        [
+            {"code": program(dice), "balance": dice.choice((0, 3)), "shard_key": key}
+            for key in keys
+        ],
+        [step for _ in range(12) for step in random_steps(dice)],
+        dice.choice(CONTRACTS),
+        dice.random() < 0.9,
+    )
+    require_agreement(block.results, f"seed {seed}")
 
 
 @pytest.mark.parametrize("batch", range(BATCHES))
@@ -122,18 +144,34 @@ def tells_the_journal_no_warmth(monkeypatch):
     monkeypatch.setattr(Journal, "make_all_warm", lambda *_: None)
 
 
-@pytest.mark.parametrize(
-    "plant",
-    [
-        keeps_rows_after_a_failed_frame,
-        ignores_the_version,
-        ignores_access_lists,
-        tells_the_journal_no_warmth,
-    ],
-)
-def test_a_mistake_in_the_cache_is_found(plant, monkeypatch):
+CALL = {"to": CONTRACTS[0]}
+READ = f"0 SLOAD {returning(1)}"
+SHOWN_BY = {
+    keeps_rows_after_a_failed_frame: (
+        [f"0 0 0 0 0x{CONTRACTS[1].hex()} GAS DELEGATECALL {READ}", "1 0 SSTORE 0 0 REVERT"],
+        [CALL, CALL],
+    ),
+    ignores_the_version: (
+        [READ],
+        [CALL, methodcaller("set_storage", CONTRACTS[0], bytes(32), 9), CALL],
+    ),
+    ignores_access_lists: (
+        [READ],
+        [CALL, CALL | {"access_list": ((CONTRACTS[0], (bytes(32),)),)}],
+    ),
+    tells_the_journal_no_warmth: ([READ], [CALL, CALL]),
+}
+"""For each planted mistake, the programs and steps of a block."""
+
+
+@pytest.mark.parametrize("plant", SHOWN_BY)
+def test_a_mistake_in_the_cache_is_found_by_its_script_and_by_random_blocks(plant, monkeypatch):
+    programs, steps = SHOWN_BY[plant]
+    block = Block([{"code": assemble(each)} for each in programs], steps)
+    require_agreement(block.results, programs)
     plant(monkeypatch)
-    expect(DIFFERENT, compare, range(5 * BATCH))
+    expect(DIFFERENT, lambda _: require_agreement(block.results, programs), [0])
+    expect(DIFFERENT, compare, range(SEARCHED))
 
 
 def twice(*programs, gas=10**7):
