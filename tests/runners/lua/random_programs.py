@@ -169,7 +169,7 @@ def plant(bug: str) -> None:
 
         def settle_more(running: Any, left: int) -> None:
             runs[0] += 1
-            settle(running, left - (runs[0] % 1000 == 0))
+            settle(running, left - (runs[0] % 50 == 0))
 
         Running.settle = settle_more  # type: ignore[method-assign, assignment]
 
