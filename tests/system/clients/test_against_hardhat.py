@@ -19,11 +19,12 @@ from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sequencer
 from tests.development.audited import audited_chain
 from tests.patience import wait_for
+from tests.plants import SEEDS as SCRIPT_SEEDS
 from tests.plants import Symptom, expect
 from tests.runners.assembler import deploying
 from tests.settings import amount
 from tests.system.clients.differential.nodes import Node, anvil_node, hardhat_node
-from tests.system.clients.differential.steps import PROGRAMS, record, replay
+from tests.system.clients.differential.steps import GWEI, PROGRAMS, record, replay
 from tests.system.clients.differential.views import SIGNERS, state_view
 from tests.system.clients.toolbox import node_needed
 
@@ -31,6 +32,12 @@ pytestmark = [pytest.mark.processes, node_needed]
 
 SEEDS = amount("HARDHAT_SEEDS", 6)
 LENGTH = 80
+SENDERS = list(SIGNERS)[:2]
+
+
+def random_steps(script):
+    for _ in range(LENGTH):
+        script.go_on()
 
 
 @pytest.fixture(scope="module")
@@ -38,9 +45,9 @@ def steps_of(toolbox):
     with hardhat_node(toolbox) as url:
 
         @cache
-        def steps(seed):
+        def steps(seed, act=random_steps):
             with closing(Node(url)) as hardhat:
-                return record(hardhat, seed, LENGTH)
+                return record(hardhat, seed, act)
 
         yield steps
 
@@ -101,20 +108,51 @@ def other_shards_keep_their_words(monkeypatch):
     monkeypatch.setattr(Sequencer, "_give_back", without_words)
 
 
+def two_wait_for_a_block(script, later_tip=GWEI):
+    script.ask("evm_setAutomine", False)
+    for sender, tip in zip(SENDERS, (GWEI, later_tip), strict=True):
+        script.send(sender, sender, tip)
+    script.ask("evm_mine")
+
+
+def the_later_one_pays_more(script):
+    two_wait_for_a_block(script, 2 * GWEI)
+
+
+def one_waits_at_a_snapshot(script):
+    script.ask("evm_setAutomine", False)
+    script.send(*SENDERS)
+    script.snapshot_and_revert()
+
+
+def a_relay_calls_a_counter_in_another_shard(script):
+    relay, counter = ("0x" + "dd" * 19 + f"{home:02x}" for home in (0, 1))
+    script.ask("hardhat_setCode", relay, PROGRAMS["relay"])
+    script.ask("hardhat_setCode", counter, PROGRAMS["counter"])
+    for _ in range(2):
+        script.send(SENDERS[0], relay, data="0x" + counter[2:].zfill(64))
+
+
+ORDER = Symptom(r"^news/blocks/0/transactions")
 PLANTS = {
-    latest_arrival_first: Symptom(r"^(news/blocks/\d+|pending block)/transactions"),
-    tips_ignored: Symptom(r"^(news/blocks/\d+|pending block)/transactions"),
-    snapshot_without_the_pool: Symptom(r"^news/pool: .* we have \[\]"),
-    other_shards_keep_their_words: Symptom(
-        r"^[^:]*(eth_getStorageAt|eth_call|gasUsed|logs/\d+/data)"
+    latest_arrival_first: (two_wait_for_a_block, ORDER),
+    tips_ignored: (the_later_one_pays_more, ORDER),
+    snapshot_without_the_pool: (one_waits_at_a_snapshot, Symptom(r"^news/pool: .* we have \[\]")),
+    other_shards_keep_their_words: (
+        a_relay_calls_a_counter_in_another_shard,
+        Symptom(r"^news/blocks/0/gasUsed"),
     ),
 }
 
 
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.__name__)
 def test_a_planted_bug_is_found(steps_of, chains, monkeypatch, plant):
+    script, symptom = PLANTS[plant]
+    for seed in SCRIPT_SEEDS:
+        compare(steps_of(seed, script), chains[4])
     plant(monkeypatch)
-    expect(PLANTS[plant], lambda seed: compare(steps_of(seed), chains[4]), range(20))
+    for seed in SCRIPT_SEEDS:
+        expect(symptom, lambda each: compare(steps_of(each, script), chains[4]), [seed])
 
 
 @pytest.mark.parametrize("is_from_anvil", [True, False], ids=["from anvil", "to anvil"])

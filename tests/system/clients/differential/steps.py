@@ -57,14 +57,13 @@ class Step(NamedTuple):
     """The answer of hardhat's node."""
 
 
-def record(hardhat, seed, length):
-    """The steps of a seed. The node is left as it was."""
+def record(hardhat, seed, act):
+    """The steps that `act` takes with a `Script`. The node is left as it was."""
     hardhat.snapshots, hardhat.seen = [], 0
-    start, script = hardhat.get("evm_snapshot"), _Script(hardhat, seed)
+    start, script = hardhat.get("evm_snapshot"), Script(hardhat, seed)
     try:
         script.begin()
-        for _ in range(length):
-            script.go_on()
+        act(script)
         script.end()
     finally:
         hardhat.get("evm_revert", start)
@@ -80,7 +79,7 @@ def replay(steps, node):
         require(not difference, f"{step.words}{difference}\nafter:\n" + "\n".join(earlier[-12:]))
 
 
-class _Script:
+class Script:
     def __init__(self, hardhat, seed):
         self.steps = []
         self._hardhat, self._random = hardhat, random.Random(seed)
@@ -110,6 +109,7 @@ class _Script:
         self._look()
 
     def go_on(self):
+        """Take a random step."""
         changes = {
             self._send: 36,
             self._mine: 7,
@@ -137,6 +137,23 @@ class _Script:
         self._do(
             "logs", lambda node: [views.log_view(each) for each in node.get("eth_getLogs", wanted)]
         )
+
+    # --- chosen steps
+
+    def ask(self, *request):
+        """Send a request, and compare what it changes."""
+        self._do(str(request), lambda node: _is_done(node.ask(*request)))
+        self._look()
+
+    def send(self, sender, to, tip=GWEI, data="0x"):
+        fees = {"maxFeePerGas": 100 * GWEI, "maxPriorityFeePerGas": tip}
+        fields = {"from": sender, "to": to, "gas": 400_000, "data": data, **fees}
+        self.ask("eth_sendTransaction", _quantities(fields))
+
+    def snapshot_and_revert(self):
+        self._snapshot()
+        self.ask("evm_mine")
+        self._revert()
 
     # --- transactions
 
