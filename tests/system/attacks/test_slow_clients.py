@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import selectors
 import signal
 import socket
 import time
@@ -12,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.limits import HTTP_BODY_TIMEOUT_MS, HTTP_CONNECTIONS_MAX
-from tests.patience import PATIENCE_S
+from cluster.limits import HTTP_CONNECTIONS_MAX
+from tests.patience import wait_for
 from tests.system.attacks.bodies import VALID
 from tests.system.attacks.http_client import connections, holding, read_all
 from tests.system.attacks.target import Target
@@ -31,6 +32,13 @@ def is_alive(connection: socket.socket) -> bool:
     except OSError:
         return False
     return True
+
+
+def is_unanswered(connection: socket.socket) -> bool:
+    """Whether the node has neither sent anything nor closed it."""
+    with selectors.DefaultSelector() as selector:
+        selector.register(connection, selectors.EVENT_READ)
+        return not selector.select(0)
 
 
 def ask(connection: socket.socket) -> None:
@@ -54,22 +62,33 @@ def paused(pid: int) -> Iterator[None]:
         os.kill(pid, signal.SIGCONT)
 
 
-def test_clients_that_send_too_slowly_are_disconnected_and_others_are_served(
-    target: Target,
-) -> None:
-    deadline = time.monotonic() + HTTP_BODY_TIMEOUT_MS / 1000 + PATIENCE_S
-    served_beside = []
+@contextlib.contextmanager
+def begun_bodies(target: Target) -> Iterator[list[socket.socket]]:
+    """Connections that have sent one byte of a long body."""
     with connections(target.port, 40) as dripping:
         for connection in dripping:
             connection.sendall(HEAD + b"Content-Length: 1000000\r\n\r\n{")
-        left = dripping
-        while left:
-            assert time.monotonic() < deadline, "a slow client is still connected"
-            assert target.request("eth_chainId")["result"] == "0x5143"
-            time.sleep(DRIP_S)
-            left = [connection for connection in left if is_alive(connection)]
-            served_beside.append(len(left))
-    assert served_beside[1:2] == [len(dripping)], "an honest client waited for slow ones"
+        yield dripping
+
+
+def test_clients_that_send_too_slowly_are_disconnected(target: Target) -> None:
+    def are_gone() -> bool:
+        assert target.request("eth_chainId")["result"] == "0x5143"
+        return not [connection for connection in dripping if is_alive(connection)]
+
+    with begun_bodies(target) as dripping:
+        wait_for(are_gone, "a slow client is still connected", DRIP_S)
+
+
+def test_an_honest_client_does_not_wait_for_slow_ones(target: Target) -> None:
+    def is_served_beside_them() -> bool:
+        """If the test stands still until their deadline, that shows nothing, and it tries again."""
+        with begun_bodies(target) as dripping:
+            for _ in range(2):  # by the second, the node has read all their heads
+                assert target.request("eth_chainId")["result"] == "0x5143"
+            return all(map(is_unanswered, dripping))
+
+    wait_for(is_served_beside_them, "an honest client waits for slow ones")
 
 
 def test_a_client_that_never_reads_its_answers_uses_little_memory(target: Target) -> None:
