@@ -26,14 +26,15 @@ class RuleChanger:
         self._world = world
         self._random = random = Random(f"rules {seed}")
         self._wanted = CHANGES if is_allowed and seed % 3 == 0 else 0
-        self._is_old = self._wanted > 0 and random.random() < 0.5
+        is_old = self._wanted > 0 and random.random() < 0.5
         self._interval_ms = random.choice((20, 200, 1_000))
-        self._old_mark = random.choice((FIRST_MARK, TRUE_BLOCKS_MARK))
+        mark = random.choice((FIRST_MARK, TRUE_BLOCKS_MARK))
+        self._old_mark = mark if is_old else world.old_mark
 
     def first_disk(self, store):
         """A new root chain, or one that a master of an older release has run."""
         store = store.snapshot()
-        if self._is_old:
+        if self._old_mark is not None:
             store.write(term_batch(1) | {FORMAT_ROW: self._old_mark}, sync=True)
         return store
 

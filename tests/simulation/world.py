@@ -107,6 +107,8 @@ class World:
     liveness_ms = LIVENESS_MS
     keys = ()
     """The producer and the owner of the genesis file."""
+    old_mark = None
+    """The mark of the older release that has begun the chain, if that isn't left to the seed."""
 
     def __init__(
         self,

@@ -3,13 +3,14 @@
 from contextlib import suppress
 
 from quarkparsec.chain.block import SWEPT
-from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.effects import Persisted
 from quarkparsec.errors import Rejected
-from quarkparsec.root.states import WritingRootBlock
+from quarkparsec.root.states import AllUpgraded, WritingRootBlock
 from quarkparsec.shard.events import BlockCommitted, HandOver, SplitDatabase
+from quarkparsec.versions import FIRST_MARK, TRUE_BLOCKS_MARK
 from quarkparsec.wire.epoch import Seal
-from tests.simulation.scenarios.scene import scenario
+from tests.simulation.scenarios.scene import Scene, scenario
 from tests.simulation.scenery import GAS_LIMIT, ledger_of, relay_of
 
 
@@ -117,6 +118,46 @@ def the_rules_change_some_blocks_after_they_are_recorded(scene):
         scene.pay(scene.user(0), scene.user(0, 1))
         scene.settle()
     assert scene.checker.roots[-1].rules.gas_limit == change.gas_limit
+
+
+class WithoutTrueBlocks(Scene):
+    old_mark = FIRST_MARK
+
+
+class InTheFirstRevision(Scene):
+    old_mark = TRUE_BLOCKS_MARK
+
+
+def _upgrade_and_change_rules_across_a_split_and_crashes(scene):
+    roots = scene.checker.roots
+    _everybody_pays(scene)
+    scene.settle()
+    scene.master.do(lambda machine: machine.step(scene.now_ms, AllUpgraded()))
+    while roots[-1].rules is None or roots[-1].rules.revision < LATEST_REVISION:
+        _everybody_pays(scene)
+        scene.settle()
+    change = RuleChange(len(roots) + 3, fork="osaka", coinbase=b"\xc1" * 20)
+    scene.master.do(lambda machine: machine.change_rules(scene.now_ms, change))
+    _split_and_divide(scene)
+    assert change in roots[-1].upcoming
+    scene.restart(scene.master)
+    scene.restart(scene.shards[0])
+    while roots[-1].upcoming:
+        _everybody_pays(scene)
+        scene.settle()
+    assert (roots[-1].rules.fork, roots[-1].header.coinbase) == (change.fork, change.coinbase)
+
+
+@scenario(shards=2, splits=1, stage=WithoutTrueBlocks)
+def an_old_chain_switches_to_true_blocks_and_changes_its_rules(scene):
+    _upgrade_and_change_rules_across_a_split_and_crashes(scene)
+    assert scene.checker.roots[1].rules is None
+
+
+@scenario(shards=2, splits=1, stage=InTheFirstRevision)
+def an_old_chain_raises_its_revision_and_changes_its_rules(scene):
+    _upgrade_and_change_rules_across_a_split_and_crashes(scene)
+    assert scene.checker.roots[1].rules.revision == 0
 
 
 @scenario(shards=4)
