@@ -13,7 +13,7 @@ pytestmark = pytest.mark.usefixtures("small_segments")
 
 SENDER, USUAL, WANTED = ACCOUNTS[:3]
 SEARCHED = 400
-"""So many random lives show each bug dozens of times, so no lucky one is needed. The first ends the search."""
+"""Random lives, of which over a hundred show each bug. No lucky one is needed, and the first ends the search."""
 
 
 def call(target, *callees):

@@ -19,7 +19,7 @@ BATCH = 500
 """Seeds of one test."""
 BATCHES = max(1, amount("EVM_PROGRAMS", 20_000, quick=2_000) // len(CONTRACTS) // BATCH)
 SEARCHED = 20_000
-"""So many seeds show each planted mistake hundreds of times, so no lucky one is needed. The first ends the search."""
+"""Seeds, of which hundreds show each planted mistake. No lucky one is needed, and the first ends the search."""
 
 
 @pytest.mark.parametrize("batch", range(BATCHES))

@@ -23,7 +23,7 @@ BATCH = 100
 """Seeds of one test."""
 BATCHES = max(1, amount("EVM_PROGRAMS", 20_000, quick=2_000) // 20 // BATCH)
 SEARCHED = 10_000
-"""So many seeds show each planted mistake hundreds of times, so no lucky one is needed. The first ends the search."""
+"""Seeds, of which hundreds show each planted mistake. No lucky one is needed, and the first ends the search."""
 
 
 def statement(dice):
