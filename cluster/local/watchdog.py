@@ -4,6 +4,7 @@ quarkparsec/restarts.py decides how soon. At the end the children get SIGTERM, a
 after a while. If this process dies before it can stop them, they are killed.
 
 Gateways stop first, then masters, because a single one has a gateway. So running requests still find their shards.
+Members of etcd stop one by one: a leader hands over before it ends, and would wait for one that is ending, too.
 A port that several gateway processes share is opened here, and stays open while they are restarted.
 A child that refuses another release's data isn't restarted.
 """
@@ -89,6 +90,9 @@ class Watchdog:
             self._ports.popitem()[1].close()
         for first in ("gateway", "master"):
             await _cancel([task for child, task in children if child.arguments[0] == first])
+        for child, task in children:
+            if child.arguments[0] == "etcd":
+                await _cancel([task])
         await _cancel(self._tasks)
 
     async def over(self) -> None:

@@ -149,19 +149,25 @@ def test_a_child_that_ignores_the_signal_is_killed(
     assert time.monotonic() - started < PATIENCE_S
 
 
-def test_a_slave_is_stopped_only_after_the_gateway(directory: DataDirectory) -> None:
-    def child(kind: str, drain_s: float) -> Child:
+@pytest.mark.parametrize(("first", "second"), [("gateway", "slave"), ("etcd", "etcd")])
+def test_a_slave_stops_only_after_the_gateway_and_a_member_of_etcd_after_the_one_before(
+    directory: DataDirectory, first: str, second: str
+) -> None:
+    def child(name: str, kind: str, drain_s: float) -> Child:
         code = (
             "import signal, sys, time; signal.pthread_sigmask(signal.SIG_BLOCK, [15]); "
             "print(file=sys.stderr, flush=True); signal.sigwait([15]); "
             f"time.sleep({drain_s}); print(time.monotonic(), file=sys.stderr)"
         )
-        return Child(kind, (kind, code))
+        return Child(name, (kind, code))
 
-    logs = [directory.logs / f"{name}.log" for name in ("gateway", "slave")]
+    logs = [directory.logs / f"{name}.log" for name in ("first", "second")]
+    children = [child("first", first, 0.2), child("second", second, 0)]
+    if first != second:  # their kinds decide, not their places
+        children.reverse()
 
     async def scene() -> None:
-        async with stage(directory, child("slave", 0), child("gateway", 0.2))[0]:
+        async with stage(directory, *children)[0]:
             await asyncio.gather(*map(written, logs))
 
     asyncio.run(scene())
