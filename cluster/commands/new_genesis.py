@@ -22,7 +22,7 @@ from cluster.commands.allow_lists import (
 from cluster.commands.operating.fee_options import fee_options, shown_fee_rule
 from cluster.disk.durable import write_file
 from cluster.following.keys import add_key, key_beside
-from cluster.gateway.page.faucet import faucet_key_beside
+from cluster.gateway.page.faucet_key import faucet_key_beside
 from cluster.genesis_file import check_timestamp, import_file, is_included, start_warnings
 from cluster.local.rollback import Rollback
 from cluster.options import Account, GenesisPath, UserPath, ValueType, check_shards_max

@@ -17,7 +17,6 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.errors import InvalidInput
-from quarkparsec.root.following.role import Keys
 from quarkparsec.types import Recipient
 
 KEY_FILE: Final = "producer.key"
@@ -31,7 +30,7 @@ def key_beside(genesis: Path) -> Path:
     return genesis.parent / f"{genesis.stem}.{KEY_FILE}"
 
 
-def read_keys(path: Path) -> Keys:
+def read_keys(path: Path) -> dict[Recipient, bytes]:
     """The keys in a file; none if it doesn't exist. Raises InvalidInput."""
     try:
         lines = as_utf8(path.read_bytes()).decode(errors="replace").split()

@@ -26,7 +26,8 @@ from cluster.config import GatewayConfig
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
 from cluster.gateway.in_process import LocalCluster
-from cluster.gateway.page.faucet import faucet_method, load_faucet_key
+from cluster.gateway.page.faucet import faucet_method
+from cluster.gateway.page.faucet_key import load_faucet_key
 from cluster.gateway.page.faucet_relay import FAUCET_PATH, for_relays, relayed
 from cluster.gateway.page.files import PageFiles
 from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods

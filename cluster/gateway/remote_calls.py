@@ -16,16 +16,13 @@ from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
 from quarkparsec.errors import Rejected, Unavailable, answer_of
-from quarkparsec.jsonrpc.node import (
-    Accesses,
+from quarkparsec.jsonrpc.call_errors import (
     CallFailed,
-    CallOutcome,
     ContractElsewhere,
     ExecutionReverted,
-    Simulation,
-    SimulationBlock,
     SimulationRefused,
 )
+from quarkparsec.jsonrpc.node import Accesses, CallOutcome, Simulation, SimulationBlock
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.runners.call_message import CallMessage, encode_call
 from quarkparsec.runners.evm.faults import OUT_OF_GAS

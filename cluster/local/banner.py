@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from cluster.config import ClusterConfig
 from cluster.following.keys import DEVNET_KEY
-from cluster.gateway.page.faucet import load_faucet_key
+from cluster.gateway.page.faucet_key import load_faucet_key
 from cluster.gateway.page.playground import page_link
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory

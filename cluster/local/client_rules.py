@@ -15,7 +15,6 @@ import msgspec
 from cluster.config import ClusterConfig
 from cluster.options import ValueType
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.methods.table import methods_of
 from quarkparsec.jsonrpc.policy import ANY, LOCALHOST
 from quarkparsec.jsonrpc.proxies import parse_proxies
 
@@ -78,6 +77,8 @@ def _warn(message: str) -> None:
 
 def _check_apis(_: object, __: object, apis: tuple[str, ...] | None) -> object:
     if apis is not None:
+        from quarkparsec.jsonrpc.methods.table import methods_of  # loads all that a gateway needs
+
         try:
             methods_of(apis)
         except InvalidInput as error:

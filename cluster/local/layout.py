@@ -53,7 +53,7 @@ from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.following.keys import KEY_FILE, add_key, give_key, key_beside, read_keys
-from cluster.gateway.page.faucet import FAUCET_FILE, faucet_key_beside
+from cluster.gateway.page.faucet_key import FAUCET_FILE, faucet_key_beside
 from cluster.genesis_file import DEVNET, load_genesis, save_genesis
 from cluster.local.chosen_chain import continue_chain, new_chain
 from cluster.local.client_rules import ClientRules, with_rules
@@ -74,13 +74,13 @@ from cluster.local.shape import (
     with_rpc_ports,
 )
 from cluster.local.sizing.choice import SMALL_MACHINE_CORES, choose
-from cluster.migration.building import OLD_MASTER
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, edited_since
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
+from quarkparsec.migration.files import OLD_MASTER
 from quarkparsec.operator_limits import Written
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.retention.window import parse_retention

@@ -22,15 +22,12 @@ from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.genesis import Genesis, parse_genesis, with_first_block
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.migration.databases import convert_root_chain, convert_shard
-from quarkparsec.migration.files import MASTER, old_gas_limit
+from quarkparsec.migration.files import MASTER, OLD_MASTER, old_gas_limit
 from quarkparsec.migration.transition import JoinedContract, MigrationBlock
 from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
-
-OLD_MASTER: Final = "master"
-"""The folder of the root chain in format 2."""
 
 _SCRATCH: Final = "scratch"
 

@@ -4,6 +4,9 @@
 2. The new cluster.json replaces the old one. This is the commit point: the old release refuses that file, so it can't
    add blocks that the new data lacks. Before it, the next start begins again; after it, that start goes on.
 3. The old data moves to `format-2/`, where the old release can still run it, and the new data takes its place.
+
+Every process and command asks here whether it must migrate. So the code that converts and replays old data is only
+imported where it runs.
 """
 
 from __future__ import annotations
@@ -23,13 +26,10 @@ from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, wr
 from cluster.disk.json_files import read_json_text
 from cluster.disk.topology_file import TOPOLOGY_FILE
 from cluster.genesis_file import read_genesis
-from cluster.migration.building import OLD_MASTER, Migrated, build
 from cluster.progress import progress_bars
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected
-from quarkparsec.migration.databases import is_old_topology
-from quarkparsec.migration.files import is_old_config
-from quarkparsec.migration.transition import JoinedContract
+from quarkparsec.migration.files import OLD_MASTER, is_old_config
 from quarkparsec.versions import MIGRATED_MARK, check_format
 
 GENESIS_FILE: Final = "genesis.json"
@@ -38,7 +38,6 @@ ORIGINAL: Final = "format-2"
 _DRAFT: Final = "migration"
 _VERIFIED: Final = "verified"
 """A file in the draft that says that it is complete. It has the summary for the operator."""
-
 
 REPORT_FILE: Final = "migration.txt"
 
@@ -93,6 +92,8 @@ def _check_has_no_old_slaves(config_path: Path) -> None:
     """Raise Incompatible if the slaves' old data is here without the master's, which would begin a new chain."""
     folder = config_path.parent
     if is_old_config(read_json_text(config_path)):
+        from quarkparsec.migration.databases import is_old_topology
+
         for slave in load_config(config_path).slaves:
             path = folder / slave.name / TOPOLOGY_FILE
             if path.exists() and is_old_topology(path.read_bytes()):
@@ -112,6 +113,9 @@ def _in_turn(folder: Path) -> Iterator[None]:
 
 def _prepare(config_path: Path, config: ClusterConfig) -> None:
     """Build the draft, and copy the small files that the old release needs into the original."""
+    from cluster.migration.building import build
+    from cluster.migration.report import details, summary
+
     folder = config_path.parent
     draft, original = folder / _DRAFT, folder / ORIGINAL
     _check_nothing_in_the_way(folder, config)
@@ -177,48 +181,3 @@ def _switch(folder: Path) -> None:
     if (folder / OLD_MASTER).exists():
         rename(folder / OLD_MASTER, original / OLD_MASTER)
     _discard(draft)
-
-
-def summary(result: Migrated, original: Path, report: Path) -> str:
-    """The lines for the operator."""
-    return "\n".join(
-        [
-            *_overview(result),
-            *map(_headline, result.joined),
-            f"The details are in {report}.",
-            f"The old data is in {original}; delete it once you no longer want to go back.",
-        ]
-    )
-
-
-def details(result: Migrated) -> str:
-    """Every balance and every slot that was joined."""
-    lines = list(_overview(result))
-    for contract in result.joined:
-        lines += ["", _headline(contract)]
-        lines += [f"  key {key:#010x} owned {wei} wei" for key, wei in contract.balances.items()]
-        for slot, words, word, rule in contract.slots:
-            lines.append(f"  slot 0x{slot.hex()} is {word:#x} ({rule})")
-            lines += [f"    key {key:#010x} had {each:#x}" for key, each in words.items()]
-    return "\n".join([*lines, ""])
-
-
-def _overview(result: Migrated) -> Iterator[str]:
-    chain = result.chain
-    yield (
-        f"Migrated and verified. Blocks 0 to {chain.first_block - 1} are as they were; "
-        f"today's rules begin with block {chain.first_block}."
-    )
-    yield "Contracts can now call those with other shard keys."
-    if chain.gas_limit != result.old_gas_limit:
-        yield (
-            f"The gas limit of a shard's block is now {chain.gas_limit:,}, "
-            f"the highest possible; it was {result.old_gas_limit:,}."
-        )
-
-
-def _headline(contract: JoinedContract) -> str:
-    return (
-        f"Joined the states of 0x{contract.recipient.hex()}: keys {len(contract.balances):,}, "
-        f"wei {sum(contract.balances.values()):,}, slots used under several keys {len(contract.slots):,}."
-    )

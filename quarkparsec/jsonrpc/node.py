@@ -48,7 +48,6 @@ from quarkparsec.types import (
     Hash32,
     Recipient,
     ShardId,
-    ShardKey,
     Slot,
     Stage,
 )
@@ -63,36 +62,6 @@ from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
 
 Made = TypeVar("Made")
-
-# --- errors
-
-
-class ContractElsewhere(NamedTuple):
-    """A contract that a call needed but couldn't reach, because its shard key is another one."""
-
-    recipient: Recipient
-    shard_key: ShardKey
-    caller_key: ShardKey
-
-
-class ExecutionReverted(Rejected):
-    """A call ran and reverted. `data` is its return data."""
-
-    def __init__(self, data: bytes, elsewhere: ContractElsewhere | None = None) -> None:
-        super().__init__("execution reverted")
-        self.data = data
-        self.elsewhere = elsewhere
-        """The likely reason, if the contract rule hid a contract with another shard key."""
-
-
-class CallFailed(Rejected):
-    """A call ran and failed for another reason (out of gas, invalid opcode, …), with geth's message."""
-
-    def __init__(self, reason: str, *, has_data: bool = False) -> None:
-        super().__init__(reason)
-        self.has_data = has_data
-        """Whether the client is told that there is no return data."""
-
 
 # --- requests and answers
 
@@ -154,14 +123,6 @@ class Simulation(NamedTuple):
     """Whether there is a log for each payment."""
     client: str
     """The IP address that it came from."""
-
-
-class SimulationRefused(Rejected):
-    """A block or a call of a simulation has broken a rule that has a code of its own."""
-
-    def __init__(self, code: int, reason: str) -> None:
-        super().__init__(reason)
-        self.code = code
 
 
 class Accesses(NamedTuple):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.revert_reason import encode_reason, reason_of
-from quarkparsec.jsonrpc.node import ContractElsewhere
+from quarkparsec.jsonrpc.call_errors import ContractElsewhere
 
 
 def revert_message(returned: bytes, elsewhere: ContractElsewhere | None = None) -> str:

@@ -28,7 +28,7 @@ from quarkparsec.errors import (
     TooManyResults,
     Unavailable,
 )
-from quarkparsec.jsonrpc.node import CallFailed, ExecutionReverted, SimulationRefused
+from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted, SimulationRefused
 from quarkparsec.jsonrpc.revert import revert_data, revert_message
 
 PARSE_ERROR: Final = -32700

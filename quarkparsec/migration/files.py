@@ -15,6 +15,8 @@ from quarkparsec.codec.quantities import parse_data, parse_quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, InvalidInput, malformed_as
 
+OLD_MASTER: Final = "master"
+"""The folder of the root chain in format 2."""
 MASTER: Final = "master-0"
 """The name that the only master gets."""
 

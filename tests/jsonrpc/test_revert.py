@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.jsonrpc.node import ContractElsewhere
+from quarkparsec.jsonrpc.call_errors import ContractElsewhere
 from quarkparsec.jsonrpc.revert import revert_data, revert_message
 from quarkparsec.types import Recipient, ShardKey
 from tests.jsonrpc import execution_apis

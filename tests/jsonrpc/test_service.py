@@ -16,9 +16,9 @@ from quarkparsec.errors import (
     Unavailable,
 )
 from quarkparsec.jsonrpc import service
+from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX, RPC_BATCH_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.methods.table import METHODS
-from quarkparsec.jsonrpc.node import CallFailed, ExecutionReverted
 from tests.jsonrpc.cluster import Door, MemoryCluster, sign
 
 CALL = {"to": "0x" + "70" * 20}

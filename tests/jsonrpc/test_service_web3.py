@@ -11,7 +11,7 @@ from web3.providers.base import JSONBaseProvider
 from web3.types import RPCEndpoint, RPCResponse
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.jsonrpc.node import ExecutionReverted
+from quarkparsec.jsonrpc.call_errors import ExecutionReverted
 from tests.jsonrpc.cluster import ALICE, CHAIN_ID, TOKEN, TRANSFER, Door, MemoryCluster, sign
 
 CONTRACT = Web3.to_checksum_address("0x" + TOKEN.hex())

@@ -28,7 +28,7 @@ from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, wr
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.workspace import ROOT_FOLDER, interruptible, put
 from cluster.following.keys import KEY_FILE, give_key
-from cluster.gateway.page.faucet import FAUCET_FILE
+from cluster.gateway.page.faucet_key import FAUCET_FILE
 from cluster.genesis_file import save_summary, summary_of
 from cluster.identity import load_identity
 from cluster.local.distribution import distribute

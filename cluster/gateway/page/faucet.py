@@ -7,17 +7,12 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter, deque
-from pathlib import Path
 from typing import Any, Final
 
-from cluster.config import GatewayConfig
 from cluster.driver import now_ms
-from cluster.identity import Identity
-from quarkparsec.chain.genesis.values import read_data
 from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee
-from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
+from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient
 from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
@@ -28,8 +23,6 @@ from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, TIMED_OUT, RpcError
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.types import Recipient
 from quarkparsec.wire.connection_limiter import network_of
-
-FAUCET_FILE: Final = "faucet.key"
 
 GIFT_WEI: Final = 10**18
 PERIOD_MS: Final = 24 * 3_600_000
@@ -43,24 +36,6 @@ GIFTS_MAX: Final = 100_000
 
 _GAS_LIMIT: Final = 100_000
 """The gas limit of a gift: enough for a wallet that is a contract."""
-
-
-def faucet_key_beside(genesis: Path) -> Path:
-    """Where `new-genesis` puts the key that belongs to a genesis file."""
-    return genesis.parent / f"{genesis.stem}.{FAUCET_FILE}"
-
-
-def load_faucet_key(identity: Identity, gateway: GatewayConfig) -> bytes | None:
-    """The key of a gateway's faucet; None if it has none. Raises InvalidInput."""
-    path = identity.folder / FAUCET_FILE
-    if not (gateway.has_page and gateway == identity.config.gateways[0] and path.exists()):
-        return None
-    try:
-        key = read_data(as_utf8(path.read_bytes()).decode(errors="replace"))
-        recipient_of(key)
-    except (InvalidInput, ValueError):  # their message would show the key
-        raise InvalidInput(f"{path} must hold a private key of 64 hexadecimal digits") from None
-    return key
 
 
 class GiftLimiter:

@@ -14,7 +14,8 @@ import orjson
 from aiohttp import web
 
 from cluster.config import GatewayConfig
-from cluster.gateway.page.faucet import GIFT_WEI, load_faucet_key
+from cluster.gateway.page.faucet import GIFT_WEI
+from cluster.gateway.page.faucet_key import load_faucet_key
 from cluster.gateway.page.playground import funded_test_keys, split_token
 from cluster.gateway.port.admin import SPLIT_PATH
 from cluster.identity import Identity

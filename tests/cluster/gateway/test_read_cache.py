@@ -16,9 +16,9 @@ from cluster.gateway.remote_calls import RemoteCalls, environment_of
 from cluster.slave.calls import Calls
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.jsonrpc.call_errors import ExecutionReverted
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.methods.table import METHODS
-from quarkparsec.jsonrpc.node import ExecutionReverted
 from quarkparsec.jsonrpc.service import Service
 from quarkparsec.queries.accounts import AccountInfo, ReadAccount, info_of
 from quarkparsec.runners.call_message import CallMessage

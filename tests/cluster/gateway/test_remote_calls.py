@@ -13,15 +13,13 @@ from cluster.gateway.remote_calls import RemoteCalls
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected
-from quarkparsec.jsonrpc.node import (
+from quarkparsec.jsonrpc.call_errors import (
     CallFailed,
     ContractElsewhere,
     ExecutionReverted,
-    Simulation,
-    SimulationBlock,
-    SimulationCall,
     SimulationRefused,
 )
+from quarkparsec.jsonrpc.node import Simulation, SimulationBlock, SimulationCall
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import Epoch, Gas, Recipient, ShardKey, Wei, home_key
 from quarkparsec.wire.amounts import to_amount

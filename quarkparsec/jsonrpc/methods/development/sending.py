@@ -21,13 +21,14 @@ from quarkparsec.crypto.signatures import sign
 from quarkparsec.errors import NeedsMoreGas, Rejected, WouldFail
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_state
+from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import Sending, parse_sending
 from quarkparsec.jsonrpc.methods.development.envelopes import Sign, seal
 from quarkparsec.jsonrpc.methods.development.next_block import usual_tip
 from quarkparsec.jsonrpc.methods.development.signing import keys
 from quarkparsec.jsonrpc.methods.eth import call, state, transactions
-from quarkparsec.jsonrpc.node import CallFailed, DevApi, ExecutionReverted
+from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce
 from quarkparsec.state.account import Account, delegate_of

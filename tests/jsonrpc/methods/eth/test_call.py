@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.jsonrpc.node import Accesses, ContractElsewhere, ExecutionReverted
+from quarkparsec.jsonrpc.call_errors import ContractElsewhere, ExecutionReverted
+from quarkparsec.jsonrpc.node import Accesses
 from quarkparsec.types import Gas, ShardKey, Slot
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.overrides import (

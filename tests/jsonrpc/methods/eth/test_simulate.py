@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quarkparsec.chain.log import Log
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.jsonrpc.node import SimulationRefused
+from quarkparsec.jsonrpc.call_errors import SimulationRefused
 from quarkparsec.types import Gas, Hash32
 from quarkparsec.wire.simulation import SimulatedBlock, SimulatedCall
 from tests.jsonrpc.cluster import ALICE, CHAIN_ID, TOKEN, Door, MemoryCluster, sign

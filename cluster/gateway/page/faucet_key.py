@@ -1,0 +1,33 @@
+"""The file with the private key from which the faucet pays."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from cluster.config import GatewayConfig
+from cluster.identity import Identity
+from quarkparsec.chain.genesis.values import read_data
+from quarkparsec.codec.text import as_utf8
+from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.errors import InvalidInput
+
+FAUCET_FILE: Final = "faucet.key"
+
+
+def faucet_key_beside(genesis: Path) -> Path:
+    """Where `new-genesis` puts the key that belongs to a genesis file."""
+    return genesis.parent / f"{genesis.stem}.{FAUCET_FILE}"
+
+
+def load_faucet_key(identity: Identity, gateway: GatewayConfig) -> bytes | None:
+    """The key of a gateway's faucet; None if it has none. Raises InvalidInput."""
+    path = identity.folder / FAUCET_FILE
+    if not (gateway.has_page and gateway == identity.config.gateways[0] and path.exists()):
+        return None
+    try:
+        key = read_data(as_utf8(path.read_bytes()).decode(errors="replace"))
+        recipient_of(key)
+    except (InvalidInput, ValueError):  # their message would show the key
+        raise InvalidInput(f"{path} must hold a private key of 64 hexadecimal digits") from None
+    return key

@@ -1,0 +1,27 @@
+"""Processes and commands start without the code that only others need."""
+
+import subprocess
+import sys
+
+import pytest
+
+EVM, SHARD = "quarkparsec.runners.evm.forks", "quarkparsec.shard.machine"
+METHODS, AUDIT = "quarkparsec.jsonrpc.node", "quarkparsec.audit.auditor"
+
+
+def loaded_by(module):
+    code = f"import sys, {module}; print(*sys.modules)"
+    return set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
+
+
+def test_a_master_does_not_load_the_evm():
+    loaded = loaded_by("cluster.master.process")
+    assert {"cluster.gateway.process", METHODS} <= loaded
+    assert EVM not in loaded
+
+
+@pytest.mark.parametrize(
+    "module", ["cluster.__main__", "cluster.local.launcher", "cluster.commands.operating.status"]
+)
+def test_what_only_starts_or_asks_a_cluster_loads_neither_its_machines_nor_its_methods(module):
+    assert loaded_by(module) & {EVM, SHARD, METHODS, AUDIT} == set()
