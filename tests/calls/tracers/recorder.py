@@ -8,12 +8,10 @@ import sys
 import time
 from typing import Any, Final, NamedTuple
 
-import requests
-
 from tests.calls.tracers.scenes import FEE_CAP, RECORDED, SENDER, TRACERS, WEALTH
 from tests.cluster.free_port import free_port
 from tests.runners.assembler import assemble, deploying
-from tests.system.processes.json_rpc import JsonRpc
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer
 
 ONE, TWO, THREE = (f"0x{digit * 40}" for digit in "abc")
 
@@ -94,7 +92,7 @@ class _Anvil:
         for _ in range(100):
             try:
                 self.request("eth_chainId")
-            except requests.ConnectionError:
+            except NoAnswer:
                 time.sleep(0.05)
             else:
                 return

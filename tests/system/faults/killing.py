@@ -6,8 +6,6 @@ import contextlib
 from collections.abc import Sequence
 from pathlib import Path
 
-import requests
-
 from cluster.commands.auditing.opening import opened
 from quarkparsec.audit.auditor import Auditor
 from quarkparsec.root.store import RootStore
@@ -15,7 +13,7 @@ from quarkparsec.types import Epoch
 from tests.patience import wait_for
 from tests.settings import amount
 from tests.system.processes.crowd import Crowd
-from tests.system.processes.json_rpc import Refused
+from tests.system.processes.json_rpc import NoAnswer, Refused
 from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import RunningCluster
 
@@ -68,7 +66,7 @@ def pending_fees(data_dir: Path) -> dict[int, int]:
 
 def ask_once(operator: Operator, shard_count: int) -> None:
     """Request a split. The process that answers may be killed meanwhile."""
-    with contextlib.suppress(Refused, requests.RequestException):
+    with contextlib.suppress(Refused, NoAnswer):
         operator.reshard(shard_count)
 
 

@@ -19,7 +19,6 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
-import requests
 from eth_account.signers.local import LocalAccount
 
 from tests.patience import wait_for
@@ -28,7 +27,7 @@ from tests.system.faults.disk_image import DiskImage, mounted_image
 from tests.system.faults.killing import SEED, ask_once, check_books
 from tests.system.processes.crowd import ACCOUNTS
 from tests.system.processes.failover import leader
-from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 from tests.system.processes.operator import Operator
 from tests.system.processes.payers import FEES, pay
 from tests.system.processes.running_cluster import RunningCluster
@@ -70,7 +69,7 @@ class Client(threading.Thread):
 
     def run(self) -> None:
         while not self.is_over.wait(0.02):
-            with contextlib.suppress(Refused, requests.RequestException):
+            with contextlib.suppress(Refused, NoAnswer):
                 first = self._rpc.request(
                     "eth_getTransactionCount", self._account.address, "pending"
                 )

@@ -8,13 +8,11 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-import requests
-
 from cluster.genesis_file import DEVNET
 from quarkparsec.crypto.keccak import keccak
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.crowd import ACCOUNTS
-from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 from tests.system.processes.operator import Operator
 from tests.system.processes.payers import ask, ask_all, pay, sign
 from tests.system.processes.running_cluster import ROOT, RunningCluster
@@ -80,7 +78,7 @@ def paying(*clusters):
         rpc, nonce = JsonRpc(cluster.url), 0
         while not is_over.wait(0.02):
             raw = sign(account, BOB, 1, nonce)
-            with contextlib.suppress(Refused, requests.RequestException):
+            with contextlib.suppress(Refused, NoAnswer):
                 if receipt := rpc.request(
                     "eth_getTransactionReceipt", "0x" + keccak(bytes.fromhex(raw[2:])).hex()
                 ):

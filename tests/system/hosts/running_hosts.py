@@ -7,13 +7,12 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Final, Self
 
-import requests
 from web3 import HTTPProvider, Web3
 
 from tests.patience import wait_for
 from tests.system.hosts.guide import HOSTS, MAIN_PART, Guide
 from tests.system.hosts.network import Network, address
-from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 
 RPC_PORT: Final = 8545
 
@@ -101,7 +100,7 @@ def view(host: int) -> Any:
     """What a host's gateway says about the cluster; None if it doesn't answer."""
     try:
         return JsonRpc(url(host)).request("qp_getCluster")
-    except (requests.RequestException, Refused):
+    except (NoAnswer, Refused):
         return None
 
 

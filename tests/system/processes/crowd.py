@@ -6,7 +6,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, Protocol
 
-import requests
 from eth_account import Account
 from eth_account.signers.local import LocalAccount
 from web3 import Web3
@@ -16,7 +15,7 @@ from tests.patience import PATIENCE_S, wait_for
 from tests.serializability.append_checker import check
 from tests.serializability.append_history import History
 from tests.system.processes.contracts import KEEPS_LISTS
-from tests.system.processes.json_rpc import JsonRpc, Query, Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Query, Refused
 from tests.system.processes.ledger import Ledger
 from tests.system.processes.recorder import Recorder
 from tests.system.processes.web3_wallets import FEES, send
@@ -141,7 +140,7 @@ class Crowd:
         while True:
             try:
                 return self._rpc.request_all(queries)
-            except (requests.RequestException, Refused):
+            except (NoAnswer, Refused):
                 if time.monotonic() > deadline:
                     raise
                 time.sleep(0.05)

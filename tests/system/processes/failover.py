@@ -8,13 +8,11 @@ import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
-import requests
-
 from cluster.config import Endpoint, load_config
 from cluster.master.etcd import Access, Etcd
 from quarkparsec.errors import Unavailable
 from tests.patience import wait_for
-from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 from tests.system.processes.running_cluster import RunningCluster
 
 
@@ -73,7 +71,7 @@ def _leader(url: str) -> str:
     """The leading master; "" if there is none, or not all shards take part yet."""
     try:
         view = JsonRpc(url).request("qp_getCluster")
-    except (requests.RequestException, Refused):
+    except (NoAnswer, Refused):
         return ""
     is_whole = all(shard["available"] for shard in view["shards"]) and not view["trouble"]
     return str(view["master"]) if is_whole else ""

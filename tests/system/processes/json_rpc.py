@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import json
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
-import requests
+import urllib3
 
 BATCH_MAX: Final = 100
 TIMEOUT_S: Final = 20.0
@@ -26,17 +27,26 @@ class Refused(Exception):
         return self.code == UNAVAILABLE
 
 
+class NoAnswer(Exception):
+    """The node can't be reached, or has sent no JSON in time."""
+
+
 Query = tuple[str, Sequence[Any]]
 """A method and its parameters."""
 
 
 class JsonRpc:
-    """A client of one URL. Raises Refused, or requests.RequestException if the node can't be reached."""
+    """A client of one URL. Raises Refused or NoAnswer.
 
-    def __init__(self, url: str) -> None:
-        self._url: Final = url
-        self._session: Final = requests.Session()
-        self._session.trust_env = False  # looking for proxies is a fifth of a request's work
+    The tests ask hundreds of thousands of times, and urllib3 needs less than half the CPU time of requests.
+    """
+
+    def __init__(
+        self, url: str, headers: Mapping[str, str] | None = None, timeout_s: float = TIMEOUT_S
+    ) -> None:
+        self._headers: Final = {"Content-Type": "application/json", **(headers or {})}
+        self._path: Final = urllib3.util.parse_url(url).request_uri
+        self._pool: Final = urllib3.connection_from_url(url, timeout=timeout_s, retries=False)
 
     def request(self, method: str, *arguments: Any) -> Any:
         """The result of one request."""
@@ -52,7 +62,11 @@ class JsonRpc:
         return answers
 
     def _post(self, body: Any) -> Any:
-        return self._session.post(self._url, json=body, timeout=TIMEOUT_S).json()
+        encoded = json.dumps(body).encode()
+        try:
+            return self._pool.urlopen("POST", self._path, encoded, self._headers).json()
+        except (urllib3.exceptions.HTTPError, json.JSONDecodeError) as error:
+            raise NoAnswer(str(error)) from error
 
 
 def _call(index: int, method: str, arguments: Sequence[Any]) -> dict[str, Any]:

@@ -7,7 +7,6 @@ import sys
 from pathlib import Path
 from typing import Any, Final
 
-import requests
 from web3 import HTTPProvider, Web3
 
 from cluster.config import load_config
@@ -17,7 +16,7 @@ from cluster.local.launcher import processes
 from cluster.local.layout import DataDirectory
 from quarkparsec.versions import FORMAT_ROW
 from tests.patience import PATIENCE_S, wait_for
-from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 from tests.system.processes.running_cluster import ROOT
 
 
@@ -57,7 +56,7 @@ class MixedCluster:
     def view(self) -> Any:
         try:
             return JsonRpc(self.urls[0]).request("qp_getCluster")
-        except (requests.RequestException, Refused):
+        except (NoAnswer, Refused):
             return {"processes": [], "shards": []}
 
     def is_running(self, releases: dict[str, str]) -> bool:

@@ -7,11 +7,9 @@ import sys
 import time
 from typing import Any, Final
 
-import requests
-
 from quarkparsec.crypto.json_web_token import make_token
 from tests.patience import PATIENCE_S, wait_for
-from tests.system.processes.json_rpc import Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 from tests.system.processes.running_cluster import ROOT, RunningCluster
 
 TIMEOUT_S: Final = 60.0
@@ -36,15 +34,11 @@ class Operator:
         self._data_dir: Final = cluster.data_dir
 
     def request(self, method: str, *params: Any) -> Any:
-        """The result of one request. Raises Refused, or requests.RequestException if the node can't be reached."""
+        """The result of one request. Raises Refused or NoAnswer."""
         secret = (self._data_dir / "jwt.hex").read_text().strip()
         token = make_token(bytes.fromhex(secret), int(time.time()))
-        body: dict[str, Any] = {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}
-        headers = {"Authorization": f"Bearer {token}"}
-        answer = requests.post(self._url, json=body, headers=headers, timeout=TIMEOUT_S).json()
-        if "error" in answer:
-            raise Refused(answer["error"]["code"], answer["error"]["message"])
-        return answer["result"]
+        rpc = JsonRpc(self._url, {"Authorization": f"Bearer {token}"}, TIMEOUT_S)
+        return rpc.request(method, *params)
 
     def run_script(self, name: str, *arguments: str) -> tuple[int, str]:
         """Run a script from scripts/, or a subcommand that has none. Returns its exit status and output."""
@@ -105,7 +99,7 @@ class Operator:
     def _may_move(self, shard_id: int, slave: str) -> bool:
         try:
             self.request("admin_moveShard", shard_id, slave)
-        except requests.RequestException:
+        except NoAnswer:
             return False
         except Refused as refusal:
             if refusal.is_passing or any(words in refusal.message for words in PASSING):

@@ -15,24 +15,29 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from types import TracebackType
-from typing import Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self
 
 import orjson
-import requests
 from eth_account.signers.local import LocalAccount
 
+from cluster import ROOT
+from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import ShardId
 from tests.patience import PATIENCE_S
 from tests.system.processes.freezes import Watch
-from tests.system.processes.json_rpc import JsonRpc, Query, Refused
-from tests.system.processes.running_cluster import ROOT, RunningCluster
-from tests.system.processes.wallet import SHARDS, somebody
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Query, Refused
+from tests.system.processes.wallet import SHARDS, somebody, unspelled
+
+if TYPE_CHECKING:  # the clients' process needn't load web3.py
+    from tests.system.processes.running_cluster import RunningCluster
 
 ETHER: Final = 10**18
 FEES: Final = {"maxFeePerGas": 1_000 * 10**9, "maxPriorityFeePerGas": 10**9}
 PAUSE_S: Final = 0.05
 POLL_S: Final = 0.01
+POLL_S_MAX: Final = 0.2
+"""The pauses before a receipt grow to this. Otherwise, four clients of a slow chain would keep a core busy."""
 CALM_PAYMENTS: Final = 5
 """Payments of each client before the attack starts."""
 LAST_PAYMENTS: Final = 2
@@ -116,20 +121,21 @@ def pay(
     gets_ahead()
     seen = head = int(ask(rpc, "eth_blockNumber"), 16)
     transaction_hash = "0x" + keccak(bytes.fromhex(raw[2:])).hex()
+    pause_s = POLL_S
     while (receipt := ask(rpc, "eth_getTransactionReceipt", transaction_hash)) is None:
         assert time.monotonic() - began < PATIENCE_S, "no receipt"
         if seen < (seen := int(ask(rpc, "eth_blockNumber"), 16)):
             gets_ahead()
-        time.sleep(POLL_S)
+        time.sleep(pause_s := min(2 * pause_s, POLL_S_MAX))
     assert receipt["status"] == "0x1"
     return max(0, int(receipt["blockNumber"], 16) - head)
 
 
 def sign(sender: LocalAccount, to: str, value: int, nonce: int) -> str:
-    """A signed payment."""
-    fields = {"to": to, "value": value, "gas": 21_000, "nonce": nonce, "chainId": 20803, **FEES}
-    raw: str = sender.sign_transaction(fields).raw_transaction.to_0x_hex()
-    return raw
+    """A signed payment. eth-account would take longer to sign it than the node to execute it."""
+    tip, fee = FEES["maxPriorityFeePerGas"], FEES["maxFeePerGas"]
+    unsigned = Unsigned(20803, nonce, tip, fee, 21_000, unspelled(to), value)
+    return "0x" + sign_dynamic_fee(unsigned, bytes(sender.key)).hex()
 
 
 def ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
@@ -138,7 +144,7 @@ def ask(rpc: JsonRpc, method: str, *arguments: Any) -> Any:
     while True:
         try:
             return rpc.request(method, *arguments)
-        except (Refused, requests.RequestException) as failure:
+        except (Refused, NoAnswer) as failure:
             if isinstance(failure, Refused) and failure.message.startswith(IT_ARRIVED):
                 return None  # the transaction had arrived, and only the answer was lost
             is_passing = not isinstance(failure, Refused) or failure.is_passing
@@ -151,7 +157,7 @@ def ask_all(rpc: JsonRpc, queries: Sequence[Query]) -> list[Any]:
     """Send requests in batches. After an error, send each as `ask` does."""
     try:
         return rpc.request_all(queries)
-    except (Refused, requests.RequestException):
+    except (Refused, NoAnswer):
         return [ask(rpc, method, *arguments) for method, arguments in queries]
 
 

@@ -14,7 +14,6 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple
 
-import requests
 from eth_account.signers.local import LocalAccount
 
 from tests.patience import PATIENCE_S
@@ -26,7 +25,7 @@ from tests.serializability.append_history import (
     Transaction,
 )
 from tests.system.processes.contracts import paying_at_birth
-from tests.system.processes.json_rpc import JsonRpc, Query, Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Query, Refused
 from tests.system.processes.ledger import TRASH, Ledger, ListPlace, call_data, read_purse
 
 CHAIN_ID: Final = 20803
@@ -272,7 +271,7 @@ class Recorder(threading.Thread):
     def _receipt(self, attempt: Attempt) -> Any:
         try:
             return self._gateway().request("eth_getTransactionReceipt", attempt.hash)
-        except (requests.RequestException, Refused) as error:
+        except (NoAnswer, Refused) as error:
             self.failures.append(str(error))
             return None  # the caller asks again
 
@@ -300,7 +299,7 @@ class Recorder(threading.Thread):
         """Whether it succeeded. Temporary errors are recorded as failures."""
         try:
             deed()
-        except requests.RequestException as error:
+        except NoAnswer as error:
             self.failures.append(str(error))
         except Refused as refusal:
             if not refusal.is_passing:

@@ -16,6 +16,7 @@ from web3 import HTTPProvider, Web3
 
 from tests.cluster.free_port import free_cluster_port
 from tests.patience import PATIENCE_S, wait_for
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 
 ROOT: Final = Path(__file__).parents[3]
 _AUTHORITIES: Final = os.environ.get("SSL_CERT_FILE")
@@ -165,8 +166,8 @@ class RunningCluster:
         if self._launcher is not None and self._launcher.poll() is not None:
             raise RuntimeError((self.data_dir.parent / "launcher.log").read_text())
         try:
-            view = self.rpc("qp_getCluster")
-        except Exception:  # noqa: BLE001 - requests raises many errors while the port is closed
+            view = JsonRpc(self.url).request("qp_getCluster")
+        except (NoAnswer, Refused):
             return False
         return all(slave["connected"] for slave in view["slaves"])
 

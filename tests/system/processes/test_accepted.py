@@ -6,7 +6,6 @@ import os
 import signal
 
 import pytest
-import requests
 
 from cluster.slave.journal_file import JOURNAL_FILE
 from quarkparsec.codec.quantities import data
@@ -14,7 +13,7 @@ from tests.cluster.one_loop import BOB, KEYS, transfer
 from tests.patience import wait_for
 from tests.system.processes.failover import leader
 from tests.system.processes.history import archive_without_heartbeats
-from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import RunningCluster
 
@@ -35,7 +34,7 @@ def stages(cluster, hashes):
     rpc = JsonRpc(cluster.url)
     try:
         found = [rpc.request("qp_getTransactionStatus", each) for each in hashes]
-    except (Refused, requests.RequestException):
+    except (Refused, NoAnswer):
         return set()
     return {each and each["stage"] for each in found}
 
@@ -100,6 +99,6 @@ def is_away(cluster, name):
     """None if the cluster doesn't say."""
     try:
         slaves = JsonRpc(cluster.url).request("qp_getCluster")["slaves"]
-    except (Refused, requests.RequestException):
+    except (Refused, NoAnswer):
         return None
     return not next(each["connected"] for each in slaves if each["name"] == name)

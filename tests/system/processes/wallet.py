@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Any, Final
 
 from eth_account import Account
 from eth_account.signers.local import LocalAccount
-from web3 import Web3
+from eth_utils import to_checksum_address
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
@@ -34,6 +35,7 @@ def somebody(name: str, shard: int, contract_shard: int | None = None) -> LocalA
     raise AssertionError("no such account")
 
 
+@cache
 def rich() -> LocalAccount:
     """The first account of a development chain, with 10,000 ether."""
     account: LocalAccount = Account.from_key(derive_keys(TEST_MNEMONIC, 1)[0])
@@ -53,7 +55,7 @@ def balances(w3: Any, addresses: list[str], block: int) -> list[int]:
 
 def spelled(address: Recipient) -> str:
     """The address with its checksum, as wallets write it."""
-    return Web3.to_checksum_address(address)
+    return to_checksum_address(address)
 
 
 def unspelled(address: str) -> Recipient:
