@@ -59,7 +59,7 @@ def test_keccak_is_right_across_its_block_boundaries():
 
 
 def expect_a_difference(*programs):
-    """These programs must show a planted mistake, and random ones must be varied enough to show it, too."""
+    """The programs must show a planted mistake, and random ones must be varied enough to show it, too."""
     case = Case([assemble(each) for each in programs])
     expect(DIFFERENT, lambda _: require_agreement(case.results, programs), [0])
     expect(DIFFERENT, compare, range(SEARCHED))
