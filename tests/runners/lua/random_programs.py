@@ -169,7 +169,8 @@ def plant(bug: str) -> None:
 
         def settle_more(running: Any, left: int) -> None:
             runs[0] += 1
-            settle(running, left - (runs[0] % 50 == 0))
+            settle(running, left)
+            running.host.consume_gas(runs[0] % 50 == 0)
 
         Running.settle = settle_more  # type: ignore[method-assign, assignment]
 
