@@ -19,6 +19,12 @@ def _everybody_pays(scene, groups=4):
         scene.pay(scene.user(group), scene.user((group + 2) % groups, 1))
 
 
+def _make_blocks(scene, count):
+    for _ in range(count):
+        _everybody_pays(scene)
+        scene.settle()
+
+
 def _split_and_divide(scene):
     """Split, until every shard has divided, and long before the sweeps end."""
     shards = list(scene.shards.values())
@@ -114,9 +120,7 @@ def a_second_split_is_asked_for_during_the_sweep(scene):
 def the_rules_change_some_blocks_after_they_are_recorded(scene):
     change = RuleChange(len(scene.checker.roots) + 3, gas_limit=2 * GAS_LIMIT)
     scene.master.do(lambda machine: machine.change_rules(scene.now_ms, change))
-    for _ in range(5):
-        scene.pay(scene.user(0), scene.user(0, 1))
-        scene.settle()
+    _make_blocks(scene, 5)
     assert scene.checker.roots[-1].rules.gas_limit == change.gas_limit
 
 
@@ -130,21 +134,17 @@ class InTheFirstRevision(Scene):
 
 def _upgrade_and_change_rules_across_a_split_and_crashes(scene):
     roots = scene.checker.roots
-    _everybody_pays(scene)
-    scene.settle()
+    _make_blocks(scene, 1)
     scene.master.do(lambda machine: machine.step(scene.now_ms, AllUpgraded()))
-    while roots[-1].rules is None or roots[-1].rules.revision < LATEST_REVISION:
-        _everybody_pays(scene)
-        scene.settle()
+    _make_blocks(scene, 3)
+    assert roots[-1].rules.revision == LATEST_REVISION
     change = RuleChange(len(roots) + 3, fork="osaka", coinbase=b"\xc1" * 20)
     scene.master.do(lambda machine: machine.change_rules(scene.now_ms, change))
     _split_and_divide(scene)
     assert change in roots[-1].upcoming
     scene.restart(scene.master)
     scene.restart(scene.shards[0])
-    while roots[-1].upcoming:
-        _everybody_pays(scene)
-        scene.settle()
+    _make_blocks(scene, 3)
     assert (roots[-1].rules.fork, roots[-1].header.coinbase) == (change.fork, change.coinbase)
 
 
