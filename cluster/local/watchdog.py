@@ -38,6 +38,9 @@ from quarkparsec.restarts import Restarts
 STOP_TIMEOUT_MS: Final = 10_000
 """A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""
 
+ETCD_STOP_MS: Final = 1_000
+"""The next member of etcd is stopped after this at the latest, so that those that hang are awaited together."""
+
 LOG_POLL_MS: Final = 250
 """How often the launcher looks for new lines in the logs of its processes."""
 
@@ -92,7 +95,8 @@ class Watchdog:
             await _cancel([task for child, task in children if child.arguments[0] == first])
         for child, task in children:
             if child.arguments[0] == "etcd":
-                await _cancel([task])
+                task.cancel()
+                await asyncio.wait([task], timeout=ETCD_STOP_MS / 1000)
         await _cancel(self._tasks)
 
     async def over(self) -> None:
@@ -199,7 +203,8 @@ class Watchdog:
 
 async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
     for task in tasks:
-        task.cancel()
+        if not task.cancelling():  # a second time, it would give up on its process
+            task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
 
 

@@ -151,8 +151,10 @@ def test_a_child_that_ignores_the_signal_is_killed(
 
 @pytest.mark.parametrize(("first", "second"), [("gateway", "slave"), ("etcd", "etcd")])
 def test_a_slave_stops_only_after_the_gateway_and_a_member_of_etcd_after_the_one_before(
-    directory: DataDirectory, first: str, second: str
+    directory: DataDirectory, first: str, second: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(watchdog, "ETCD_STOP_MS", PATIENCE_S * 1000)
+
     def child(name: str, kind: str, drain_s: float) -> Child:
         code = (
             "import signal, sys, time; signal.pthread_sigmask(signal.SIG_BLOCK, [15]); "
@@ -172,6 +174,30 @@ def test_a_slave_stops_only_after_the_gateway_and_a_member_of_etcd_after_the_one
 
     asyncio.run(scene())
     assert float(logs[0].read_text()) < float(logs[1].read_text())
+
+
+def test_a_member_of_etcd_that_hangs_is_awaited_but_does_not_hold_up_the_next(
+    directory: DataDirectory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(watchdog, "ETCD_STOP_MS", 10)
+    monkeypatch.setattr(watchdog, "STOP_TIMEOUT_MS", PATIENCE_S * 1000)
+    logs = [directory.logs / f"{name}.log" for name in ("first", "second")]
+    until_stopped = (
+        "import signal, sys, time; signal.pthread_sigmask(signal.SIG_BLOCK, [15]); "
+        "print(file=sys.stderr, flush=True); signal.sigwait([15])\n"
+    )
+    hang = (
+        f"while 'ends' not in open({str(logs[1])!r}).read(): time.sleep(0.01)\ntime.sleep(0.1)\n"
+    )
+    end = "print('ends', file=sys.stderr)"
+    first = Child("first", ("etcd", until_stopped + hang + end))
+
+    async def scene() -> None:
+        async with stage(directory, first, Child("second", ("etcd", until_stopped + end)))[0]:
+            await asyncio.gather(*map(written, logs))
+
+    asyncio.run(scene())
+    assert [each.read_text().split() for each in logs] == [["ends"], ["ends"]]
 
 
 def test_a_child_that_crashes_is_reported_with_its_own_exception(directory: DataDirectory) -> None:
