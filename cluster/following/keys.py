@@ -15,7 +15,7 @@ from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.crypto.signatures import CURVE_ORDER
+from quarkparsec.crypto.signatures import is_private_key
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Recipient
 
@@ -42,7 +42,7 @@ def read_keys(path: Path) -> dict[Recipient, bytes]:
         keys = [parse_data(f"0x{line.removeprefix('0x')}", size=32) for line in lines]
     except InvalidInput:  # its message would show the key
         keys = [b""]
-    if not all(0 < int.from_bytes(key, "big") < CURVE_ORDER for key in keys):
+    if not all(map(is_private_key, keys)):
         raise InvalidInput(f"each line of {path} must be a private key of 64 hexadecimal digits")
     return {recipient_of(key): key for key in keys}
 

@@ -25,10 +25,14 @@ def check_signature(parity: int, r: int, s: int) -> None:
         raise InvalidInput("invalid transaction v, r, s values")
 
 
+def is_private_key(key: bytes) -> bool:
+    """Whether it has 32 bytes, and is above 0 and below the curve's order."""
+    return len(key) == 32 and 0 < int.from_bytes(key, "big") < CURVE_ORDER
+
+
 def sign(message_hash: Hash32, private_key: bytes) -> tuple[int, int, int]:
     """Sign a hash with a 32-byte key (RFC 6979, low s): parity, r and s. Raises InvalidInput for a bad key."""
-    scalar = int.from_bytes(private_key, "big")
-    if len(private_key) != 32 or not 0 < scalar < CURVE_ORDER:
+    if not is_private_key(private_key):
         raise InvalidInput(
             "a private key has 32 bytes, and is above 0 and below the curve's order"
         )

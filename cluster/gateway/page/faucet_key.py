@@ -9,7 +9,7 @@ from cluster.config import GatewayConfig
 from cluster.identity import Identity
 from quarkparsec.chain.genesis.values import read_data
 from quarkparsec.codec.text import as_utf8
-from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.crypto.signatures import is_private_key
 from quarkparsec.errors import InvalidInput
 
 FAUCET_FILE: Final = "faucet.key"
@@ -27,7 +27,8 @@ def load_faucet_key(identity: Identity, gateway: GatewayConfig) -> bytes | None:
         return None
     try:
         key = read_data(as_utf8(path.read_bytes()).decode(errors="replace"))
-        recipient_of(key)
-    except (InvalidInput, ValueError):  # their message would show the key
-        raise InvalidInput(f"{path} must hold a private key of 64 hexadecimal digits") from None
+    except InvalidInput:  # its message would show the key
+        key = b""
+    if not is_private_key(key):
+        raise InvalidInput(f"{path} must hold a valid private key of 64 hexadecimal digits")
     return key
