@@ -130,7 +130,8 @@ _OPTIONS: Final = (
         "apis",
         type=_Names(),
         callback=_check_apis,
-        help="Namespaces that the JSON-RPC server has.",
+        help="Namespaces that the JSON-RPC server has. eth must be among them. "
+        "The live page, its faucet and `quarkparsec status` need qp.",
         show_default="as before, or all",
     ),
     click.option(

@@ -73,6 +73,8 @@ class WantedShape(NamedTuple):
 )
 @click.option(
     "--rpc-port",
+    "--port",
+    "rpc_port",
     type=click.IntRange(1, 65_534),
     help="Port of the JSON-RPC server. The ports between the processes follow from it.",
     show_default=str(RPC_PORT),

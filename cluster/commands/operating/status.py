@@ -25,7 +25,7 @@ from cluster.limits import MASTER_RESTART_MS
 from cluster.local.layout import DataDirectory
 from cluster.options import Url, data_dir_option
 from cluster.rpc_client import RpcClient
-from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.following.urls import shown_url
 
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
@@ -35,6 +35,8 @@ INDEX_PATIENCE_S: Final = 2.0
 """A slave that is stuck must not keep the rest from being shown."""
 
 REFRESH_S: Final = 1.0
+
+_IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"
 
 
 @click.command(cls=Command)
@@ -112,11 +114,14 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
     """The answer of the gateway that is the first to have one. Raises Unavailable."""
     asked = [asyncio.create_task(_ask(RpcClient(session, url)), name=url) for url in urls]
     reason = f"it didn't answer within {PATIENCE_S:g} s"
+    advice = "If the cluster should run on this machine, start it with quarkparsec run"
     try:
         async with asyncio.timeout(PATIENCE_S):
             for answer in asyncio.as_completed(asked):
                 try:
                     view: dict[str, Any] = await answer
+                except Rejected as error:
+                    reason, advice = str(error), _IF_REFUSED
                 except QuarkparsecError as error:
                     reason = str(error)
                 else:
@@ -128,6 +133,5 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
             task.cancel()
         await asyncio.gather(*asked, return_exceptions=True)
     raise Unavailable(
-        f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. "
-        f"If the cluster should run on this machine, start it with quarkparsec run"
+        f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
     )
