@@ -115,7 +115,9 @@ class MasterMoves:
         log.info("%s is being removed", name)
 
     def fill_up(self, replicas: int) -> bool:
-        """Begin to change a group that has more or fewer replicas than it should. Returns whether there was one."""
+        """Begin to change a group that has more or fewer replicas than it should. Returns whether one has begun."""
+        if self._machine.is_rearranging:
+            return False
         groups = self._machine.topology.groups
         excess = [shard_id for shard_id, group in enumerate(groups) if len(group.replicas) > 1]
         if replicas == 1 and excess:
@@ -123,7 +125,7 @@ class MasterMoves:
             self._driver.run(lambda: self._machine.leave_alone(now_ms(), shard_id))
             return True
         move = next_to_grow(self.mover.fleet, replicas)
-        if move is None or self.mover.under_way or self._machine.splits:
+        if move is None or self.mover.under_way:
             return False
         self.begin(move)
         return True

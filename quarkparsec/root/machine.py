@@ -148,6 +148,11 @@ class RootMachine:
         return self._rearrangement.splits
 
     @property
+    def is_rearranging(self) -> bool:
+        """Whether a split is due or a shard is held. Other changes of the topology are refused meanwhile."""
+        return bool(self._rearrangement.under_way)
+
+    @property
     def is_upgraded(self) -> bool:
         """Whether the next epoch has the latest rules."""
         return self._rule_changes.is_upgraded

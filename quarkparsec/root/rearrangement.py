@@ -128,6 +128,14 @@ class Rearrangement:
         """Choose the replica that should lead a shard. The master lets it lead when it can. Raises Rejected."""
         self._write(self._latest.preferring(shard_id, slave))
 
+    @property
+    def under_way(self) -> str:
+        """The split or move that keeps other changes waiting, in words; "" if there is none."""
+        if self.splits:
+            return "the shards are being split"
+        held = (each.shard_id for each in self._members if each.hold is not Hold.NONE)
+        return next((f"shard {shard_id} is being moved" for shard_id in held), "")
+
     def leave_alone(self, shard_id: ShardId) -> None:
         """Give up all replicas of a shard but the leader's. Raises Rejected."""
         self._check_nothing_is_under_way()
@@ -163,11 +171,8 @@ class Rearrangement:
         return token
 
     def _check_nothing_is_under_way(self) -> None:
-        if self.splits:
-            raise Rejected("the shards are being split")
-        for member in self._members:
-            if member.hold is not Hold.NONE:
-                raise Rejected(f"shard {member.shard_id} is being moved")
+        if under_way := self.under_way:
+            raise Rejected(under_way)
 
     def _member(self, shard_id: ShardId) -> Member:
         if not 0 <= shard_id < len(self._members):

@@ -229,3 +229,17 @@ def test_a_move_goes_on_after_its_shards_leader_has_handed_over(tmp_path, monkey
             assert master.machine.topology.groups[2].replicas == (NEW, "slave-1")
 
     run_steadily(scene())
+
+
+def test_the_number_of_replicas_changes_only_while_no_shard_is_held(tmp_path: Path) -> None:
+    async def scene() -> None:
+        async with running(make_identity(tmp_path)) as cluster:
+            moves = cluster.master.moves
+            machine, driver = moves._machine, moves._driver
+            await until(lambda: all(member.joined for member in machine.members))
+            driver.run(lambda: machine.hold(now_ms(), 1))
+            assert moves.fill_up(2) is False
+            driver.run(lambda: machine.release(now_ms(), 1))
+            assert moves.fill_up(2) is True
+
+    run_steadily(scene())
