@@ -1,13 +1,17 @@
 """Each rule that can change is known wherever operators set it or see it. A failure names the place that lacks it."""
 
+from contextlib import suppress
+
 import msgspec
 import pytest
 
 from cluster import ROOT
 from cluster.commands.operating import change_rules, overview
 from cluster.genesis_file import load_genesis
+from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.genesis.fields import FIELDS
 from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.rule_change import parse_rule_change
 from quarkparsec.jsonrpc.schemas import queries
 from quarkparsec.jsonrpc.views.rules import values_view
@@ -53,15 +57,18 @@ def test_json_rpc_and_the_commands_know_a_rule(rule):
     lacking = [path for path, names in LISTS.items() if name not in names]
     lacking += [page for page in PAGES if f"`{name}`" not in (ROOT / page).read_text()]
     assert lacking == [], f"these lack {name}"
-    parsed = parse_rule_change(view).change
+    parsed = None
+    with suppress(InvalidInput):
+        parsed = parse_rule_change(view).change
     assert parsed == change, "quarkparsec/jsonrpc/arguments/rule_change.py lacks it"
 
 
 @pytest.mark.parametrize("rule", NUMBERS)
 def test_a_genesis_file_can_set_a_later_rule_and_its_hash_shows_that(rule):
-    assert rule in FIELDS, "quarkparsec/chain/genesis/fields.py and file.py lack it"
-    exporting = "quarkparsec/audit/exporting.py"
-    assert f'"{rule}"' in (ROOT / exporting).read_text(), f"{exporting} lacks it"
+    assert rule in FIELDS, "quarkparsec/chain/genesis/fields.py lacks it"
+    assert rule in Genesis.__struct_fields__, "quarkparsec/chain/genesis/definition.py lacks it"
+    for path in ("quarkparsec/chain/genesis/file.py", "quarkparsec/audit/exporting.py"):
+        assert f'"{rule}"' in (ROOT / path).read_text(), f"{path} lacks it"
     devnet = load_genesis(ROOT / "genesis" / "devnet.json")
     plain = msgspec.structs.replace(devnet, producer=None, spread_contracts=False)
     genesis = msgspec.structs.replace(plain, **{rule: VALUES[rule]})

@@ -26,7 +26,7 @@ def test_the_messages_fit_every_release_that_is_accepted_as_a_peer() -> None:
 
 
 def test_this_release_is_recorded() -> None:
-    path, advice = RELEASES / f"{RELEASE}.json", "run `python -m tests.wire.shapes`"
+    path, advice = RELEASES / f"{RELEASE}.json", "run `.venv/bin/python -m tests.wire.shapes`"
     assert path.exists(), advice
     assert json.loads(path.read_text())["protocol"] == PROTOCOL, advice
 
