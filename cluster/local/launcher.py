@@ -19,7 +19,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack, ExitStack
 from functools import partial
 from pathlib import Path
@@ -40,6 +40,7 @@ from cluster.engine import wanted_engine
 from cluster.genesis_file import load_genesis
 from cluster.identity import load_identity
 from cluster.limits import REQUEST_TIMEOUT_MS
+from cluster.local.adding import add_slave
 from cluster.local.admin_port import admin_client
 from cluster.local.banner import banner, known_keys
 from cluster.local.block_lines import Block, follow_blocks
@@ -446,7 +447,10 @@ async def _announce(
                 f"{missing} after {timeout_s:g} s. See the logs in {directory.logs}, "
                 f"or allow more time with --start-timeout-s"
             )
-        await _add_slaves(admin, config, readiness.cluster)
+        known = {slave["name"] for slave in readiness.cluster["slaves"]}
+        for slave in config.slaves:
+            if slave.name not in known:  # more replicas need more slaves
+                await add_slave(admin, slave, timeout_s, lambda: watchdog.progress.advanced_s)
         keys = list(known_keys())  # together, because each may wait for a shard that is missing
         found = await asyncio.gather(*(readiness.balance(recipient_of(key)) for key in keys))
         balances = dict(zip(keys, found, strict=True))
@@ -473,14 +477,6 @@ async def _announce_follower(
         markup=False,
     )
     await watch(console, directory, has_others=False, prefix=f"{name}, ")
-
-
-async def _add_slaves(admin: RpcClient, config: ClusterConfig, cluster: Mapping[str, Any]) -> None:
-    """Add the slaves that the chain doesn't know yet. More replicas need more of them."""
-    known = {slave["name"] for slave in cluster["slaves"]}
-    for slave in config.slaves:
-        if slave.name not in known:
-            await admin.call("admin_addSlave", slave.name, slave.host, slave.port)
 
 
 async def watch(

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-import time
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import Final
 
 import click
 from rich.console import Console
@@ -16,6 +14,7 @@ from rich.console import Console
 from cluster.command import Command
 from cluster.config import SlaveConfig
 from cluster.data_lock import DataLock, running_slaves, slave_lock
+from cluster.local.adding import add_slave
 from cluster.local.admin_port import admin_client
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import open_console
@@ -31,12 +30,9 @@ from cluster.options import (
     log_options,
     start_timeout_option,
 )
-from cluster.rpc_client import RpcClient
 from cluster.stop_signal import stop_signal
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.scalars import parse_slave_name
-
-POLL_S: Final = 0.2
 
 
 @click.command(cls=Command)
@@ -111,12 +107,6 @@ async def _run(
             task.cancel()
 
 
-async def _is_member(admin: RpcClient, name: str) -> bool:
-    """Whether a slave is a member of the cluster, and connected."""
-    status = await admin.call("admin_status")
-    return any(slave["name"] == name and slave["connected"] for slave in status["slaves"])
-
-
 async def _join(
     console: Console,
     directory: DataDirectory,
@@ -126,18 +116,8 @@ async def _join(
     rollback: Rollback,
 ) -> None:
     """Ask the cluster to add the slave until it is a member. Raises Rejected, Unavailable."""
-    began_s = time.monotonic()
     async with admin_client(directory.path) as admin:
-        while True:
-            try:
-                if await _is_member(admin, slave.name):
-                    break
-                await admin.call("admin_addSlave", slave.name, slave.host, slave.port)
-                rollback.commit()  # the cluster has reached it, and counts on it from now on
-            except (Rejected, Unavailable):
-                if time.monotonic() > max(began_s, progress.advanced_s) + timeout_s:
-                    raise
-            await asyncio.sleep(POLL_S)
+        await add_slave(admin, slave, timeout_s, lambda: progress.advanced_s, rollback.commit)
     rollback.commit()
     console.print(
         f"{slave.name} has joined the cluster. Run quarkparsec rebalance to move shards to it"
