@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import tarfile
 from itertools import cycle
+from tempfile import TemporaryDirectory
 
 from benchmarks.npm import run_npm
 from benchmarks.workloads.uniswap_code import creation_code
@@ -60,13 +61,14 @@ def compile_libraries(folder):
         "sources": sources,
         "settings": settings | {"evmVersion": "cancun"},
     }
-    done = subprocess.run(
-        [shutil.which("node"), HERE / "programs" / "solc.cjs"],
-        input=json.dumps(asked).encode(),
-        env={"NODE_PATH": str(installed_packages())},
-        capture_output=True,
-        check=True,
-    )
+    with TemporaryDirectory() as folder:  # it keeps its answers beside itself
+        done = subprocess.run(
+            [shutil.which("node"), shutil.copy(HERE / "programs" / "solc.cjs", folder)],
+            input=json.dumps(asked).encode(),
+            env={"NODE_PATH": str(installed_packages())},
+            capture_output=True,
+            check=True,
+        )
     answer = json.loads(done.stdout)
     assert answer.get("contracts"), answer
     compiled = answer["contracts"][SOURCE.name].items()
