@@ -46,7 +46,7 @@ def test_followers_show_the_producers_blocks_despite_crashes_splits_and_handover
     assert NetworkWorld(seed).run().acknowledged > 0
 
 
-@pytest.mark.parametrize("seed", range(1, SEEDS // 2 + 1))
+@pytest.mark.parametrize("seed", range(1, (SEEDS + 1) // 2 + 1))
 @pytest.mark.quick(promise="anybody can check it")
 def test_followers_show_the_producers_blocks_with_a_token_whose_rows_are_on_all_shards(seed):
     assert (
