@@ -107,11 +107,26 @@ def return_without_undoing(self, frame, gas, *, has_failed):
         self._registers[host._RESUME] = host.at.CALL_FAILED
 
 
-def test_a_failed_callee_that_is_not_undone_is_found(monkeypatch):
-    monkeypatch.setattr(host._Host, "_return_to_caller", return_without_undoing)
-    expect_a_difference(f"0 0 0 0 0 {SECOND} GAS CALL", "1 0 SSTORE 0 0 REVERT")
+IN_THE_HOST = {
+    "a failed callee isn't undone": (
+        ("_return_to_caller", return_without_undoing),
+        [f"0 0 0 0 0 {SECOND} GAS CALL", "1 0 SSTORE 0 0 REVERT"],
+    ),
+    "old return data stays": (
+        ("_set_return_data", lambda *_: None),
+        [f"0 0 32 0 4 GAS STATICCALL RETURNDATASIZE {returning(1)}"],
+    ),
+}
 
 
-def test_return_data_that_is_not_set_is_found(monkeypatch):
-    monkeypatch.setattr(host._Host, "_set_return_data", lambda *_: None)
-    expect_a_difference(f"0 0 32 0 4 GAS STATICCALL RETURNDATASIZE {returning(1)}")
+@pytest.mark.parametrize("mistake", IN_THE_HOST)
+def test_a_mistake_in_the_host_is_found(mistake, monkeypatch):
+    plant, programs = IN_THE_HOST[mistake]
+    monkeypatch.setattr(host._Host, *plant)
+    expect_a_difference(*programs)
+
+
+@pytest.mark.parametrize("mistake", IN_THE_MACHINE | IN_THE_HOST)
+def test_without_its_mistake_a_script_shows_no_difference(mistake):
+    _, programs = (IN_THE_MACHINE | IN_THE_HOST)[mistake]
+    require_agreement(Case([assemble(each) for each in programs]).results, programs)
