@@ -15,7 +15,7 @@ from cluster.gateway.pending import earliest_timestamp, next_plan, pending_block
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
-from quarkparsec.errors import Rejected, Unavailable, answer_of
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.call_errors import (
     CallFailed,
     ContractElsewhere,
@@ -31,7 +31,6 @@ from quarkparsec.wire.amounts import Amount, to_amount
 from quarkparsec.wire.queries import (
     AccessesResponse,
     BlockEnvironment,
-    BusMessage,
     CallResponse,
     CallResponses,
     EstimateGas,
@@ -80,18 +79,11 @@ class RemoteCalls:
             encode_call(first, first.frame_key),
         )
         query = ReadOnlyCall(shard_id, shard_count, call, environment, first.client, others=others)
-        answer = await self._router.slaves.request_replica(shard_id, query, BusMessage)
-        if isinstance(
-            answer, CallResponse
-        ):  # up to release 0.4.0, a slave sees only the first call
-            answer = CallResponses(
-                [answer if answer.error else answer.output, *[None] * len(others)]
-            )
-        outcomes = answer_of("a slave", answer, CallResponses).outcomes
+        answer = await self._router.slaves.request_replica(shard_id, query, CallResponses)
         keys = [first.frame_key, *[key for _, key in others]]
         return [
             self._error_of(each, key) if isinstance(each, CallResponse) else each
-            for each, key in zip(outcomes, keys, strict=True)
+            for each, key in zip(answer.outcomes, keys, strict=True)
         ]
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:

@@ -25,7 +25,7 @@ from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.pooled import to_pooled, to_stranded
 from cluster.slave.replicas import Peers
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, ExecutionFault, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.errors import Corrupt, ExecutionFault, QuarkparsecError, Unavailable
 from quarkparsec.operator_limits import Limits
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.txpool.journal import Waiting
@@ -253,8 +253,6 @@ class PoolKeeper:
             message = PoolPassedOn(shard_id, [to_pooled(each) for each in part])
             try:
                 await self._peers.request(slave, message)
-            except Rejected:  # release 0.4.0 takes it only as a notice
-                self._peers.tell(slave, message)
             except QuarkparsecError:
                 return
             if forgets:

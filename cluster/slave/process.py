@@ -265,7 +265,6 @@ class Slave:
                 self._filters.read(now_ms(), it.name)
             ),
             queries.WriteFilter: lambda it: queries.Written(self._filters.write(now_ms(), it)),
-            queries.BatchCalls: lambda it: queries.Outputs([None] * len(it.calls)),
             ReadMeasurements: lambda _: self.registry.measure(),
             MakeReady: self._make_ready,
             ClearPools: self.registry.pools.clear,

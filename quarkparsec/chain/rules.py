@@ -65,7 +65,10 @@ RUNS_ANYWHERE: Final = 2
 FEE_RULES: Final = 3
 """The revision from which a chain can have rules for its base fee, and a deny-list."""
 
-LATEST_REVISION: Final = FEE_RULES
+CHECKED_PLACES: Final = 4
+"""The revision from which a follower checks every key and account that the producer has chosen."""
+
+LATEST_REVISION: Final = CHECKED_PLACES
 """The revision to which this release takes a chain."""
 
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))

@@ -108,16 +108,6 @@ class ReadAccounts(EntriesQuery[list[bytes], list[Account | None]], frozen=True)
         return [Account.decode(each) if each else None for each in sent]
 
 
-class ReadPurses(EntriesQuery[list[SentAccountInfo], list[AccountInfo]], frozen=True):
-    """Read the balances and nonces of accounts that live in one shard. Only gateways up to release 0.4.0 ask this."""
-
-    def handle(self, shard: Shard) -> list[SentAccountInfo]:
-        return list(map(_sent_account_info, map(shard.view(self.epoch).account, self.recipients)))
-
-    def read(self, sent: list[SentAccountInfo]) -> list[AccountInfo]:
-        return list(map(_read_account_info, sent))
-
-
 class ReadAccountInfos(
     EntriesQuery[list[SentAccountInfo | None], list[AccountInfo | None]],
     frozen=True,

@@ -18,7 +18,6 @@ from quarkparsec.queries.accounts import (
     ReadAccounts,
     ReadCode,
     ReadPendingNonce,
-    ReadPurses,
     ReadStorage,
 )
 from quarkparsec.queries.activity import ReadGlances, SumBalances
@@ -32,8 +31,8 @@ from quarkparsec.queries.blocks import (
     ReadTransaction,
     ReadWithoutLogs,
 )
-from quarkparsec.queries.changes import FindNonce, ReadChanges
 from quarkparsec.queries.network import ReadBodies, ReadStatePage
+from quarkparsec.queries.nonces import FindNonce
 from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.shard import Shard
@@ -42,7 +41,6 @@ QUERIES: Final = (
     ReadAccount,
     ReadAccounts,
     ReadAccountInfos,
-    ReadPurses,
     ReadCode,
     ReadStorage,
     ReadPendingNonce,
@@ -60,7 +58,6 @@ QUERIES: Final = (
     SumBalances,
     ReadPoolSize,
     ReadWaiting,
-    ReadChanges,
     FindNonce,
     ReadBodies,
     ReadStatePage,

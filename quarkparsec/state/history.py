@@ -10,7 +10,6 @@ old diffs, with the help of the list of keys that each epoch changed. An archive
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections.abc import Iterator, Mapping
 from heapq import merge
 from itertools import islice
@@ -44,23 +43,6 @@ def value_as_of(reader: Reader, key: bytes, epoch: Epoch) -> bytes | None:
     for _, before in reader.scan(*diff_range(key, Epoch(epoch + 1))):
         return before or None
     return reader.get(key)
-
-
-def first_changes(reader: Reader, key: bytes, epochs: range, count: int) -> list[Epoch]:
-    """The first `count` of these epochs that changed a flat key, as far as their diffs are kept."""
-    start, _ = diff_range(key, Epoch(epochs.start))
-    stop, _ = diff_range(key, Epoch(epochs.stop))
-    return [decode_epoch(row[-EPOCH_BYTES:]) for row, _ in islice(reader.scan(start, stop), count)]
-
-
-def last_changes(reader: Reader, key: bytes, epochs: range, count: int) -> list[Epoch]:
-    """The last `count` of these epochs that changed a flat key, in ascending order. A store only scans forwards, so
-    bisection finds the start."""
-
-    def rest_fits(start: int) -> bool:
-        return len(first_changes(reader, key, range(start, epochs.stop), count + 1)) <= count
-
-    return first_changes(reader, key, epochs[bisect_left(epochs, True, key=rest_fits) :], count)
 
 
 def table_as_of(reader: Reader, table: bytes, epoch: Epoch) -> Iterator[tuple[bytes, bytes]]:

@@ -17,8 +17,6 @@ from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.history import (
     changed_keys,
     earlier_values,
-    first_changes,
-    last_changes,
     value_as_of,
 )
 from quarkparsec.state.place import Place
@@ -140,16 +138,6 @@ class StateView:
 
     def code(self, code_hash: Hash32) -> bytes:
         return self._amended.get(code_key(code_hash)) or read_code(self._snapshot, code_hash)
-
-    def changes(
-        self, recipient: Recipient, epochs: range, count: int, *, newest: bool
-    ) -> list[Epoch]:
-        """The oldest or newest `count` of these epochs that changed an account or its storage, in ascending order."""
-        # Not from 0, because LevelDB is slow to skip rows that were just deleted.
-        start = max(epochs.start, read_oldest(self._snapshot) + 1)
-        kept = range(start, max(start, min(epochs.stop, self.epoch + 1)))
-        find = last_changes if newest else first_changes
-        return find(self._snapshot, account_key(recipient), kept, count)
 
     def _value(self, key: bytes) -> bytes | None:
         if key in self._amended:

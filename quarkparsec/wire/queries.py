@@ -369,22 +369,6 @@ class CallResponses(BusMessage, frozen=True):
     outcomes: list[bytes | CallResponse | None]
 
 
-class BatchCalls(AtKey, frozen=True, tag="QuickCalls", rename={"environment": "upon"}):
-    """The calls that a gateway up to release 0.4.0 tries together: Outputs."""
-
-    calls: list[tuple[SimpleCall, ShardKey]]
-    """The calls, each with the key of its frames."""
-    environment: BlockEnvironment
-    client: str
-    """The client that asks. Clients take turns."""
-
-
-class Outputs(BusMessage, frozen=True):
-    """None for each call, so that the gateway sends it again as a ReadOnlyCall."""
-
-    outputs: list[bytes | None]
-
-
 class ListAccesses(AtKey, frozen=True, rename={"environment": "upon"}):
     """Find the access list with which a call finds everything warm: AccessesResponse."""
 
@@ -502,8 +486,6 @@ QueryMessage = (
     | EstimateGas
     | CallResponse
     | CallResponses
-    | BatchCalls
-    | Outputs
     | ListAccesses
     | AccessesResponse
     | ReadLogs

@@ -107,7 +107,7 @@ class SplitWrite(Struct, frozen=True, tag="Division"):
 class PoolPassedOn(Struct, frozen=True, tag=True):
     """From a former leader to the new one: some of the transactions that were waiting in its pool: Nothing.
 
-    The answer says that they are saved. Up to release 0.4.0, this is only a notice.
+    The answer says that they are saved.
     """
 
     shard_id: ShardId

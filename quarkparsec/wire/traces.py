@@ -62,7 +62,7 @@ class TraceOptions(msgspec.Struct, frozen=True):
     bytes_max: int = DEFAULT_LIMITS.trace_bytes
     """How large a trace may be. The slave sets it."""
     only_failed: bool = False
-    """Whether the successful transactions of a block are left out. A slave of release 0.6.0 traces them, too."""
+    """Whether the successful transactions of a block are left out."""
 
     @property
     def shows_changes(self) -> bool:
@@ -88,7 +88,7 @@ class PastBlock(msgspec.Struct, frozen=True, array_like=True):
     """For each transaction that is traced, how many logs other shards have before it in the block."""
     unpaid_tips: tuple[bytes, ...] = ()
     """For each transaction that is traced, the tips that the coinbase has earned before it and not got yet, if the
-    tracer `shows_changes`. A gateway of release 0.6.0 doesn't say."""
+    tracer `shows_changes`."""
 
 
 class TraceTransactions(AtKey, frozen=True, rename={"environment": "upon"}):
@@ -101,7 +101,7 @@ class TraceTransactions(AtKey, frozen=True, rename={"environment": "upon"}):
     client: str
     """The client that asks. Clients take turns."""
     only: frozenset[int] = frozenset()
-    """Without a `position`: the positions to trace, if not all. Release 0.6.0 traces all the same."""
+    """Without a `position`: the positions to trace, if not all."""
 
 
 class TraceCall(AtKey, frozen=True, rename={"environment": "upon"}):

@@ -8,11 +8,11 @@ import tarfile
 from tests.needs import HISTORY
 from tests.system.processes.running_cluster import ROOT
 
-LAST, OLD = "0.4.0", "0.3.0"
-"""The oldest release that runs in one cluster with this one, and the oldest that follows it or is followed."""
-REVISIONS = {LAST: 1, OLD: 0}
+LAST, OLD = "0.8.0", "0.3.0"
+"""The release that is upgraded while it runs, and the oldest that follows this one or is followed."""
+REVISIONS = {LAST: 3, OLD: 0}
 COMMITS = {
-    LAST: "cecdfec96e95888a17d56879d18cc6839809308e",
+    LAST: "dcadde9321418f0c53dbfaf1ff839cd3ff5d04f7",
     OLD: "edd686bed4cee2a14d6b28c5097cf4e32c8bbad5",
 }
 LAUNCH = "from cluster.local.launcher import main; main()"

@@ -35,6 +35,11 @@ The archives, each with its data format and its contents:
                           and a fixed base fee that is still to come
     f803192-backup    9   a backup of that chain
     f803192-dev       9   like `ffb7593-dev`, with revision 3 of the rules
+    dcadde9           9   release 0.8.0: like `edd686b`, with routed calls, the history index, changes of the
+                          base fee's rules, a deny-list, and a saved transaction that waits for its nonce
+    dcadde9-backup    9   a backup of that chain
+    dcadde9-pruned    9   such a chain after pruning
+    dcadde9-dev       9   such a development chain, with a snapshot
 """
 
 import json

@@ -195,7 +195,7 @@ def check_blocks(upgrade, rpc, old, switch):
 def check_that_old_processes_are_refused(cluster, old, old_code):
     cluster.stop("gateway-2")
     cluster.start("gateway-2", old_code)
-    refusal = f"this process release {old} with protocol version 8. They can't work together: upgrade this"
+    refusal = f"this process release {old} with protocol version 10. They can't work together: upgrade this"
     wait_for(lambda: refusal in log_of(cluster, "gateway-2"), "the old gateway doesn't say why")
 
 

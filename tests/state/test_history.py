@@ -6,8 +6,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.state.history import (
-    first_changes,
-    last_changes,
     prune,
     record,
     table_as_of,
@@ -107,16 +105,3 @@ def test_a_whole_table_can_be_read_as_of_each_epoch(
         for table in (ACCOUNT, STORAGE):
             expected = [(key, flat[key]) for key in sorted(flat) if key.startswith(table)]
             assert list(table_as_of(store, table, Epoch(epoch))) == expected
-
-
-@given(st.sets(st.integers(1, 30)), st.integers(0, 32), st.integers(0, 32), st.integers(1, 5))
-def test_the_changes_of_a_key_are_listed_from_either_end(
-    changed: set[int], start: int, stop: int, count: int
-) -> None:
-    store, key, epochs = MemoryStore(), KEYS[1], range(start, stop)
-    for epoch in range(1, 31):
-        keys = [each for each in KEYS if each != key or epoch in changed]
-        store.write(record(dict.fromkeys(keys), Epoch(epoch)), sync=False)
-    expected = sorted(changed.intersection(epochs))
-    assert first_changes(store, key, epochs, count) == expected[:count]
-    assert last_changes(store, key, epochs, count) == expected[-count:]

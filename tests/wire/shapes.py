@@ -21,6 +21,8 @@ from quarkparsec.versions import PROTOCOL, PROTOCOL_MIN, RELEASE
 from quarkparsec.wire.envelope import Message
 
 RELEASES: Final = Path(__file__).with_name("releases")
+RETIRED: Final = {"Outputs", "QuickCalls", "ReadChanges", "ReadPurses"}
+"""Messages that an accepted release still knows, but only for peers that this one refuses."""
 
 
 def present_shapes() -> dict[str, Any]:
@@ -67,7 +69,8 @@ def breaks_with_releases() -> list[str]:
         recorded = json.loads(path.read_text())
         if recorded.pop("protocol") >= PROTOCOL_MIN:
             for name, shape in recorded.items():
-                found += breaks(shape, present.get(name), f"{path.stem}: {name}")
+                if name.removesuffix("'s answer") not in RETIRED:
+                    found += breaks(shape, present.get(name), f"{path.stem}: {name}")
     return found
 
 

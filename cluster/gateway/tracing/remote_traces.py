@@ -80,8 +80,6 @@ class RemoteTraces:
             is_some = 1 < len(positions) < block.summaries[shard_id].transaction_count
             only = frozenset(positions if is_some else ())
             traces = await self._ask(shard_id, environment, position, options, results, only)
-            if len(traces) > len(positions):  # a slave of release 0.6.0 traces all
-                traces = [traces[each] for each in positions]
             indexes = (index_of(block, shard_id, each) for each in positions)
             return list(zip(indexes, traces, strict=True))
 

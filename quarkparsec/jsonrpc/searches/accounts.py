@@ -20,7 +20,7 @@ from quarkparsec.jsonrpc.quotas import TraceResults
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
 from quarkparsec.queries.accounts import ReadCode
 from quarkparsec.queries.blocks import BlockId, MinedTransaction
-from quarkparsec.queries.changes import FindNonce
+from quarkparsec.queries.nonces import FindNonce
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key
 from quarkparsec.wire.traces import Trace, TraceOptions

@@ -9,10 +9,9 @@ from typing import Any
 
 import orjson
 import pytest
-from msgspec.structs import replace
 
 from cluster.gateway.cluster_node import ClusterNode
-from cluster.gateway.remote_calls import RemoteCalls, environment_of
+from cluster.gateway.remote_calls import RemoteCalls
 from cluster.slave.calls import Calls
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -24,7 +23,6 @@ from quarkparsec.queries.accounts import AccountInfo, ReadAccount, info_of
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm import call as evm_call
 from quarkparsec.types import Gas, Recipient
-from quarkparsec.wire.queries import BatchCalls, Outputs, SimpleCall
 from tests.cluster.one_loop import (
     ALICE,
     CAROL,
@@ -226,19 +224,3 @@ def test_a_long_call_does_not_hold_up_those_that_came_with_it(tmp_path, monkeypa
 
     monkeypatch.setattr(Calls, "handle", stall)
     play(tmp_path, "JUMPDEST CALLDATASIZE 0 JUMPI", scene)
-
-
-@pytest.mark.usefixtures("runs")
-def test_calls_that_an_older_process_cannot_share_are_postponed(tmp_path, monkeypatch) -> None:
-    handle = Calls.handle
-    monkeypatch.setattr(
-        Calls, "handle", lambda it, shard, query: handle(it, shard, replace(query, others=None))
-    )
-
-    async def scene(node, router, _) -> None:
-        assert await node.call_together("", [CALL, CALL._replace(data=b"x")], 0) == [b"", None]
-        head, calls = node.head(), [(SimpleCall(*CALL[:3], b""), 0)]
-        old = BatchCalls(0, head.shard_count, calls, environment_of(head), "")
-        assert await router.slaves.request_replica(0, old, Outputs) == Outputs([None])
-
-    play(tmp_path, "STOP", scene)

@@ -14,7 +14,7 @@ from cluster.slave.journal_file import CRASHES_MAX, JOURNAL_FILE
 from cluster.slave.process import Slave
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import DiskFull, InvariantBroken, Rejected, Unavailable
+from quarkparsec.errors import DiskFull, InvariantBroken, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.shard import failure
@@ -258,17 +258,6 @@ async def test_a_former_leader_keeps_the_pool_until_the_new_one_has_saved_it(sce
     await until(lambda: not scene.journal.exists())
     assert LATER in (scene.identity.folder / "slave-1" / JOURNAL_FILE).read_bytes()
     assert scene.pool("slave-1") == {FIRST, LATER}
-
-
-@played()
-async def test_a_leader_of_the_last_release_gets_the_pool_as_a_notice(scene):
-    async def refuse(*_):
-        raise Rejected("slave-0 may not ask for PoolPassedOn")
-
-    await scene.send(LATER)
-    (await scene.start("slave-1")).handle = refuse
-    scene.follow(scene.moved())
-    await until(lambda: scene.pool("slave-1") == {LATER})
 
 
 @played()
