@@ -4,6 +4,7 @@ import re
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 from cluster import ROOT
 
@@ -16,6 +17,7 @@ def build_wheel(folder):
         subprocess.run(["cp", "--archive", "--parents", *files, source], cwd=ROOT, check=True)
         program = f"import setuptools.build_meta as b; b.build_sdist('{folder}')"
         subprocess.run([sys.executable, "-c", program], cwd=source, check=True)
+        assert not list(Path(source).glob("*.egg-info")), "it would break a checkout's tests"
     flags = ("--no-deps", "--no-index", "--no-cache-dir", "--no-build-isolation")
     command = [sys.executable, "-m", "pip", "wheel", *flags, *folder.glob("*.tar.gz")]
     subprocess.run(command, cwd=folder, check=True)

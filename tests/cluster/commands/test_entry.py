@@ -31,7 +31,7 @@ pytestmark = pytest.mark.slow
 
 PACKAGES: Final = ("cluster", "quarkparsec")
 EXAMPLES: Final = sorted((ROOT / "scripts" / "examples").glob("*.lua"))
-FOR_READERS: Final = re.compile(r"__pycache__|^cluster/deploy/")
+FOR_READERS: Final = re.compile(r"__pycache__|\.egg-info/|^cluster/deploy/")
 """The files that a package may leave out."""
 
 
