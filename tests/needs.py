@@ -4,6 +4,7 @@ With QUARKPARSEC_SKIPS=fail, every skip fails, except for the needs whose names 
 test's file is noted in the file QUARKPARSEC_LEFT_OUT, from which `.ci/run` writes its last lines.
 """
 
+import shutil
 from pathlib import Path
 from typing import NamedTuple
 
@@ -51,6 +52,12 @@ ROOT_USER = Need(
     "root", "needs mounts and network namespaces: run as root, and give a container --privileged"
 )
 NEEDS = (ETHEREUM_TESTS, EXECUTION_APIS, HISTORY, PYTHONS, ROOT_USER)
+
+
+def skip_without_etcd():
+    """`.ci/run` installs etcd, so this is no `Need`."""
+    if shutil.which("etcd") is None:
+        pytest.skip("needs etcd, which Debian has as etcd-server")
 
 
 def excuse(reason, file):

@@ -16,8 +16,8 @@ from tests.tiers import ROOT
 
 pytestmark = pytest.mark.slow
 
-TOOLS = "bash env dirname mktemp rm sort awk sed tail realpath"
-INSTALLED = "python3 etcd etcdctl npm chromium faketime nginx strace jq openssl ip mkfs.ext4"
+TOOLS = "bash env dirname mktemp rm sort awk sed tail realpath mkdir ln sh"
+INSTALLED = "etcd etcdctl npm chromium faketime nginx strace jq openssl ip mkfs.ext4"
 SKIPPING = "from tests import needs\ndef test_it(): needs.{}.skip()\n"
 
 
@@ -35,9 +35,12 @@ def clone(tmp_path):
         shutil.copytree(ROOT / folder, clone / folder)
     shutil.copy(ROOT / "CHANGELOG.md", clone)
     pytest_line = f"{shlex.quote(sys.executable)} -m pytest -q -p tests.conftest"
-    write_program(clone / "scripts" / "test", f'[ "$1" = --lowest ] || exec {pytest_line}')
+    bare_line = 'echo "without arguments: $(command -v etcd)$QUARKPARSEC_WITHOUT."'
+    lines = f'[ "$1" != --all ] || exec {pytest_line}\n[ -n "$1" ] || {bare_line}'
+    write_program(clone / "scripts" / "test", lines)
     for name in INSTALLED.split():
         write_program(tmp_path / "bin" / name, "exit 0")
+    write_program(tmp_path / "bin" / "python3", 'case $2 in *executable*) echo "$0"; esac')
     for name in TOOLS.split():
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
     (clone / "test_plain.py").write_text("def test_it(): pass\n")
@@ -67,6 +70,10 @@ def test_a_bare_clone_passes_and_ends_with_what_was_left_out_and_how_to_get_it(c
     assert all(need.reason in left_out for need in needs.NEEDS)
     assert "needs actionlint" in left_out
     assert "test_plain.py" not in left_out
+
+
+def test_the_readmes_command_runs_without_the_optional_programs_and_the_variables(clone):
+    assert "without arguments: .\n" in run(clone)[1]
 
 
 def test_any_other_skip_fails(clone):

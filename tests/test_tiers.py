@@ -2,13 +2,14 @@
 
 import os
 import re
+import shlex
 import subprocess
 import sys
 
 import pytest
 
 from tests.settings import amount, setting
-from tests.tiers import ROOT, has_quick_tests, is_quick, markers_of_file, part_of
+from tests.tiers import ROOT, has_quick_tests, is_quick, markers_of_file, part_of, read_run
 
 FILES = sorted((ROOT / "tests").rglob("test_*.py"))
 
@@ -101,3 +102,18 @@ def test_a_skipped_test_fails_on_request(tmp_path, skips, summary):
     )
     assert summary in done.stdout
     assert done.returncode == bool(skips)
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    ["", "--all", "--lowest -x", "--part=waiting", "--all --part=computing -k 'a or b'"],
+)
+def test_the_command_that_repeats_an_order_runs_the_same_tier_with_the_same_seed(arguments):
+    run = read_run(shlex.split(arguments))
+    program, *again = shlex.split(run.command)
+    assert (program, read_run(again)) == ("scripts/test", run)
+    assert run.is_quick == ("--all" not in arguments)
+
+
+def test_tests_that_are_named_without_a_tier_are_left_to_pytest():
+    assert read_run(["tests/trie", "--random-order-seed=7"]) is None

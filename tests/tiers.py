@@ -10,14 +10,59 @@ Each tier has two parts, which `scripts/test` runs side by side: the `computing`
 """
 
 import re
+import secrets
+import shlex
+from argparse import ArgumentParser
 from functools import cache
 from importlib import import_module
 from pathlib import Path
+from typing import NamedTuple
 
 ROOT = Path(__file__).parent.parent
 PARTS = ("computing", "waiting")
 
 _PYTESTMARK = re.compile(r"^pytestmark = .*(?:\n[ \])].*)*", re.MULTILINE)
+
+
+class Run(NamedTuple):
+    """A run of a tier by `scripts/test`."""
+
+    tier_flag: str
+    """Either "--all" or "--lowest", or "" for the quick tier."""
+    part: str | None
+    seed: str
+    others: list[str]
+    """Arguments for pytest."""
+
+    @property
+    def is_quick(self) -> bool:
+        return self.tier_flag != "--all"
+
+    @property
+    def is_lowest(self) -> bool:
+        return self.tier_flag == "--lowest"
+
+    @property
+    def seed_flag(self) -> str:
+        return f"--random-order-seed={self.seed}"
+
+    @property
+    def command(self) -> str:
+        """The command that runs the same tests in the same order."""
+        flags = self.tier_flag, self.part and f"--part={self.part}", self.seed_flag
+        return shlex.join(["scripts/test", *filter(None, flags), *self.others])
+
+
+def read_run(arguments: list[str]) -> Run | None:
+    """The run that the arguments of `scripts/test` ask for; None if they are only for pytest."""
+    parser = ArgumentParser("scripts/test", add_help=False, allow_abbrev=False)
+    parser.add_argument("--all", action="store_true")
+    parser.add_argument("--lowest", action="store_true")
+    parser.add_argument("--part", choices=PARTS)
+    parser.add_argument("--random-order-seed", default=secrets.randbelow(1_000_000))
+    own, others = parser.parse_known_args(arguments)
+    flag = "--lowest" if own.lowest else "--all" if own.all else ""
+    return Run(flag, own.part, str(own.random_order_seed), others) if flag or not others else None
 
 
 @cache

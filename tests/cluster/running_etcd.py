@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -13,7 +12,6 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
-import pytest
 
 from cluster.config import Endpoint, EtcdConfig, load_config, save_config
 from cluster.identity import Identity, load_identity
@@ -22,6 +20,7 @@ from cluster.local.ports import PortReservations
 from cluster.master.etcd import Access, Etcd, get
 from quarkparsec.errors import Unavailable
 from tests.cluster.free_port import free_cluster_port
+from tests.needs import skip_without_etcd
 from tests.patience import PATIENCE_S, wait_for
 
 ROOT: Final = Path(__file__).parents[2]
@@ -91,8 +90,7 @@ class RunningEtcd:
 @contextmanager
 def running_etcd(identity: Identity, count: int = 3) -> Iterator[tuple[Identity, RunningEtcd]]:
     """Run etcd for a cluster. Returns the identity with etcd in its configuration."""
-    if shutil.which("etcd") is None:
-        pytest.skip("etcd isn't installed")
+    skip_without_etcd()
     ports = PortReservations()
     row = ports.next_row("127.0.0.1", free_cluster_port(), 2 * count, ())
     endpoints = [Endpoint("127.0.0.1", port) for port in row[::2]]

@@ -20,6 +20,7 @@ from quarkparsec.versions import DATA_FORMAT, RELEASE
 from tests.conformance.blocks import readers
 from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.shown import Shown
+from tests.needs import skip_without_etcd
 from tests.patience import PATIENCE_S, wait_for
 from tests.releases.last_release import LAST, LAUNCH, REVISIONS
 from tests.releases.old_answers import holds
@@ -53,6 +54,7 @@ DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1
 @contextmanager
 def cluster_of(release, old_code, tmp_path):
     """Three replicas of an old release, in a data directory that it has made."""
+    skip_without_etcd()
     data_dir, port = tmp_path / "data", RunningCluster(tmp_path).port
     subprocess.run([sys.executable, "-c", PREPARE, data_dir, str(port)], cwd=old_code, check=True)
     with closing(MixedCluster(data_dir)) as mixed:

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from itertools import pairwise
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Final, Self
@@ -15,6 +16,7 @@ from typing import Any, Final, Self
 from web3 import HTTPProvider, Web3
 
 from tests.cluster.free_port import free_cluster_port
+from tests.needs import skip_without_etcd
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 
@@ -66,6 +68,8 @@ class RunningCluster:
 
     def launch(self) -> None:
         """Start the launcher, and return at once."""
+        if any(each == "--replicas" and count != "1" for each, count in pairwise(self._flags)):
+            skip_without_etcd()
         command = [*self._program, "--data-dir", str(self.data_dir)]
         command += ["--rpc-port", str(self.port), "--admin-port", str(self.admin_port)]
         command += ["--start-timeout-s", str(PATIENCE_S)]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -187,7 +186,6 @@ def test_every_method_is_asked_or_has_a_reason_not_to_be() -> None:
     )
 
 
-@pytest.mark.skipif(shutil.which("etcd") is None, reason="etcd isn't installed")
 def test_answers_about_old_blocks_never_change(tmp_path: Path) -> None:
     with RunningCluster(tmp_path / "data", "--replicas", "3") as cluster:
         leader(cluster)
