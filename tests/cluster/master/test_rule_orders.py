@@ -10,7 +10,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.versions import OUR_VERSIONS
 
 
-@pytest.mark.parametrize(("revision", "oldest"), [(0, 8), (1, 8), (2, 9)])
+@pytest.mark.parametrize(("revision", "oldest"), [(0, 10), (3, 10), (4, 11)])
 def test_a_process_that_is_too_old_for_the_revision_of_the_head_is_refused(revision, oldest):
     machine = Mock(is_upgraded=False, head=Mock(revision=revision), topology=Mock(slaves=()))
     config = SimpleNamespace(masters=(), gateway_names=())
