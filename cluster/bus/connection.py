@@ -33,6 +33,7 @@ from typing import Any, Final, Protocol, cast
 
 from cluster.bus.complaints import Complaints
 from cluster.bus.open_requests import OpenRequests
+from cluster.bus.tcp_counters import TcpCounters
 from cluster.bus.tls import Tunnel
 from cluster.driver import now_ms
 from cluster.limits import (
@@ -49,6 +50,7 @@ from cluster.limits import (
 )
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.policy import is_loopback
+from quarkparsec.root.failover.packet_loss import Packets
 from quarkparsec.types import Hash32
 from quarkparsec.versions import OUR_VERSIONS, RELEASE, Versions
 from quarkparsec.wire.connection_limiter import ConnectionLimiter, network_of
@@ -133,6 +135,7 @@ class Connection(asyncio.Protocol):
         self._address = ""
         self._handler: Final = handler
         self._transport: asyncio.Transport | None = None
+        self._counters: Final = TcpCounters()
         self._at_once: AnswerAtOnce | None = None
         self._requests: Final = OpenRequests(self._give_up)
         self._answers: Final[dict[int, asyncio.Task[None]]] = {}
@@ -169,6 +172,10 @@ class Connection(asyncio.Protocol):
         """Whether the peer was authenticated."""
         ready = self.ready
         return ready.done() and not ready.cancelled() and ready.exception() is None
+
+    def take_packets(self) -> Packets:
+        """What was sent and lost since the last call. Loopback, which has no tunnel, loses nothing."""
+        return Packets() if self._tunnel is None else self._counters.take(self._transport)
 
     # --- sending
 

@@ -12,8 +12,10 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Final, NamedTuple
 
 from cluster.bus.connection import Connection, Credentials, stay_connected
+from cluster.driver import now_ms
 from cluster.limits import REQUEST_TIMEOUT_MS
 from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.root.failover.packet_loss import PacketLoss, Packets
 from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.session import Peer, Role
@@ -48,6 +50,10 @@ class PeerLink:
         """Send the slave a notice. It is dropped while the slave is away."""
         if self._connection is not None:
             self._connection.notify(message)
+
+    def take_packets(self) -> Packets:
+        """What was sent and lost since the last call."""
+        return Packets() if self._connection is None else self._connection.take_packets()
 
     # --- what the bus calls
 
@@ -86,6 +92,7 @@ class SlaveLinks:
         self._timeout_ms: Final = timeout_ms
         self._credentials: Final = credentials
         self._reached: Final[dict[str, _Reach]] = {}
+        self._loss: Final = PacketLoss()
 
     def follow(self, topology: Topology) -> None:
         """Add and remove links to match this topology."""
@@ -107,6 +114,12 @@ class SlaveLinks:
     def unreachable(self) -> tuple[str, ...]:
         """The slaves that aren't connected now."""
         return tuple(name for name, reach in self._reached.items() if not reach.link.connected)
+
+    def look_for_losses(self) -> tuple[str, ...]:
+        """The slaves behind lossy links. Call it about once a second."""
+        for name, reach in self._reached.items():
+            self._loss.hear(now_ms(), name, reach.link.take_packets())
+        return tuple(name for name in self._reached if name in self._loss.lossy)
 
     def is_connected(self, name: str) -> bool:
         """Whether there is a connection to a slave now."""

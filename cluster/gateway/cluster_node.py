@@ -14,6 +14,8 @@ import platform
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, cast
 
+from msgspec.structs import replace
+
 from cluster.driver import now_ms
 from cluster.following.forwarding import Forwarder
 from cluster.gateway.admission import Admission
@@ -103,6 +105,8 @@ class ClusterNode:
         self._genesis: Final = identity.genesis
         self.chain_id = self.cluster_id = identity.genesis.chain_id
         self._replica_count: Final = identity.config.replicas
+        config = identity.config
+        self._host_count: Final = len({each.host for each in (*config.masters, *config.slaves)})
         self._router: Final = router
         self.limits: Final = router.limits
         self.start: Final = router.start
@@ -197,13 +201,16 @@ class ClusterNode:
     def cluster_view(self) -> ClusterView:
         root, slaves = self._router.root, self._router.slaves
         head, trouble = root.head(), root.trouble
-        shards = []
+        unreachable = {each.name: each.unreachable for each in root.member_status.processes}
+        shards, leaders = [], set(slaves.topology.holders)
         for summary in head.summaries:
             group = slaves.group(summary.shard_id)
             slave = group.leader
             reason = trouble.shards.get(summary.shard_id, "")
             if not slaves.is_connected(slave):
                 reason = f"{slave} can't be reached"
+            elif others := leaders.intersection(unreachable.get(slave, ())):
+                reason = reason or f"{slave} can't reach {min(others)}, which leads other shards"
             number, swept = summary.shard_header().number, swept_percent(summary.sweep)
             replicas = tuple(
                 SlaveStatus(name, slaves.is_connected(name)) for name in group.replicas
@@ -224,6 +231,7 @@ class ClusterNode:
             self._genesis.hash,
             self._genesis.shard_count,
             trouble.clock,
+            self._host_count,
         )
 
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
@@ -232,10 +240,8 @@ class ClusterNode:
     # --- queries to shards
 
     async def request(self, query: Query[Any, Result]) -> Result:
-        if self.upstream is not None and isinstance(query, ReadPendingNonce):
-            waiting = await self.upstream.pending_nonce(query.recipient, query.key)
-            own = read_response(query, await self._router.request(query))
-            return cast("Result", max(own, waiting))
+        if isinstance(query, ReadPendingNonce):
+            return cast("Result", await self._pending_nonce(query))
         (result,) = await self._read([query], [await self._router.request(query)])
         return result
 
@@ -266,6 +272,8 @@ class ClusterNode:
         self, transaction_hash: Hash32
     ) -> MinedTransaction | BodyEntry | None:
         found = await self._search.find(transaction_hash)
+        if found is None or not found.epoch:
+            self._router.root.check_led()  # slaves that are cut off with this gateway lack later blocks
         if found is None:
             return await self.upstream.waiting(transaction_hash) if self.upstream else None
         if not found.epoch or not is_committed(self, found.epoch):
@@ -280,6 +288,8 @@ class ClusterNode:
 
     async def transaction_status(self, transaction_hash: Hash32) -> TransactionStatus | None:
         found = await self._search.find_status(transaction_hash)
+        if found is None or found.stage is not Stage.COMMITTED:
+            self._router.root.check_led()
         if found is None:
             return await self.upstream.status(transaction_hash) if self.upstream else None
         if found.stage is Stage.REFUSED:  # or a split would bring it back
@@ -391,6 +401,13 @@ class ClusterNode:
 
     async def _order(self, order: Message, kind: type[Result]) -> Result:
         return answer_of("the master", await self._router.root.order(order), kind)
+
+    async def _pending_nonce(self, query: ReadPendingNonce) -> int:
+        upstream = self.upstream
+        waiting = await upstream.pending_nonce(query.recipient, query.key) if upstream else 0
+        query = replace(query, head=self.head().number)
+        (own,) = await self._read([query], [await self._router.request(query)])
+        return max(own, waiting)
 
     async def _size(self, shard_id: ShardId) -> int:
         try:

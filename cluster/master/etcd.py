@@ -56,6 +56,12 @@ class Access(NamedTuple):
     tls: ssl.SSLContext | None
     login: dict[str, str] | None
 
+    def beginning_with(self, host: str) -> Access:
+        """This access with the members on a host first. No network lies between them and a master there."""
+        return self._replace(
+            endpoints=tuple(sorted(self.endpoints, key=lambda it: it.host != host))
+        )
+
 
 class Pair(NamedTuple):
     """A key with its value."""
@@ -109,6 +115,11 @@ class Etcd:
         self._seen = 0
         """The number of the last change when the last answer was made."""
 
+    @property
+    def access(self) -> Access:
+        """For another client, which then doesn't wait for the members that have failed this one."""
+        return self._access._replace(endpoints=tuple(self._endpoints))
+
     def close(self) -> None:
         """Close the connection."""
         if self._connection is not None:
@@ -157,10 +168,19 @@ class Etcd:
         """Read several ranges as of one moment, which isn't earlier than the call."""
         return self.commit((), reads, (), timeout_ms)[1]
 
+    def identify(self) -> tuple[str, bool]:
+        """The id of the member that answers, and whether it leads the others. Raises Unavailable."""
+        status = self.request("maintenance/status", {}, ETCD_TIMEOUT_MS)
+        member = status["header"]["member_id"]
+        return member, status.get("leader") == member
+
     def is_leader(self) -> bool:
         """Whether the member that answers leads the others. Raises Unavailable."""
-        status = self.request("maintenance/status", {}, ETCD_TIMEOUT_MS)
-        return bool(status.get("leader") == status["header"]["member_id"])
+        return self.identify()[1]
+
+    def move_leader(self, member: str) -> None:
+        """Let the member with this id lead. Only the leading member does that. Raises Unavailable, Rejected."""
+        self.request("maintenance/transfer-leadership", {"targetID": member}, ETCD_TIMEOUT_MS)
 
     def wait_for_change(self, first: str, stop: str, timeout_ms: int) -> bool:
         """Wait until a key from `first` on and below `stop` has changed since the last answer.

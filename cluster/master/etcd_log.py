@@ -22,6 +22,13 @@ from cluster.master.etcd import (
     was_created,
 )
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.root.failover.leader_transfer import (
+    REACH,
+    TRANSFEREE,
+    TRANSFEREE_S,
+    Reach,
+    Transferee,
+)
 from quarkparsec.root.failover.master_failover import LogState
 from quarkparsec.root.root_log import (
     FIRST,
@@ -77,8 +84,9 @@ class EtcdLog:
 
     def state(self) -> LogState:
         """The present state. Raises Unavailable, Incompatible."""
-        wanted = [get(self._prefix + key) for key in (LEADER, FIRST, LAST, LEFT, FORMAT)]
-        leader, first, last, left_by, mark = map(_value, self._etcd.read(wanted, ETCD_TIMEOUT_MS))
+        keys = LEADER, FIRST, LAST, LEFT, FORMAT, LEADER + REACH, LEADER + TRANSFEREE
+        found = self._etcd.read([get(self._prefix + key) for key in keys], ETCD_TIMEOUT_MS)
+        leader, first, last, left_by, mark, reach, transferee = map(_value, found)
         if last:
             check_format("the root log in etcd", mark or FIRST_MARK)
         return LogState(
@@ -86,7 +94,16 @@ class EtcdLog:
             Position.decode(first) if first else None,
             Position.decode(last) if last else None,
             left_by.decode(),
+            Reach.decode(reach) if reach else None,
+            Transferee.decode(transferee) if transferee else None,
         )
+
+    def ask_to_lead(self, transferee: Transferee, instead_of: Transferee | None) -> None:
+        """Name a standby as the transferee, unless another one has been faster. Raises Unavailable."""
+        key = self.leader_key + TRANSFEREE
+        lease = self._etcd.request("lease/grant", {"TTL": TRANSFEREE_S}, ETCD_TIMEOUT_MS)["ID"]
+        is_same = has_value(key, instead_of.encode()) if instead_of else was_created(key, 0)
+        self._etcd.commit([is_same], [put(key, transferee.encode(), lease)], [], ETCD_TIMEOUT_MS)
 
     def wait_for_change(self) -> bool:
         """Wait until the leader or the last position has changed since `state` was called, but not for long."""

@@ -2,6 +2,7 @@
 
 quarkparsec/root/health.py puts together what is known. This module brings it the reports of slaves and standbys,
 the gateways that follow this master, and the answers of etcd's members, which are asked every second.
+If the member that leads is behind a lossy link, it is told to let the one on this master's host lead.
 """
 
 from __future__ import annotations
@@ -9,7 +10,9 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+from collections.abc import Set
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import Final
 
 from msgspec.structs import replace
@@ -21,6 +24,7 @@ from cluster.limits import REPORT_MS, SCRAPE_RELAY_MS
 from cluster.master.etcd import Access, Etcd
 from cluster.metrics.measuring import measure_peer
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch
@@ -58,6 +62,12 @@ class HealthMonitor:
         )
         self._reporters: Final[dict[ProcessId, Connection]] = {}
         """The connection over which each process has reported last."""
+        self.hear_of_links: Final = self._tracker.hear_of_links
+        self._host: Final = config.master(master).host
+        self._loss: Final = PacketLoss()
+        self._own_member = ""
+        """The id of etcd's member on this host, if there is one."""
+        self._avoided: Set[str] = frozenset()
         self._asking: Final = [
             asyncio.get_running_loop().create_task(
                 self._ask(ProcessId("etcd", name), access._replace(endpoints=(endpoint,)))
@@ -104,6 +114,15 @@ class HealthMonitor:
             del self._reporters[process]
             self._tracker.lose(process)
 
+    def is_lossy(self, connection: Connection) -> bool:
+        """Whether the way to a slave loses packets. Ask at each of its reports."""
+        self._loss.hear(now_ms(), connection.peer.name, connection.take_packets())
+        return connection.peer.name in self._loss.lossy
+
+    def avoid(self, hosts: Set[str]) -> None:
+        """From now on, etcd's leader should be on none of these hosts."""
+        self._avoided = hosts
+
     def tick(self, topology: Topology) -> bool:
         """See who is there now. Returns whether anything has changed since the last look."""
         before = self.latest
@@ -127,19 +146,29 @@ class HealthMonitor:
     async def _ask(self, member: ProcessId, access: Access) -> None:
         """Ask one member of etcd again and again. Threads do it, because the client blocks."""
         loop, etcd = asyncio.get_running_loop(), Etcd(access)
-        thread = ThreadPoolExecutor(1, member.name)
+        thread, host = ThreadPoolExecutor(1, member.name), access.endpoints[0].host
         try:
             while True:
                 try:
-                    leads = await loop.run_in_executor(thread, etcd.is_leader)
+                    its_id, leads = await loop.run_in_executor(thread, etcd.identify)
                 except (Rejected, Unavailable):
                     self._tracker.lose(member)
                 else:
                     self._tracker.hear(member, leads=leads)
+                    if host == self._host:
+                        self._own_member = its_id
+                    elif leads and host in self._avoided and self._own_member:
+                        await loop.run_in_executor(thread, _move_leader, etcd, self._own_member)
                 await asyncio.sleep(REPORT_MS / 1000)
         finally:
             thread.submit(etcd.close)
             thread.shutdown(wait=False)
+
+
+def _move_leader(etcd: Etcd, member: str) -> None:
+    with suppress(Rejected, Unavailable):  # it is asked again
+        etcd.move_leader(member)
+        log.info("etcd's leader was behind a lossy link, so the member on this host leads it now")
 
 
 def _log_absences(before: MemberStatus, now: MemberStatus) -> None:

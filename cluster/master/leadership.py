@@ -6,6 +6,8 @@ all the time, in a thread of its own, so that nothing delays that.
 If the lease isn't renewed, etcd deletes the key, and another master may create its own. The old master can't ask etcd
 about that, because etcd may be what it lost. So it counts the time itself, from before each renewal was sent: by its
 own clock, its leadership ends before etcd's lease does.
+
+It also lets its lease end if a standby reaches more slaves (quarkparsec/root/failover/leader_transfer.py).
 """
 
 from __future__ import annotations
@@ -14,13 +16,21 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Final, Self, TypeVar
 
-from cluster.driver import awake_or_asleep_ms
+from cluster.driver import awake_or_asleep_ms, now_ms
 from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS, LEASE_RENEWAL_MS
-from cluster.master.etcd import Access, Etcd, get, put, was_created
+from cluster.master.etcd import Access, Etcd, delete, get, put, was_created
 from cluster.master.etcd_log import Claim, Deposed
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.root.failover.leader_transfer import (
+    REACH,
+    TRANSFEREE,
+    LeaderTransfer,
+    Reach,
+    Transferee,
+)
 
 LEASE_S: Final = 2
 """etcd forgets a master that hasn't renewed its lease for this long. The least that etcd grants by default."""
@@ -41,6 +51,8 @@ class LeaderLease:
         self._id = ""
         self._revision = 0
         self._until_ms = 0
+        self._shown: bytes | None = b""
+        """The reach that etcd has; None if nobody knows."""
 
     @property
     def claim(self) -> Claim:
@@ -82,6 +94,24 @@ class LeaderLease:
         if not left_s:
             raise Deposed("the lease of this master has ended")
         self._set_end(began_ms, left_s)
+
+    def show(self, reach: Reach | None) -> Transferee | None:
+        """Show this master's reach, or none. Returns the standby that asks to lead, if etcd tells that at once."""
+        key, value = self._leader_key + REACH, reach.encode() if reach else b""
+        if not value and self._shown == value:
+            return None
+        change = put(key, value, self._id) if value else delete(key, key + "~")
+        operations = [
+            *([] if value == self._shown else [change]),
+            get(self._leader_key + TRANSFEREE),
+        ]
+        leads, self._shown = was_created(self._leader_key, self._revision), None
+        try:
+            is_done, read = self._etcd.commit([leads], operations, [], ETCD_ATTEMPT_MS)
+        except Unavailable:
+            return None
+        self._shown = value
+        return Transferee.decode(read[-1][0].value) if is_done and read[-1] else None
 
     def revoke(self) -> None:
         """Let another master lead at once."""
@@ -126,8 +156,12 @@ class Leadership:
         """For how long no other master can lead."""
         return self._lease.left_ms()
 
-    async def keep(self) -> None:
-        """Renew the lease until the leadership is lost, then raise Deposed."""
+    async def keep(self, transfer: LeaderTransfer, shown: Callable[[], Reach | None]) -> None:
+        """Renew the lease until the leadership is lost or given away, then raise Deposed.
+
+        `shown` tells what this master shows of its reach.
+        """
+        transfer.begin(now_ms())
         while True:
             await asyncio.sleep(min(LEASE_RENEWAL_MS, self.left_ms()) / 1000)
             try:
@@ -135,6 +169,10 @@ class Leadership:
                     await self._do(self._lease.renew)
             except TimeoutError as error:
                 raise Deposed("the lease of this master couldn't be renewed in time") from error
+            transferee = await self._do(partial(self._lease.show, shown()))
+            if transferee and transfer.gives_way(now_ms(), shown(), transferee):
+                await asyncio.sleep(self.left_ms() / 1000)  # no other master could lead meanwhile
+                raise Deposed(f"{transferee.name} has a better network")
 
     async def resign(self) -> None:
         """Let another master lead at once. Only for one that hasn't answered any gateway: they rely on its lease."""

@@ -44,6 +44,7 @@ from quarkparsec.gateway.resubmission import Clearings
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
+from quarkparsec.root.failover.leader_transfer import Reach, hosts_to_avoid, reach_of
 from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import (
@@ -179,6 +180,11 @@ class Master:
             machine, driver, self.moves, self._slaves, self._eligibility, config.replicas
         )
 
+    @property
+    def reach(self) -> Reach:
+        """What this master can do with the slaves that are connected."""
+        return reach_of(self._topology, self._slaves.keys(), self._eligibility.lossy)
+
     def start(self, time_offset: int | None = None) -> None:
         """Bring the directory up to the root chain's head, then start the machine.
 
@@ -245,10 +251,7 @@ class Master:
         if self._topology.slave(peer.name) is None or not self._left_ms():
             return  # not added yet, or just removed; or another master may lead
         if isinstance(message, SlaveReport):
-            self._health.hear(connection, message, self.machine.head.number)
-            self._eligibility.hear(peer.name, message.condition)
-            if message.address is not None:
-                self._addresses.hear(peer.name, *message.address)
+            self._hear_slave(connection, message)
         elif isinstance(message, MoveReport):
             self.moves.hear(peer.name, message)
         elif self._topology.is_led_by(message.shard_id, peer.name):
@@ -319,6 +322,16 @@ class Master:
 
     # --- within
 
+    def _hear_slave(self, connection: Connection, report: SlaveReport) -> None:
+        name, me, eligibility = connection.peer.name, self._folder.name, self._eligibility
+        is_lossy = self._health.is_lossy(connection)
+        lossy = {*report.condition.lossy, *([me] if is_lossy else [])}
+        eligibility.hear(name, report.condition, is_lossy=me in lossy)
+        self._health.hear(connection, report, self.machine.head.number)
+        self._health.hear_of_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
+        if report.address is not None:
+            self._addresses.hear(name, *report.address)
+
     def _look_around(self) -> None:
         """Look at the time, at the room on the disk, and who is there. Repeat that regularly.
 
@@ -337,6 +350,7 @@ class Master:
         self._rule_orders.tick()
         self._signing.tick()
         self._poller.tick()
+        self._health.avoid(hosts_to_avoid(self._topology, self.reach, self._eligibility.lossy))
         if self._health.tick(self._topology):
             self._tell_gateways(self._health.latest)
         loop = asyncio.get_running_loop()

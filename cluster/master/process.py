@@ -10,13 +10,14 @@ import asyncio
 import logging
 from collections.abc import Coroutine, Sequence
 from contextlib import closing, suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 from cluster.bus.connection import Listener, listen
 from cluster.disk.durable import put_aside
 from cluster.disk.free_space import wait_for_room
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.pruning import Pruning
+from cluster.driver import now_ms
 from cluster.gateway.process import serve
 from cluster.identity import Identity
 from cluster.master.etcd import Access, Etcd, load_access
@@ -27,6 +28,7 @@ from cluster.master.leading import Master
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import Damaged, DiskFull, InvalidInput
+from quarkparsec.root.failover.leader_transfer import LeaderTransfer
 from quarkparsec.root.failover.master_failover import check_alone
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.retention.pruner import RootPruner
@@ -34,6 +36,15 @@ from quarkparsec.store import Store
 from quarkparsec.wire.session import Role
 
 log = logging.getLogger("master")
+
+
+class _Term(NamedTuple):
+    """What one of several masters begins to lead with."""
+
+    leadership: Leadership
+    transfer: LeaderTransfer
+    health: HealthMonitor
+    time_offset: int | None
 
 
 async def run_master(identity: Identity, name: str, stop: asyncio.Event) -> None:
@@ -124,15 +135,16 @@ async def _take_turns(
     begun: asyncio.Event,
 ) -> None:
     """Be a standby until this master leads, then lead until another one may. Raises all errors but Deposed."""
+    transfer = LeaderTransfer(name)
     while True:
-        with closing(Standby(identity, name, database, access, meter)) as standby:
+        with closing(Standby(identity, name, database, access, meter, transfer)) as standby:
             leadership = await standby.until_leading()
         health = HealthMonitor(identity.config, name, access, standby.link.heard)
-        etcd = Etcd(access)
+        etcd = Etcd(standby.access)
         store = LogStore(database, EtcdLog(etcd, identity.genesis.hash), leadership.claim)
         try:
-            offset = standby.link.time_offset
-            await _lead(identity, name, store, meter, begun, leadership, health, offset)
+            term = _Term(leadership, transfer, health, standby.link.time_offset)
+            await _lead(identity, name, store, meter, begun, term)
         except Deposed as deposed:
             log.warning(
                 "%s doesn't lead any more: %s; if no other master takes over, check etcd",
@@ -150,22 +162,24 @@ async def _lead(
     store: Store,
     meter: MasterMeter,
     begun: asyncio.Event,
-    leadership: Leadership | None = None,
-    health: HealthMonitor | None = None,
-    time_offset: int | None = None,
+    term: _Term | None = None,
 ) -> None:
     """Run a master until it fails or loses its leadership. Raises the error that stopped it."""
     config, credentials = identity.config.master(name), identity.credentials(Role.MASTER, name)
-    if leadership is None:
+    if term is None:
         master = Master(identity, credentials, store, meter)
         ends = [master.driver.failed]
     else:
+        leadership, transfer, health, _ = term
         master = Master(identity, credentials, store, meter, leadership.left_ms, health)
-        ends = [master.driver.failed, asyncio.create_task(leadership.keep())]
+        keeping = leadership.keep(
+            transfer, lambda: transfer.shown(now_ms(), master.machine.topology, master.reach)
+        )
+        ends = [master.driver.failed, asyncio.create_task(keeping)]
     bus: Listener | None = None
     try:
         bus = await listen(config.host, config.port, credentials, master)
-        master.start(time_offset)
+        master.start(None if term is None else term.time_offset)
         begun.set()
         done, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         for end in done:

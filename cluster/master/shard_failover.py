@@ -1,7 +1,7 @@
-"""Shard failover: replaces the leaders that are away, and lets the first replicas lead again later.
+"""Shard failover: replaces the leaders that are away or unable, and lets the first replicas lead again later.
 
-quarkparsec/root/failover/failure_detector.py decides when a shard needs another leader, and
-quarkparsec/root/failover/shard_failover.py who that is. This module asks the replicas what they have.
+quarkparsec/root/failover/leader_change.py decides when a shard needs another leader, and who that is.
+This module asks the replicas what they have.
 """
 
 from __future__ import annotations
@@ -17,10 +17,9 @@ from cluster.driver import Driver, now_ms
 from cluster.master.moves import MasterMoves
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.root.failover.eligibility import Eligibility
-from quarkparsec.root.failover.failure_detector import FailureDetector
-from quarkparsec.root.failover.shard_failover import has_block, is_close, misplaced, next_leader
+from quarkparsec.root.failover.leader_change import Inquiry, LeaderChanges
+from quarkparsec.root.failover.shard_failover import has_block, is_close, misplaced
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import ReadReplica, ReplicaState
 
@@ -60,8 +59,8 @@ class ShardFailover:
         self._machine: Final = machine
         self._driver: Final = driver
         self._slaves: Final = slaves
-        self._detector: Final = FailureDetector(now_ms(), machine.members)
-        self._eligibility: Final = eligibility
+        self._changes: Final = LeaderChanges(now_ms(), machine, eligibility)
+        self._detector: Final = self._changes.detector
         self._watching: Final = asyncio.get_running_loop().create_task(self._watch())
         self._watching.add_done_callback(self._ended)
 
@@ -80,29 +79,24 @@ class ShardFailover:
             len(group.replicas) > 1 for group in self._machine.topology.groups
         ):
             await asyncio.sleep(FAILOVER_POLL_MS / 1000)
-            due = self._detector.tick(now_ms(), self._machine.members)
-            await asyncio.gather(*map(self._care_for, due))
-            if self._detector.shards:
+            await asyncio.gather(*map(self._care_for, self._changes.inquiries(now_ms())))
+            if not self._detector.is_calm(now_ms()):
                 continue
-            is_calm = self._detector.is_calm(now_ms())
             # Only one shard can be held, so a handover that isn't needed would delay a move.
-            await self._spread(is_calm=is_calm and not self._moves.mover.under_way)
-            if is_calm:
-                self._fill_up()
+            if not self._moves.mover.under_way:
+                await self._spread()
+            self._fill_up()
 
-    async def _spread(self, *, is_calm: bool) -> None:
-        """Replace a leader that can't do its work. If it `is_calm`, let the first replica of a shard lead again, so
-        that the leaders are as evenly spread as at the beginning.
-        """
-        groups = self._machine.topology.groups
-        found = misplaced(groups, self._eligibility.able, is_calm=is_calm)
+    async def _spread(self) -> None:
+        """Let the first replica of a shard lead again, so that the leaders are as evenly spread as at first."""
+        found = misplaced(self._machine.topology.groups, self._changes.able)
         if found is None:
             return
         shard_id, slave = found
         if not is_close(await self._ask(slave, shard_id), self._machine.head.number):
             self._detector.disturb(now_ms())  # it is being copied, or catches up
             return
-        if is_calm and self._moves.mover.under_way:  # a move has begun meanwhile
+        if self._moves.mover.under_way:  # a move has begun meanwhile
             return
         try:
             self._driver.run(lambda: self._machine.hold(now_ms(), shard_id))
@@ -147,40 +141,27 @@ class ShardFailover:
                 state = await self._ask(slave, shard_id)
                 block_hash = self._machine.head.summaries[shard_id].block_hash
                 replica = state if has_block(state, block_hash) else None
-        self._appoint(shard_id, slave, replica)
+        self._driver.run(lambda: self._machine.lead(now_ms(), shard_id, slave, replica))
         log.info("%s leads shard %d now", slave, shard_id)
 
-    def _appoint(self, shard_id: ShardId, slave: str, replica: ReplicaState) -> None:
-        """Make the replica on `slave` the leader of a shard. Raises Rejected, Unavailable."""
-        self._driver.run(lambda: self._machine.lead(now_ms(), shard_id, slave, replica))
-
-    async def _care_for(self, shard_id: ShardId) -> None:
-        """Find another leader for a shard that has been away for long enough."""
-        group = self._machine.topology.groups[shard_id]
-        if len(group.replicas) == 1:
+    async def _care_for(self, inquiry: Inquiry) -> None:
+        """Ask the replicas of a shard what they have, and let a better one lead."""
+        shard_id, group, names, deposes = inquiry
+        answers = await asyncio.gather(*(self._ask(name, shard_id) for name in names))
+        replicas = {name: it for name, it in zip(names, answers, strict=True) if it is not None}
+        leader = self._changes.choose(now_ms(), inquiry, replicas)
+        if leader is None:
             return
-        replicas = await self._ask_all(shard_id, group)
-        able = {name: state for name, state in replicas.items() if name in self._eligibility.able}
-        block_hash = self._machine.head.summaries[shard_id].block_hash
-        is_stuck = self._detector.is_stuck(now_ms(), shard_id)
-        leader = next_leader(group, block_hash, able or replicas, is_stuck=is_stuck)
-        if leader is None or self._machine.topology.groups[shard_id] != group:
-            return
+        replica = replicas[leader]
         try:
-            self._appoint(shard_id, leader, replicas[leader])
+            self._driver.run(
+                lambda: self._machine.lead(now_ms(), shard_id, leader, replica, deposes)
+            )
         except QuarkparsecError as refusal:  # it will be tried again
             log.info("%s can't lead shard %d yet: %s", leader, shard_id, refusal)
         else:
             self._detector.appoint(now_ms(), shard_id)
             log.info("%s leads shard %d now, instead of %s", leader, shard_id, group.leader)
-
-    async def _ask_all(self, shard_id: ShardId, group: ShardGroup) -> dict[str, ReplicaState]:
-        """What the replicas have that answer soon."""
-        names = group.replicas
-        answers = await asyncio.gather(*(self._ask(name, shard_id) for name in names))
-        return {
-            name: state for name, state in zip(names, answers, strict=True) if state is not None
-        }
 
     async def _ask(self, name: str, shard_id: ShardId) -> ReplicaState | None:
         """What a replica has; None if its slave is away, refuses, or takes too long."""

@@ -8,6 +8,9 @@ do at each moment is decided by `quarkparsec/root/failover/master_failover.py`, 
 A master whose disk is nearly full would have to refuse new work. So it waits for a while before it takes over, and
 another one may be faster.
 
+A standby also stays connected to all slaves. If it reaches more of them than the leading master, it asks to lead
+(`quarkparsec/root/failover/leader_transfer.py`).
+
 A standby's link to the leading master shows that it is there, and how much of the chain it has.
 In return, the standby hears who else is there. If it leads next, it continues from that, and with the
 leading master's time. It can also read what its own chain lacks.
@@ -32,9 +35,11 @@ from cluster.limits import REPORT_MS
 from cluster.master.etcd import Access, Etcd
 from cluster.master.etcd_log import EtcdLog
 from cluster.master.leadership import Leadership
+from cluster.master.slave_probe import SlaveProbe
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import DiskFull, InvalidInput, Rejected, Unavailable, answer_of
-from quarkparsec.root.failover.master_failover import CopyChain, Wait
+from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee
+from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait
 from quarkparsec.root.health import NOBODY
 from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import Position
@@ -69,11 +74,14 @@ class Standby:
         database: LevelDBStore,
         access: Access,
         meter: MasterMeter,
+        transfer: LeaderTransfer | None = None,
     ) -> None:
+        """`transfer` has what this master remembers of its earlier terms."""
         self._identity: Final = identity
         self._name: Final = name
-        self._access: Final = access
-        self._etcd: Final = Etcd(access)
+        self._transfer: Final = transfer or LeaderTransfer(name)
+        self._probe: Final = SlaveProbe(identity.credentials(Role.GATEWAY, name), database)
+        self._etcd: Final = Etcd(access.beginning_with(identity.config.master(name).host))
         self._log: Final = EtcdLog(self._etcd, identity.genesis.hash)
         is_first = identity.config.masters[0].name == name
         self._copy: Final = LogReplayer(
@@ -89,6 +97,11 @@ class Standby:
         self.said = ""
         """Why this master doesn't lead, as it said last."""
 
+    @property
+    def access(self) -> Access:
+        """How to reach etcd, with a member that answers first."""
+        return self._etcd.access
+
     def close(self) -> None:
         """Stop. The database can be closed afterwards."""
         self._thread.shutdown(wait=True, cancel_futures=True)
@@ -101,6 +114,7 @@ class Standby:
             return await self._follow_until_leading()
         finally:
             reporting.cancel()
+            self._probe.close()
 
     # --- within
 
@@ -126,6 +140,9 @@ class Standby:
         elif state.leader:
             self._say(f"following {state.leader}")
             self._vacant_ms = None
+            await self._compare_reach(state)
+        elif not self._transfer.may_take_over(state.transferee):
+            self._say("another master with a better network may lead")
         elif self._lets_others_lead():
             self._say("another master with more room on its disk may lead")
         elif (leadership := await self._take_over()) is not None:
@@ -135,6 +152,15 @@ class Standby:
             await asyncio.sleep(STANDBY_POLL_MS / 1000)
         return None
 
+    async def _compare_reach(self, state: LogState) -> None:
+        """Ask to lead if this master would do better. Raises Unavailable."""
+        reach = self._probe.reach()
+        asks = self._transfer.asks(now_ms(), reach, state.reach, state.transferee)
+        if asks and not shortage(self._folder):
+            log.info("%s asks to lead: its network is better than %s's", self._name, state.leader)
+            me = Transferee(self._name, reach)
+            await self._do(lambda: self._log.ask_to_lead(me, state.transferee))
+
     def _lets_others_lead(self) -> bool:
         """Whether this master has too little room, and others may still take over."""
         self._vacant_ms = now_ms() if self._vacant_ms is None else self._vacant_ms
@@ -142,7 +168,7 @@ class Standby:
 
     async def _take_over(self) -> Leadership | None:
         """Become the leading master, unless another one is faster, or has written more meanwhile."""
-        leadership = await Leadership.win(self._access, self._log.leader_key, self._name)
+        leadership = await Leadership.win(self.access, self._log.leader_key, self._name)
         if leadership is None:
             return None
         may_lead = False

@@ -53,6 +53,10 @@ class LaneLinks:
         """The other slaves without a connection."""
         return self._links.unreachable()
 
+    def look_for_losses(self) -> tuple[str, ...]:
+        """The other slaves behind lossy links. Call it about once a second."""
+        return self._links.look_for_losses()
+
     def send(self, message: LaneMessages) -> None:
         """Send a message. If its shard is on this slave, it arrives after the current step."""
         holder = self._holders[message.shard_id]

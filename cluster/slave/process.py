@@ -43,6 +43,7 @@ from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
 from quarkparsec.gateway.filter_store import FilterStore
+from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import the_evm
 from quarkparsec.shard.candidate import candidates_of
@@ -79,6 +80,8 @@ class Slave:
         self._address: Final = config.host, config.port
         self._chain_id: Final = identity.genesis.chain_id
         self._master: Connection | None = None
+        self._loss: Final = PacketLoss()
+        """Towards the masters."""
         self._calls: Final = Calls(
             identity.genesis, self._ask_for_call, identity.config.limits_in_force
         )
@@ -228,7 +231,13 @@ class Slave:
     # --- within
 
     def _report(self) -> None:
-        condition = Condition(shortage(self.registry.folders.path), self.lanes.unreachable())
+        lossy = self.lanes.look_for_losses()
+        if (master := self._master) is not None:
+            self._loss.hear(now_ms(), master.peer.name, master.take_packets())
+            lossy += tuple(self._loss.lossy & {master.peer.name})
+        condition = Condition(
+            shortage(self.registry.folders.path), self.lanes.unreachable(), lossy
+        )
         if condition.shortage and not self._shortage:
             log.warning("%s; make room, and it accepts transactions again", condition.shortage)
         self._shortage = condition.shortage

@@ -229,8 +229,15 @@ class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
         return sent
 
 
-class ReadPendingNonce(KeyQuery[int, Nonce], frozen=True):
+class ReadPendingNonce(KeyQuery[int, Nonce], frozen=True, kw_only=True):
     """Read the nonce after all executable transactions of an account in the pool."""
+
+    head: int = 0
+    """The gateway sets it to its latest block. A leader that lacks that one may not know that a nonce is used up."""
+
+    @property
+    def since(self) -> Epoch:
+        return Epoch(self.head)
 
     def handle(self, shard: Shard) -> int:
         pending = shard.pending_nonce(self.recipient)

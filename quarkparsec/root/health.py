@@ -42,6 +42,8 @@ class _Present:
     lag: int = 0
     release: str = ""
     replicas: dict[ShardId, ReplicaView] = field(default_factory=dict)
+    unreachable: tuple[str, ...] = ()
+    lossy: tuple[str, ...] = ()
 
 
 class HealthTracker:
@@ -89,6 +91,13 @@ class HealthTracker:
             for each in replicas
         }
 
+    def hear_of_links(
+        self, slave: str, unreachable: tuple[str, ...], lossy: tuple[str, ...]
+    ) -> None:
+        """A slave that has just reported has broken or lossy links to these processes."""
+        present = self._present[ProcessId("slave", slave)]
+        present.unreachable, present.lossy = unreachable, lossy
+
     def lose(self, process: ProcessId) -> None:
         """The connection to a process was lost."""
         self._present.pop(process, None)
@@ -124,7 +133,8 @@ class HealthTracker:
     def _process(self, now_s: int, process: ProcessId, before: ProcessView | None) -> ProcessView:
         present = self._present.get(process)
         if present is not None:
-            return ProcessView(*process, present.leads, present.lag, None, present.release)
+            links = present.unreachable, present.lossy
+            return ProcessView(*process, present.leads, present.lag, None, present.release, *links)
         since_s = None if before is None else before.away_since_s
         return ProcessView(
             *process, leads=False, lag=0, away_since_s=now_s if since_s is None else since_s

@@ -279,14 +279,25 @@ class RootMachine:
         return self.request(now_ms, self._rearrangement.move, move)
 
     def lead(
-        self, now_ms: int, shard_id: ShardId, slave: str, replica: ReplicaState
+        self,
+        now_ms: int,
+        shard_id: ShardId,
+        slave: str,
+        replica: ReplicaState,
+        deposes: bool = False,
     ) -> list[Effect]:
-        """Let another replica lead a shard that is away or held. Raises Rejected, also if it lacks the last block."""
+        """Let another replica lead a shard that is away or held, or any shard if it `deposes` the leader.
+
+        Raises Rejected, also if the replica lacks the last block.
+        """
         # The head may be about to name another block.
         if isinstance(self._state, WritingRootBlock):
             raise Rejected("a root block is being written")
         if not has_block(replica, self._head.summaries[shard_id].block_hash):
             raise Rejected(f"{slave} lacks the last block of shard {shard_id}")
+        if deposes and (member := self._members[shard_id]).joined:
+            self._now_ms = now_ms
+            self._state = self._exclude(self._state, member, f"{slave} takes over")
         return self.request(now_ms, self._rearrangement.lead, shard_id, slave)
 
     def prefer(self, now_ms: int, shard_id: ShardId, slave: str) -> list[Effect]:

@@ -68,6 +68,8 @@ class Condition(Struct, frozen=True, array_like=True):
     """Why its disk has no room for new work, or ""."""
     unreachable: tuple[str, ...] = ()
     """The other slaves that it can't reach."""
+    lossy: tuple[str, ...] = ()
+    """The other slaves, and the leading master, if the way to them loses packets."""
 
 
 class SlaveReport(Struct, frozen=True, tag=True):
@@ -111,6 +113,10 @@ class ProcessView(Struct, frozen=True, array_like=True):
     """Since when the process has been away, in seconds since 1970; None if it is there."""
     release: str = ""
     """The process's release; empty for one that is away, and for etcd."""
+    unreachable: tuple[str, ...] = ()
+    """For a slave: the others that it can't reach, although the master does."""
+    lossy: tuple[str, ...] = ()
+    """For a slave: the processes whose link with it loses packets."""
 
 
 class MemberStatus(BusMessage, frozen=True, tag="Attendance"):

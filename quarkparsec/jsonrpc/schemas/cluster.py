@@ -63,6 +63,8 @@ _PROCESS: Final = record(
         "lag": QUANTITY,
         "awaySince": or_null(QUANTITY),
         "release": or_null(TEXT),
+        "unreachable": list_of(TEXT),
+        "lossy": list_of(TEXT),
     }
 )
 
@@ -113,6 +115,7 @@ _CLUSTER: Final = record(
         "clockWarning": or_null(TEXT),
         "master": TEXT,
         "replicaCount": QUANTITY,
+        "hostCount": QUANTITY,
         "shards": list_of(_SHARD),
         "slaves": list_of(record({"name": TEXT, "connected": BOOLEAN})),
         "processes": list_of(_PROCESS),

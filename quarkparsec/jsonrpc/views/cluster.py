@@ -37,6 +37,7 @@ def cluster_view(
         "clockWarning": cluster.clock_warning or None,
         "master": cluster.master,
         "replicaCount": quantity(cluster.replica_count),
+        "hostCount": quantity(cluster.host_count),
         "shards": [
             {
                 "shardId": quantity(shard.shard_id),
@@ -130,6 +131,8 @@ def processes_view(processes: Iterable[ProcessView]) -> list[dict[str, Any]]:
             "lag": quantity(each.lag),
             "awaySince": _moment(each.away_since_s),
             "release": each.release or None,
+            "unreachable": list(each.unreachable),
+            "lossy": list(each.lossy),
         }
         for each in processes
     ]

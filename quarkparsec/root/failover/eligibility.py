@@ -1,68 +1,94 @@
 """Leader eligibility: which slaves can lead shards now, as they report every second.
 
-A slave can lead if its disk has room for new work, and if it reaches all others that can lead: the leaders of all
-shards send each other messages in every epoch. A connection may break for a moment, though. So a slave that could
-lead only counts as unable after several such reports in a row.
+1. A leader's disk has room for new work.
+2. Leaders reach each other without packet loss, because they send each other messages in every epoch. Of two slaves
+   with a bad link, the one with more bad links is left out.
+3. If some of the others reach every slave, and have a replica of every shard, only those lead. A gateway shares its
+   host with a slave, and needs all leaders. So all of three hosts serve wallets, even if two have no link.
+
+A connection may break for a moment. So a link only counts as broken after several reports in a row.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Collection, Iterable
 from typing import Final
 
+from quarkparsec.root.topology import ShardGroup
 from quarkparsec.wire.member_status import Condition
 
-UNABLE_REPORTS: Final = 2
-"""A leader that was unable to lead in so many reports in a row, for two seconds, is replaced."""
+BROKEN_REPORTS: Final = 2
+"""A link is broken if a slave names it in so many reports in a row, while both ends are connected to the master."""
 
 
 class Eligibility:
     """What the connected slaves have reported."""
 
     def __init__(self) -> None:
-        self.able: frozenset[str] = frozenset()
-        """The slaves that can lead."""
+        self.lossy: Final[set[str]] = set()
+        """The slaves whose link to the master loses packets."""
         self._conditions: Final[dict[str, Condition]] = {}
-        self._unable: Final[dict[str, int]] = {}
-        """How many times in a row each slave has reported while it was unable."""
+        self._misses: Final[dict[str, Counter[str]]] = {}
+        """For each slave, in how many reports in a row it couldn't reach each other one."""
+        self._fit: frozenset[str] = frozenset()
+        """The slaves that keep rules 1 and 2."""
+        self._central: frozenset[str] = frozenset()
+        """The fit slaves that reach every slave."""
 
-    def hear(self, slave: str, condition: Condition) -> None:
-        """A slave has reported."""
+    def hear(self, slave: str, condition: Condition, *, is_lossy: bool = False) -> None:
+        """A slave has reported. `is_lossy`: whether its link to the master loses packets."""
+        before = self._misses.get(slave, Counter())
+        missed = self._conditions.keys() & condition.unreachable
+        self._misses[slave] = Counter({other: before[other] + 1 for other in missed})
         self._conditions[slave] = condition
-        self._unable[slave] = self._unable.get(slave, 0) + 1
+        (self.lossy.add if is_lossy else self.lossy.discard)(slave)
         self._compare()
 
     def lose(self, slave: str) -> None:
         """The connection to a slave was lost."""
         self._conditions.pop(slave, None)
+        self._misses.pop(slave, None)
+        self.lossy.discard(slave)
+        for misses in self._misses.values():
+            del misses[slave]
         self._compare()
 
+    def able(self, groups: Iterable[ShardGroup]) -> frozenset[str]:
+        """The slaves that can lead these shards."""
+        if self._central != self._fit and all(self._central & {*it.replicas} for it in groups):
+            return self._central
+        return self._fit
+
+    def unreachable(self, slave: str) -> tuple[str, ...]:
+        """The slaves to which the link of a slave is broken, as it says itself."""
+        misses = self._misses.get(slave, Counter())
+        return tuple(sorted(other for other in misses if misses[other] >= BROKEN_REPORTS))
+
+    def are_linked(self, one: str, other: str) -> bool:
+        """Whether two slaves reach each other, as far as they have said."""
+        return other not in self.unreachable(one) and one not in self.unreachable(other)
+
     def _compare(self) -> None:
-        able_now = able_slaves(self._conditions)
-        self._unable.update(dict.fromkeys(able_now, 0))
-        lately = self.able & self._conditions.keys()
-        self.able = able_now | {each for each in lately if self._unable[each] < UNABLE_REPORTS}
+        conditions = self._conditions
+        broken = self._both_ways((name, self.unreachable(name)) for name in conditions)
+        lossy = self._both_ways((name, each.lossy) for name, each in conditions.items())
+        left = {name for name, condition in conditions.items() if not condition.shortage}
 
+        def faults(name: str) -> tuple[int, int, bool, str]:
+            bad = (broken[name] | lossy[name]) & left
+            return len(bad), len(broken[name]), name in self.lossy, name
 
-def able_slaves(conditions: Mapping[str, Condition]) -> frozenset[str]:
-    """The slaves that can lead shards by these conditions.
+        while left and (worst := max(map(faults, left)))[0]:
+            left.remove(worst[-1])
+        self._fit = frozenset(left)
+        self._central = frozenset(name for name in left if not broken[name])
 
-    If the link between two slaves is cut, one of them can't lead, although both reach everybody else. As few slaves
-    as possible are left out.
-    """
-    able = {name for name, condition in conditions.items() if not condition.shortage}
-    while True:
-        cuts = {name: len(_cut_off(name, able, conditions)) for name in able}
-        worst = max(able, key=lambda name: (cuts[name], name), default="")
-        if not cuts.get(worst):
-            return frozenset(able)
-        able.remove(worst)
-
-
-def _cut_off(name: str, others: set[str], conditions: Mapping[str, Condition]) -> list[str]:
-    """The others that don't reach a slave, or that it doesn't reach."""
-    return [
-        other
-        for other in others
-        if other in conditions[name].unreachable or name in conditions[other].unreachable
-    ]
+    def _both_ways(self, said: Iterable[tuple[str, Collection[str]]]) -> dict[str, set[str]]:
+        """For each connected slave, the others that it names, or that name it."""
+        found = {name: set[str]() for name in self._conditions}
+        for name, others in said:
+            for other in found.keys() & others:
+                found[name].add(other)
+                found[other].add(name)
+        return found

@@ -55,7 +55,7 @@ class FailureDetector:
 
     def appoint(self, now_ms: int, shard_id: ShardId) -> None:
         """A shard has a new leader, which gets as much time as the last one."""
-        self._since[shard_id] = now_ms
+        self._since[shard_id] = self._calm_since_ms = now_ms
 
     def is_calm(self, now_ms: int) -> bool:
         """Whether all shards have been there for long enough that leaders can be changed without need."""

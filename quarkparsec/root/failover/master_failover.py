@@ -16,6 +16,7 @@ from __future__ import annotations
 from typing import Final, NamedTuple, Union
 
 from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.root.failover.leader_transfer import Reach, Transferee
 from quarkparsec.root.root_log import Position, beginning, read_position
 from quarkparsec.store import Reader
 
@@ -32,6 +33,9 @@ class LogState(NamedTuple):
     last: Position | None
     left_by: str
     """The master that went on without the log; "" if none did."""
+    reach: Reach | None = None
+    """What the leading master shows (`leader_transfer`)."""
+    transferee: Transferee | None = None
 
 
 class BeginLog(NamedTuple):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -14,7 +15,8 @@ from cluster.gateway.router import Router
 from quarkparsec.chain.transaction import Authorization
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.pages import page
 from quarkparsec.queries.accounts import (
     Prove,
     ReadAccount,
@@ -37,9 +39,11 @@ from quarkparsec.types import (
     Wei,
     home_key,
 )
+from quarkparsec.wire.member_status import MemberStatus, ProcessView
 from quarkparsec.wire.root_queries import ReadRootBlock
 from quarkparsec.wire.session import Role
-from tests.cluster.gateway.node_scenes import ask
+from tests.cluster.gateway.node_scenes import ask, send
+from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import (
     ALICE,
     BOB,
@@ -213,3 +217,31 @@ def test_the_limits_reach_the_slaves_and_the_gateway_waits_for_them(
                 await node.estimate_gas(endless, START)
 
     run_steadily(scene())
+
+
+def test_a_gateway_without_a_master_says_nothing_that_later_blocks_may_have_changed(tmp_path):
+    async def scene(node) -> None:
+        mined = await send(node)
+        assert await node.committed(mined, "", 10**9)
+        waiting, unknown = await send(node, nonce=5), keccak(b"")
+        node._router.root._lease.holds = lambda: False
+        assert (await node.find_transaction(mined)).receipt.status == 1
+        reads = node.find_transaction, node.transaction_status
+        stale = [partial(read, each) for read in reads for each in (waiting, unknown)]
+        for read in [*stale, partial(node.request, ReadPendingNonce(WHO))]:
+            with pytest.raises(Unavailable, match="no master leads"):
+                await read()
+
+    ask(tmp_path, scene)
+
+
+def test_shards_whose_leaders_have_no_link_are_not_healthy(tmp_path):
+    async def scene(node) -> None:
+        assert await node.committed(await send(node), "", 10**9)
+        await until(lambda: page(node, "/health", "").status == 200)
+        cut = ProcessView("slave", "slave-0", False, 0, None, "", ("slave-1",))
+        node._router.root.hear(MemberStatus([cut], []))
+        status, text = page(node, "/health", "")
+        assert (status, "slave-0 can't reach slave-1" in text) == (503, True)
+
+    ask(tmp_path, scene)

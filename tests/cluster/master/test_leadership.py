@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
+from contextlib import closing, suppress
 from types import SimpleNamespace
 
 import pytest
 
 from cluster.master import leadership as leaderships
-from cluster.master.etcd_log import Deposed
+from cluster.master.etcd import Etcd
+from cluster.master.etcd_log import Deposed, EtcdLog
 from cluster.master.leadership import LEASE_S, Leadership
 from quarkparsec.errors import Unavailable
+from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Reach, Transferee
 from tests.cluster.running_etcd import RunningEtcd
-from tests.patience import PATIENCE_S
+from tests.patience import PATIENCE_S, wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -28,6 +30,10 @@ async def won(etcd: RunningEtcd, key: str, name: str) -> Leadership:
                 if leadership := await Leadership.win(etcd.access, key, name):
                     return leadership
             await asyncio.sleep(0.01)
+
+
+def keep(leadership):
+    return leadership.keep(LeaderTransfer("master-0"), lambda: None)
 
 
 @pytest.fixture
@@ -61,7 +67,7 @@ def test_a_leadership_that_is_renewed_outlives_its_lease(
 
     async def scene() -> None:
         leadership = await won(etcd, "renewal", "master-0")
-        keeping = asyncio.create_task(leadership.keep())
+        keeping = asyncio.create_task(keep(leadership))
         for _ in range(4):
             clock.now_ms += LONG_LEASE_MS // 2
             async with asyncio.timeout(PATIENCE_S):
@@ -83,7 +89,7 @@ def test_a_master_that_stops_renewing_knows_it_before_another_one_leads(
         new = await won(etcd, "silence", "master-1")
         assert old.left_ms() == 0
         with pytest.raises(Deposed):
-            await old.keep()
+            await keep(old)
         old.close()
         await new.resign()
 
@@ -98,7 +104,7 @@ def test_without_etcd_a_leadership_ends_with_its_lease(etcd: RunningEtcd) -> Non
         try:
             assert leadership.left_ms() <= LEASE_S * 1_000
             with pytest.raises(Deposed):
-                await leadership.keep()
+                await keep(leadership)
             assert leadership.left_ms() == 0
             leadership.close()
             with pytest.raises(Unavailable):
@@ -109,3 +115,27 @@ def test_without_etcd_a_leadership_ends_with_its_lease(etcd: RunningEtcd) -> Non
         await (await won(etcd, "outage", "master-1")).resign()
 
     asyncio.run(scene())
+
+
+@pytest.mark.usefixtures("long_lease")
+def test_a_master_shows_its_reach_and_reads_the_first_standby_that_asks(etcd, monkeypatch):
+    monkeypatch.setattr("cluster.master.etcd_log.TRANSFEREE_S", LONG_LEASE_MS // 1_000)
+    alone, first, late = Reach(0, 0, 1), *(Transferee(name, Reach(4, 4, 2)) for name in "ab")
+    with closing(Etcd(etcd.access)) as client:
+        log = EtcdLog(client, b"transfer")
+        leadership = asyncio.run(won(etcd, log.leader_key, "master-0"))
+        lease = leadership._lease
+
+        def patiently(step):
+            def attempt():
+                with suppress(Unavailable):
+                    return step()
+
+            wait_for(attempt, "etcd doesn't show it")
+
+        patiently(lambda: lease.show(alone) is None and log.state().reach == alone)
+        patiently(lambda: log.ask_to_lead(first, None) or True)
+        patiently(lambda: log.ask_to_lead(late, None) or True)
+        patiently(lambda: lease.show(alone) == first == log.state().transferee)
+        patiently(lambda: (lease.show(None), log.state().reach) == (None, None))
+        asyncio.run(leadership.resign())

@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -199,7 +198,7 @@ def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monke
     run_steadily(scene())
 
 
-def test_a_move_goes_on_after_its_shards_leader_has_handed_over(tmp_path, monkeypatch):
+def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatch):
     for name in ("quarkparsec.moving.mover.REJOIN_MS", "quarkparsec.moving.mover.MOVE_TURN_MS"):
         monkeypatch.setattr(name, 1_000 * PATIENCE_S)
 
@@ -217,11 +216,12 @@ def test_a_move_goes_on_after_its_shards_leader_has_handed_over(tmp_path, monkey
                 patch.setattr(moves, "hear", lambda _, report: held_back.append(type(report)))
                 moves.begin(Move(2, NEW))
                 await until(lambda: CopyCaughtUp in held_back)
-            unable = SimpleNamespace(able={"slave-1"})
-            monkeypatch.setattr(master._failover, "_eligibility", unable)
+            changes = master._failover._changes
+            monkeypatch.setattr(master._eligibility, "able", lambda _: {"slave-1"})
             async with asyncio.timeout(PATIENCE_S):
                 while cluster.holders[2] == "slave-0":
-                    await master._failover._spread(is_calm=False)
+                    for inquiry in changes.inquiries(now_ms()):
+                        await master._failover._care_for(inquiry)
                     await asyncio.sleep(0.01)
             await until(lambda: not moves.mover.under_way)
             assert [each.stage for each in moves.mover.statuses] == [MoveStage.DONE] * 2

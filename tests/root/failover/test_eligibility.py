@@ -1,59 +1,70 @@
 """Which slaves can lead shards, by their reports."""
 
-from __future__ import annotations
-
-from quarkparsec.root.failover.eligibility import UNABLE_REPORTS, Eligibility, able_slaves
+from quarkparsec.root.failover.eligibility import BROKEN_REPORTS, Eligibility
+from quarkparsec.root.topology import ShardGroup
 from quarkparsec.wire.member_status import Condition
 
 NAMES = ("ann", "bob", "cat")
+GROUPS = [ShardGroup(1, "ann", NAMES)]
 WHOLE = Condition()
 FULL = Condition("no room")
 
 
-def everybody_is_able() -> Eligibility:
+def after(conditions, names=NAMES, lossy=""):
+    """Everybody has reported often enough. Those without a condition are well."""
     eligibility = Eligibility()
-    for name in NAMES:
-        eligibility.hear(name, WHOLE)
-    assert eligibility.able == set(NAMES)
+    for _ in range(1 + BROKEN_REPORTS):
+        for name in names:
+            eligibility.hear(name, conditions.get(name, WHOLE), is_lossy=name == lossy)
     return eligibility
 
 
-def test_leaders_have_room_and_reach_each_other() -> None:
-    whole = dict.fromkeys(NAMES, WHOLE)
-    assert able_slaves(whole) == set(NAMES)
-    assert able_slaves(whole | {"ann": FULL}) == {"bob", "cat"}
-    assert able_slaves(whole | {"ann": Condition("", ("bob",))}) == {"ann", "cat"}
-    assert able_slaves(whole | {"ann": Condition("", ("bob", "cat"))}) == {"bob", "cat"}
-    assert able_slaves({}) == set()
+def test_a_leader_has_room():
+    assert after({}).able(GROUPS) == set(NAMES)
+    assert after({"ann": FULL}).able(GROUPS) == {"bob", "cat"}
+    assert Eligibility().able(GROUPS) == set()
 
 
-def test_a_slave_that_others_cannot_reach_because_it_is_away_does_not_matter() -> None:
-    here = {name: Condition("", ("ann",)) for name in ("bob", "cat")}
-    assert able_slaves(here) == {"bob", "cat"}
+def test_a_slave_that_reaches_no_other_is_left_out():
+    assert after({"ann": Condition("", ("bob", "cat"))}).able(GROUPS) == {"bob", "cat"}
 
 
-def test_a_slave_is_unable_only_after_several_reports_in_a_row() -> None:
-    eligibility = everybody_is_able()
-    for _ in range(UNABLE_REPORTS - 1):
-        eligibility.hear("ann", FULL)
-        eligibility.hear("bob", WHOLE)
-        assert "ann" in eligibility.able
-    eligibility.hear("ann", WHOLE)
-    for _ in range(UNABLE_REPORTS):
-        assert "ann" in eligibility.able
-        eligibility.hear("ann", FULL)
-    assert eligibility.able == {"bob", "cat"}
-    eligibility.hear("ann", WHOLE)
-    assert eligibility.able == set(NAMES)
+def test_only_the_slave_between_two_without_a_link_leads_so_that_all_gateways_work():
+    assert after({"ann": Condition("", ("bob",))}).able(GROUPS) == {"cat"}
 
 
-def test_a_slave_that_begins_with_a_full_disk_is_unable_at_once() -> None:
-    eligibility = Eligibility()
-    eligibility.hear("ann", FULL)
-    assert eligibility.able == set()
+def test_one_of_two_without_a_link_leads_if_the_third_cannot_lead_all_shards():
+    cut = {"ann": Condition("", ("bob",))}
+    assert after(cut | {"cat": FULL}).able(GROUPS) == {"ann"}
+    assert after(cut).able([*GROUPS, ShardGroup(1, "bob", ("bob", "ann"))]) == {"ann", "cat"}
 
 
-def test_a_lost_slave_is_unable_at_once() -> None:
-    eligibility = everybody_is_able()
+def test_a_slave_behind_lossy_links_is_left_out_whoever_names_them():
+    lossy = Condition("", (), ("ann",))
+    assert after({"bob": lossy, "cat": lossy}).able(GROUPS) == {"bob", "cat"}
+    assert after({"ann": Condition("", (), ("bob", "cat"))}).able(GROUPS) == {"bob", "cat"}
+
+
+def test_of_two_slaves_with_a_lossy_link_the_one_with_a_good_link_to_the_master_leads():
+    lossy = {"bob": Condition("", (), ("ann",))}
+    assert after(lossy, lossy="ann").able(GROUPS) == {"bob", "cat"}
+    assert after(lossy, lossy="bob").able(GROUPS) == {"ann", "cat"}
+
+
+def test_a_slave_that_is_away_breaks_no_link_and_begins_anew_when_it_returns():
+    eligibility = after({name: Condition("", ("ann",)) for name in ("bob", "cat")})
     eligibility.lose("ann")
-    assert eligibility.able == {"bob", "cat"}
+    eligibility.hear("bob", Condition("", ("ann",)))
+    assert (eligibility.able(GROUPS), eligibility.unreachable("bob")) == ({"bob", "cat"}, ())
+    eligibility.hear("ann", WHOLE)
+    assert eligibility.able(GROUPS) == set(NAMES)
+
+
+def test_a_link_is_broken_only_after_several_reports_in_a_row():
+    eligibility, cut = after({}), Condition("", ("bob",))
+    for condition in [*[cut] * (BROKEN_REPORTS - 1), WHOLE, *[cut] * BROKEN_REPORTS]:
+        assert eligibility.are_linked("bob", "ann")
+        eligibility.hear("ann", condition)
+    assert not eligibility.are_linked("bob", "ann")
+    eligibility.hear("ann", WHOLE)
+    assert eligibility.able(GROUPS) == set(NAMES)

@@ -48,6 +48,7 @@ class Members:
         self._values: Final[dict[str, _Value]] = {}
         self._leases: Final[dict[str, int]] = {}
         """When each lease ends."""
+        self._lease_ms: Final[dict[str, int]] = {}
         self._revision = 1
         self._leases_granted = 0
 
@@ -58,7 +59,8 @@ class Members:
             case "lease/grant":
                 self._leases_granted += 1
                 lease = str(self._leases_granted)
-                self._leases[lease] = self._now_ms() + 1000 * body["TTL"]
+                self._lease_ms[lease] = 1000 * body["TTL"]
+                self._leases[lease] = self._now_ms() + self._lease_ms[lease]
                 return {"ID": lease}
             case "lease/keepalive" if body["ID"] in self._leases:
                 self._leases[body["ID"]] = self._now_ms() + 2000
@@ -73,6 +75,11 @@ class Members:
             case "kv/txn":
                 return self._transact(sender, body)
         return {}
+
+    def prolong_leases(self, election_ms: int) -> None:
+        """A new leader of etcd gives every lease its whole time again, and that of an election."""
+        for lease in self._leases:
+            self._leases[lease] = self._now_ms() + self._lease_ms[lease] + election_ms
 
     def _end_leases(self) -> None:
         for lease in [lease for lease, end in self._leases.items() if end <= self._now_ms()]:
@@ -138,7 +145,7 @@ class Link(Etcd):
         if self._name == NOBODY:
             return carry_out()
         random, faults = self._world.random, self._world.faults
-        if timeout_ms <= 0 or self._world.is_etcd_down:
+        if timeout_ms <= 0 or not self._world.has_etcd(self._name):
             raise Unavailable("etcd doesn't answer")
         if path != "kv/txn" or not body["compare"]:
             return carry_out()

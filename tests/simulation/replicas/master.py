@@ -1,12 +1,13 @@
 """One of the masters: a standby, or the leading one with the root machine. It stands in for `cluster/master/`.
 
-The copy of the chain, the lease, the log and the choice of leaders are the real ones.
+The copy of the chain, the log, the lease, its transfer and the choice of leaders are the real ones.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -22,12 +23,15 @@ from cluster.master.shard_failover import (
 from cluster.master.standby import STANDBY_POLL_MS
 from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.root.failover.failure_detector import FailureDetector
-from quarkparsec.root.failover.master_failover import CopyChain, Wait
-from quarkparsec.root.failover.shard_failover import is_close, misplaced, next_leader
+from quarkparsec.root.failover.eligibility import Eligibility
+from quarkparsec.root.failover.leader_change import Inquiry, LeaderChanges
+from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee, reach_of
+from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait
+from quarkparsec.root.failover.shard_failover import is_close, misplaced
 from quarkparsec.root.log_replayer import LogReplayer, chain_after
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import LinkDown, LinkUp, Starting
+from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import ReplicaState
@@ -50,6 +54,8 @@ class Master(BusyProcess):
         self.slaves: Final[dict[str, Slave]] = {}
         """The connected ones."""
         self.is_up = False
+        self.eligibility = Eligibility()
+        self._transfer = LeaderTransfer(name)
         self._link: Final = link
         self._log: Final = EtcdLog(link, world.genesis.hash)
         self._lease: LeaderLease | None = None
@@ -62,6 +68,11 @@ class Master(BusyProcess):
     def leads(self) -> bool:
         """Whether it takes part in the epochs, as far as it knows."""
         return self.machine is not None and not isinstance(self.machine.state, Starting)
+
+    @property
+    def has_lease(self) -> bool:
+        """Whether no other master can lead."""
+        return self._lease is not None and self._lease.left_ms() > 0
 
     def start(self) -> None:
         """Start as a standby."""
@@ -76,6 +87,7 @@ class Master(BusyProcess):
         for slave in list(self.slaves.values()):
             slave.lose(self)
         self.slaves.clear()
+        self.eligibility = Eligibility()
         self._lease = self._store = None
 
     # --- a standby
@@ -94,11 +106,21 @@ class Master(BusyProcess):
                 last = state.last
                 if isinstance(step, CopyChain):
                     self._copy_from(copy, state.leader)
-                elif not (isinstance(step, Wait) or state.leader):
+                elif isinstance(step, Wait):
+                    continue
+                elif state.leader:
+                    self._compare_reach(state)
+                elif self._transfer.may_take_over(state.transferee):
                     yield world.random.randint(0, STANDBY_POLL_MS)
                     yield from self._take_over(copy)
             except Unavailable:
                 continue
+
+    def _compare_reach(self, state: LogState) -> None:
+        reached = {name for name, each in self._world.slaves.items() if each.reaches(self.name)}
+        reach = reach_of(RootStore(self.disk).topology(), reached)
+        if self._transfer.asks(self._now_ms(), reach, state.reach, state.transferee):
+            self._log.ask_to_lead(Transferee(self.name, reach), state.transferee)
 
     def _copy_from(self, copy: LogReplayer, leader: str) -> None:
         source = next((each for each in self._world.masters if each.name == leader), None)
@@ -129,16 +151,22 @@ class Master(BusyProcess):
         machine = world.machines.root(world.genesis, self._store)
         world.master = self
         self._begin(machine, machine)
-        self.live(self._keep_lease(lease))
-        self.live(self._appoint(machine, FailureDetector(world.now_ms, machine.members)))
+        self.live(self._keep_lease(lease, machine))
+        self.live(self._appoint(machine, LeaderChanges(world.now_ms, machine, self.eligibility)))
 
-    def _keep_lease(self, lease: LeaderLease) -> Activity:
-        while True:
-            yield min(LEASE_RENEWAL_MS, lease.left_ms())
-            try:
+    def _keep_lease(self, lease: LeaderLease, machine: RootMachine) -> Activity:
+        self._transfer.begin(self._now_ms())
+        with suppress(Deposed):
+            while True:
+                yield min(LEASE_RENEWAL_MS, lease.left_ms())
                 lease.renew()
-            except Deposed:
-                self._step_down()
+                reach = reach_of(machine.topology, self.slaves.keys())
+                shown = self._transfer.shown(self._now_ms(), machine.topology, reach)
+                transferee = lease.show(shown)
+                if transferee and self._transfer.gives_way(self._now_ms(), shown, transferee):
+                    yield lease.left_ms()
+                    break
+        self._step_down()
 
     def _step_down(self) -> None:
         self._world.depositions += 1
@@ -184,12 +212,15 @@ class Master(BusyProcess):
         """The connection to a slave broke."""
         if self.slaves.pop(slave.name, None) is None or self.machine is None:
             return
+        self.eligibility.lose(slave.name)
         for shard_id in self.machine.topology.shards_of(slave.name):
             self._world.step(self, LinkDown(shard_id))
 
     def tell(self, slave: Slave, topology: Topology) -> None:
         """Send a topology. It may arrive late, and after a newer one."""
         world = self._world
+        if not world.network.answers(self.name, slave.name):
+            return
         late_ms = world.random.choice((1, 1, 300, 3_000)) if world.faults.late else 1
         arrives_ms = world.now_ms + world.random.randint(1, late_ms)
         world.at(arrives_ms, lambda: slave.learn(topology) if slave.master is self else None)
@@ -203,44 +234,45 @@ class Master(BusyProcess):
         """Whether it takes a message of a shard on this slave."""
         return (
             self.machine is not None
-            and self._lease is not None
-            and self._lease.left_ms() > 0
+            and self.has_lease
             and slave.name in self.slaves
             and shard_id in self.machine.topology.shards_of(slave.name)
         )
 
     # --- leaders of shards
 
-    def _appoint(self, machine: RootMachine, absences: FailureDetector) -> Activity:
-        """Find new leaders for shards that are away, and let the first replicas lead again."""
+    def _appoint(self, machine: RootMachine, changes: LeaderChanges) -> Activity:
+        """Find new leaders for shards that need them, and let the first replicas lead again."""
         while True:
             yield FAILOVER_POLL_MS
-            for shard_id in absences.tick(self._now_ms(), machine.members):
-                yield from self._care_for(machine, absences, shard_id)
-            if absences.is_calm(self._now_ms()):
-                found = misplaced(machine.topology.groups, self.slaves)
+            if inquiries := changes.inquiries(self._now_ms()):
+                yield from self._care_for(machine, changes, inquiries)
+            if changes.detector.is_calm(self._now_ms()):
+                found = misplaced(machine.topology.groups, changes.able)
                 if found is not None:
                     yield from self._hand_over(machine, *found)
-                    absences.disturb(self._now_ms())
+                    changes.detector.disturb(self._now_ms())
 
     def _care_for(
-        self, machine: RootMachine, absences: FailureDetector, shard_id: ShardId
+        self, machine: RootMachine, changes: LeaderChanges, inquiries: list[Inquiry]
     ) -> Activity:
-        group = machine.topology.groups[shard_id]
-        replicas: dict[str, ReplicaState] = {}
-        for name in group.replicas:
-            yield self._world.random.randint(0, REPLICA_RESPONSE_MS // 10)
-            state = self._ask(name, shard_id)
-            if state is not None:
-                replicas[name] = state
-        block_hash = machine.head.summaries[shard_id].block_hash
-        is_stuck = absences.is_stuck(self._now_ms(), shard_id)
-        leader = next_leader(group, block_hash, replicas, is_stuck=is_stuck)
-        if leader is None or machine.topology.groups[shard_id] != group:
-            return
-        if self._try(lambda: machine.lead(self._now_ms(), shard_id, leader, replicas[leader])):
-            absences.appoint(self._now_ms(), shard_id)
-            self._world.appointments += 1
+        """Each slave answers for all its replicas, and one that is cut off lets the master wait."""
+        replicas: dict[ShardId, dict[str, ReplicaState]] = {it.shard_id: {} for it in inquiries}
+        asked = sorted({name for each in inquiries for name in each.slaves} & self.slaves.keys())
+        for name in asked:
+            yield self._world.random.randint(0, self._world.faults.delay_ms_max)
+            for each in inquiries:
+                if name in each.slaves and (state := self._ask(name, each.shard_id)):
+                    replicas[each.shard_id][name] = state
+        if not all(self._world.network.answers(self.name, name) for name in asked):
+            yield REPLICA_RESPONSE_MS
+        for each in inquiries:
+            shard_id, answers = each.shard_id, replicas[each.shard_id]
+            if leader := changes.choose(self._now_ms(), each, answers):
+                lead = partial(machine.lead, self._now_ms(), shard_id, leader, answers[leader])
+                if self._try(partial(lead, each.deposes)):
+                    changes.detector.appoint(self._now_ms(), shard_id)
+                    self._world.appointments += 1
 
     def _hand_over(self, machine: RootMachine, shard_id: ShardId, slave: str) -> Activity:
         """Let another replica lead a shard that works."""
@@ -260,7 +292,9 @@ class Master(BusyProcess):
     def _ask(self, name: str, shard_id: ShardId) -> ReplicaState | None:
         """What a replica has, if its slave is connected and answers."""
         slave = self.slaves.get(name)
-        return None if slave is None else slave.replica_state(shard_id)
+        if slave is None or not self._world.network.answers(self.name, name):
+            return None
+        return slave.replica_state(shard_id)
 
     def _try(self, ask: Callable[[], list[Any]]) -> bool:
         """Ask the root machine for something. Returns False if it refuses."""

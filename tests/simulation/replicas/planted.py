@@ -12,6 +12,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.replication import backup_replica, leader
 from quarkparsec.replication.leader import Leader
 from quarkparsec.root import machine as root_machine
+from quarkparsec.root.failover import leader_change
 from quarkparsec.root.log_replayer import LogReplayer, RootLog
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.root_log import FIRST, LAST, LEADER, Position
@@ -22,7 +23,6 @@ from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.store import Reader, Store, WriteBatch
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.replication import Reached
-from tests.simulation.replicas import master
 from tests.simulation.sabotage_lanes import Patch
 
 _follow_log: Final = LogReplayer.__init__
@@ -58,7 +58,9 @@ def _begins_whatever_there_is(
     self._commit(claim, [], changes)
 
 
-def _anybody(group: ShardGroup, _: Hash32, replicas: Collection[str], **__: bool) -> str | None:
+def _anybody(
+    group: ShardGroup, _: Hash32, replicas: Collection[str], *__: Any, **___: Any
+) -> str | None:
     return next((name for name in replicas if name != group.leader), None)
 
 
@@ -85,7 +87,7 @@ REPLICA_PATCHES: Final = {
     "a master writes without the fence": Patch(etcd_log, "was_created", _is_never_fenced),
     "a master begins the log again": Patch(EtcdLog, "begin", _begins_whatever_there_is),
     "a replica without the last block is appointed": [
-        Patch(master, "next_leader", _anybody),
+        Patch(leader_change, "next_leader", _anybody),
         Patch(root_machine, "has_block", _always),
     ],
     "a leader counts itself only": [Patch(Leader, "_is_safe", _always), _UNCHECKED],

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster.limits import RECONNECT_DELAY_MS
+from cluster.limits import RECONNECT_DELAY_MS, REPORT_MS
 from quarkparsec.replication.applied_position import read_replica
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.blocks.splitting import half_batch
@@ -17,6 +17,7 @@ from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.state.stored import read_place
 from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
+from quarkparsec.wire.member_status import Condition
 from quarkparsec.wire.replication import ReplicaState
 from tests.simulation.disk import Disk
 from tests.simulation.replicas.host import Activity, BusyProcess
@@ -57,6 +58,7 @@ class Slave(BusyProcess):
         self.end()
         self.is_up = True
         self.live(self._stay_connected())
+        self.live(self._keep_reporting())
         if not self._is_new:
             self.reconcile()
 
@@ -82,10 +84,17 @@ class Slave(BusyProcess):
         world = self._world
         while True:
             yield world.random.randint(1, RECONNECT_DELAY_MS)
+            if (lost := self.master) and not world.network.is_connected(self.name, lost.name):
+                self.master = None
+                lost.lose(self)
             for master in world.masters:
                 if master is self.master or master.paused_until_ms > world.now_ms:
                     continue
                 if not master.leads or world.network.is_lost(self.name, master.name):
+                    continue
+                if not self.reaches(master.name) or not world.network.answers(
+                    self.name, master.name
+                ):
                     continue
                 assert master.machine is not None
                 if master.machine.term >= self._term:
@@ -95,7 +104,23 @@ class Slave(BusyProcess):
         before, self.master, self._term = self.master, master, term
         if before is not None:
             before.lose(self)
+        self._report(master)
         master.meet(self)
+
+    def _keep_reporting(self) -> Activity:
+        while True:
+            yield REPORT_MS
+            if self.master and not self._world.network.is_lost(self.name, self.master.name):
+                self._report(self.master)
+
+    def _report(self, master: Master) -> None:
+        others = self._world.slaves.values()
+        unreachable = tuple(each.name for each in others if not each.reaches(self.name))
+        master.eligibility.hear(self.name, Condition("", unreachable))
+
+    def reaches(self, name: str) -> bool:
+        """Whether it has a connection with another process, if that one runs."""
+        return self.is_up and self._world.network.is_connected(self.name, name)
 
     def lose(self, master: Master) -> None:
         """The connection to a master broke."""

@@ -41,6 +41,15 @@ class Wires(Network):
         if receiver is not None:
             self.carry(leader, receiver, order.message)
 
+    def is_connected(self, one: str, other: str) -> bool:
+        """Whether two processes take their connection for open."""
+        ends_ms = (self._broken_links.get(link, 0) for link in ((one, other), (other, one)))
+        return max(ends_ms) <= self._world.now_ms
+
+    def answers(self, one: str, other: str) -> bool:
+        """Whether a request between two processes gets its answer, if their connection is open."""
+        return True
+
     def _arrival_ms(self, sender: Process, receiver: Process) -> int:
         """Between replicas, messages can be lost or late, but they keep their order."""
         arrives_ms = super()._arrival_ms(sender, receiver)

@@ -48,9 +48,6 @@ from tests.simulation.traffic import NO_SPLITS, Splits, Traffic, draw_traffic
 from tests.simulation.waits import Waits
 from tests.simulation.world import Machines, World
 
-REPLICAS: Final = 3
-SLAVES: Final = tuple(SlavePlace(f"slave-{n}", f"host-{n}", 7001) for n in range(REPLICAS))
-
 TRANSACTIONS_PER_WALLET: Final = 4
 """Half as many as without replicas, because each event costs more."""
 
@@ -70,6 +67,9 @@ class Agreed(NamedTuple):
 class ReplicatedWorld(World):
     """One run."""
 
+    replicas = 3
+    """How many there are of everything."""
+    wires = Wires
     has_lookups = False
     sends_every_ms = (300, 1_000)
     checker: GroupChecker
@@ -104,24 +104,25 @@ class ReplicatedWorld(World):
     def _build(self, traffic: Traffic) -> None:
         _, contents = contents_of(traffic.shard_count, traffic.groups, self.genesis.shuffle)
         beginnings = {ShardId(index): store for index, store in enumerate(contents)}
+        places = [SlavePlace(f"slave-{n}", f"host-{n}", 7001) for n in range(self.replicas)]
         chain = MemoryStore()
-        chain.write(first_batch(self.genesis, SLAVES, REPLICAS), sync=True)
+        chain.write(first_batch(self.genesis, places, self.replicas), sync=True)
         chain = self._changer.first_disk(chain)
         self.agreed = Agreed(chain.snapshot())
-        self._members = Members(lambda: self.now_ms, self._log_written)
-        reader = EtcdLog(Link(self, self._members, NOBODY), self.genesis.hash)
+        self.members = Members(lambda: self.now_ms, self._log_written)
+        reader = EtcdLog(Link(self, self.members, NOBODY), self.genesis.hash)
         self._copy = LogReplayer(
             self.genesis, "the checker", self.agreed.safe, reader, is_first=False
         )
-        self.network = Wires(self)
-        names = [f"master-{n}" for n in range(REPLICAS)]
+        self.network = self.wires(self)
+        names = [f"master-{n}" for n in range(self.replicas)]
         self.masters = [
-            Master(self, name, Disk(chain), Link(self, self._members, name)) for name in names
+            Master(self, name, Disk(chain), Link(self, self.members, name)) for name in names
         ]
         self.master = self.masters[0]
         topology = RootStore(chain).topology()
         self.slaves = {
-            place.name: Slave(self, place.name, topology, beginnings) for place in SLAVES
+            place.name: Slave(self, place.name, topology, beginnings) for place in places
         }
         self.shards = {}
         self._follow_leaders()
@@ -145,6 +146,10 @@ class ReplicatedWorld(World):
     def reaches_etcd(self, write: EtcdWrite, carry_out: Callable[[], Any]) -> bool:
         """Whether a request is on its way now. Only a script keeps one back."""
         return True
+
+    def has_etcd(self, master: str) -> bool:
+        """Whether etcd answers a master."""
+        return not self.is_etcd_down
 
     # --- processes
 
@@ -247,10 +252,10 @@ class ReplicatedWorld(World):
         open_ones = [each for each in self.replicas_of(shard_id) if each.runner is not None]
         return (
             isinstance(leader, Leader)
-            and len(leader.backups) == REPLICAS - 1
+            and len(leader.backups) == self.replicas - 1
             and all(backup.confirmed == leader.next for backup in leader.backups.values())
             and [read_applied_position(each.disk) for each in open_ones]
-            == [leader.applied_position] * REPLICAS
+            == [leader.applied_position] * self.replicas
         )
 
     def _check_end(self) -> None:
@@ -259,7 +264,7 @@ class ReplicatedWorld(World):
             for replica in self.replicas_of(shard_id):
                 self.checker.receipts_are_there(shard_id, replica.disk)
             first, *others = [rows_of(replica) for replica in self.replicas_of(shard_id)]
-            require(len(others) == REPLICAS - 1, "a replica is missing")
+            require(len(others) == self.replicas - 1, "a replica is missing")
             require(all(other == first for other in others), "the replicas of a shard differ")
 
 
@@ -321,4 +326,4 @@ class GroupChecker(Checker):
         """A disk that was emptied counts until it has been filled again."""
         if self._world.disasters.is_lost(shard_id):
             count += 1
-        return count > REPLICAS // 2
+        return count > self._world.replicas // 2

@@ -1,0 +1,160 @@
+"""Leader transfer: a master that reaches too few slaves gives way to one that reaches more.
+
+A lease only shows that its master reaches etcd. It may reach no slave, and then it can't tell whether they are down
+or its own network is. Nor can the masters rely on reaching each other. So they compare their *reach* in etcd:
+
+1. A leading master that lacks a slave, or a good link to a quorum, shows its reach. A new one first gives the slaves
+   some time to connect.
+2. A standby that has reached more for a while names itself as the *transferee*, unless a better one has.
+3. If the leading master still reaches less, it lets its lease end. Then only the transferee may take over, until its
+   own mark ends.
+
+So nothing changes while slaves are simply down. A standby can misjudge its reach, though: a firewall may let it call
+the slaves, but not them call it. So a master that has given way backs off. It waits before it asks to lead again,
+unless more shards would have a quorum, and it gives the slaves more time when it leads.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from typing import Final, NamedTuple
+
+from quarkparsec.root.topology import Topology
+
+REACH: Final = "-reach"
+TRANSFEREE: Final = "-transferee"
+"""The endings that make two keys of etcd from the leader key. Whoever watches that one sees their changes, too."""
+
+TRANSFEREE_S: Final = 5
+"""How long the transferee's mark lasts: until the leading master has seen it, and etcd has ended that one's lease."""
+
+CONNECTING_MS: Final = 2_000
+"""The time for the slaves to connect to a new leading master. They try five times a second."""
+
+ADVANTAGE_MS: Final = 1_000
+"""For how long a standby must reach more. Masters notice a slave that comes or goes up to half of that apart."""
+
+BACKOFF_MS: Final = 30_000
+"""How long a master waits after it has given way for the first time."""
+
+BACKOFF_DOUBLINGS_MAX: Final = 4
+"""Each further time doubles the waits, but only so often."""
+
+FORGOTTEN_MS: Final = 3_600_000
+"""After this time without giving way, a master's waits are the first ones again."""
+
+
+class Reach(NamedTuple):
+    """What a master could do with the slaves that it reaches. The greater tuple is the better one."""
+
+    quorums: int
+    """The shards with a quorum of their replicas on these slaves."""
+    good_quorums: int
+    """The shards that have one without the slaves behind lossy links."""
+    slaves: int
+
+    def encode(self) -> bytes:
+        """The value for etcd."""
+        return b"%d %d %d" % self
+
+    @classmethod
+    def decode(cls, value: bytes) -> Reach:
+        """The reverse of `encode`."""
+        return cls(*map(int, value.split()))
+
+
+class Transferee(NamedTuple):
+    """A standby that asks to lead."""
+
+    name: str
+    reach: Reach
+
+    def encode(self) -> bytes:
+        """The value for etcd."""
+        return b"%b by %b" % (self.reach.encode(), self.name.encode())
+
+    @classmethod
+    def decode(cls, value: bytes) -> Transferee:
+        """The reverse of `encode`."""
+        reach, _, name = value.partition(b" by ")
+        return cls(name.decode(), Reach.decode(reach))
+
+
+def reach_of(topology: Topology, connected: Set[str], lossy: Set[str] = frozenset()) -> Reach:
+    """The reach of a master that is connected to these slaves, of which some are behind lossy links."""
+
+    def quorums(slaves: Set[str]) -> int:
+        groups = (group.replicas for group in topology.groups)
+        return sum(2 * sum(name in slaves for name in each) > len(each) for each in groups)
+
+    members = {each.name for each in topology.slaves} & connected
+    return Reach(quorums(members), quorums(members - lossy), len(members))
+
+
+def hosts_to_avoid(topology: Topology, reach: Reach, lossy: Set[str]) -> set[str]:
+    """The hosts on which etcd's own leader would slow every commit. None, if the master's own link is the bad one."""
+    if reach.good_quorums < reach.quorums:
+        return set()
+    return {each.host for each in topology.slaves if each.name in lossy}
+
+
+class LeaderTransfer:
+    """The part of one master, whether it leads or not."""
+
+    def __init__(self, name: str) -> None:
+        self._name: Final = name
+        self._began_ms = 0
+        """When this master began to lead last."""
+        self._better_since_ms: int | None = None
+        self._gave_way_ms: int | None = None
+        self._doublings = 0
+
+    # --- the leading master
+
+    def begin(self, now_ms: int) -> None:
+        """This master leads from now on."""
+        self._began_ms, self._better_since_ms = now_ms, None
+        if self._gave_way_ms is not None and now_ms - self._gave_way_ms >= FORGOTTEN_MS:
+            self._gave_way_ms, self._doublings = None, 0
+
+    def shown(self, now_ms: int, topology: Topology, reach: Reach) -> Reach | None:
+        """What this master shows of its reach; None if it has no reason to (rule 1)."""
+        whole = reach_of(topology, {each.name for each in topology.slaves})
+        is_new = now_ms < self._began_ms + (CONNECTING_MS << self._doublings)
+        return None if is_new or reach == whole else reach
+
+    def gives_way(self, now_ms: int, reach: Reach | None, transferee: Transferee) -> bool:
+        """Whether this master, which shows `reach`, lets its lease end (rule 3)."""
+        if reach is None or transferee.reach <= reach:
+            return False
+        if transferee.name == self._name:  # it has taken over, and etcd still has its mark
+            return False
+        self._gave_way_ms = now_ms
+        self._doublings = min(self._doublings + 1, BACKOFF_DOUBLINGS_MAX)
+        return True
+
+    # --- a standby
+
+    def asks(
+        self, now_ms: int, reach: Reach, leader: Reach | None, transferee: Transferee | None
+    ) -> bool:
+        """Whether this standby names itself now. `leader`: what the leading master shows (rule 2)."""
+        if leader is None or reach <= leader:
+            self._better_since_ms = None
+            return False
+        if self._better_since_ms is None:
+            self._better_since_ms = now_ms
+        if now_ms < self._better_since_ms + ADVANTAGE_MS:
+            return False
+        if self._backs_off(now_ms) and reach.quorums == leader.quorums:
+            return False
+        return transferee is None or transferee.reach < reach
+
+    def may_take_over(self, transferee: Transferee | None) -> bool:
+        """Whether this standby may lead, now that nobody does (rule 3)."""
+        return transferee is None or transferee.name == self._name
+
+    def _backs_off(self, now_ms: int) -> bool:
+        if self._gave_way_ms is None:
+            return False
+        return now_ms < self._gave_way_ms + (BACKOFF_MS << (self._doublings - 1))
