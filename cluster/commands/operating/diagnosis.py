@@ -1,9 +1,11 @@
-"""What is wrong in a cluster, and what to do about it, from the answer of `qp_getCluster`."""
+"""What is wrong in a cluster, and what to do about it, from its gateways' answers to `qp_getCluster`."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
+
+from quarkparsec.following.urls import shown_url
 
 View = Mapping[str, Any]
 
@@ -16,13 +18,34 @@ WORKING: Final = ("leading", "following", None)
 _UNITS: Final = ((86_400, "d"), (3_600, "h"), (60, "min"))
 
 
+def weigh(views: Mapping[str, View]) -> tuple[str, dict[str, Any]]:
+    """The URL of the gateway that knows most, and its view. `cutOff` has those that lack what this one reaches."""
+
+    def knowledge(url: str) -> tuple[bool, int, int]:
+        view = views[url]
+        return not view["trouble"], -len(_unreached_leaders(view)), int(view["epoch"], 16)
+
+    url = max(views, key=knowledge)
+    best, cut_off = views[url], []
+    for other, view in views.items():
+        lacks = ["the leading master"] if view["trouble"] and not best["trouble"] else []
+        lacks += sorted(_unreached_leaders(view) - _unreached(best))
+        if lacks:
+            cut_off.append({"url": shown_url(other), "lacks": lacks})
+    return url, {**best, "cutOff": cut_off}
+
+
 def diagnose(view: View, now_s: float) -> list[str]:
     """One sentence or two for each problem, the worst first. Empty if everything works."""
+    if isolation := _isolation(view):
+        return [isolation]
     return [
         *_standstills(view),
         *_following(view),
         *_clock(view),
-        *(_absence(view, each, now_s) for each in view["processes"] if each["awaySince"]),
+        *_cut_off_gateways(view),
+        *_bad_links(view),
+        *_absences(view, now_s),
         *_starvation(view),
         *_missing_replicas(view),
         *_idle_replicas(view),
@@ -120,18 +143,87 @@ def _starvation(view: View) -> Iterator[str]:
         )
 
 
+def _has_hosts(view: View) -> bool:
+    """Whether the cluster runs on several machines. A gateway of release 0.8.0 doesn't say."""
+    return int(view.get("hostCount", "0x1"), 16) > 1
+
+
+def _unreached(view: View) -> set[str]:
+    """The slaves that a gateway isn't connected to."""
+    return {each["name"] for each in view.get("slaves", ()) if not each["connected"]}
+
+
+def _unreached_leaders(view: View) -> set[str]:
+    return _unreached(view) & {shard["slave"] for shard in view["shards"]}
+
+
+def _isolation(view: View) -> str:
+    """A gateway that reaches only a minority can't tell whether the chain goes on, and its view is old."""
+    unreached = _unreached(view)
+    if not (_has_hosts(view) and view["trouble"] and 2 * len(unreached) > len(view["slaves"])):
+        return ""
+    return (
+        f"The gateway that answers reaches no leading master, and not {joined(sorted(unreached))}. "
+        f"If its network is cut, the other hosts go on: run quarkparsec status on one of them. "
+        f"If they are down, the chain has stopped: start them with quarkparsec run-host."
+    )
+
+
+def _cut_off_gateways(view: View) -> Iterator[str]:
+    for each in view.get("cutOff", ()):
+        yield (
+            f"The gateway at {each['url']} runs, but can't reach {joined(each['lacks'])}. "
+            f"Its wallets need another gateway. Check its network and firewall."
+        )
+
+
+def _bad_links(view: View) -> Iterator[str]:
+    """Broken and lossy links. Those of one process stand together, because its host is the likely cause."""
+    for field, words in (
+        ("unreachable", "has no link to"),
+        ("lossy", "loses packets on its link to"),
+    ):
+        links = {
+            frozenset((each["name"], other))
+            for each in view["processes"]
+            for other in each.get(field, ())
+        }
+        while links:
+            names = sorted(name for link in links for name in link)
+            worst = max(names, key=names.count)
+            others = sorted(name for link in links if worst in link for name in link - {worst})
+            links = {link for link in links if worst not in link}
+            yield (
+                f"{worst} {words} {joined(others)}. Check the network and the firewalls there. "
+                f"Until then, fewer slaves lead the shards that have replicas."
+            )
+
+
+def _absences(view: View, now_s: float) -> Iterator[str]:
+    """Who is away, what that means, and what to do. A lost host has several processes, and gets one advice."""
+    away = [each for each in view["processes"] if each["awaySince"]]
+    for process in away:
+        remedy = "" if _has_hosts(view) else " Start it again, unless the launcher does."
+        if remedy and process["kind"] == "etcd":
+            remedy += (
+                f" If its data is damaged, delete the folder {process['name']}: it gets a copy."
+            )
+        yield _absence(view, process, now_s) + remedy
+    if away and _has_hosts(view) and not view.get("cutOff"):
+        yield (
+            "Check the network of that host, and that quarkparsec run-host and etcd run there. "
+            "If it is lost for good, run quarkparsec replace-host."
+        )
+
+
 def _absence(view: View, process: View, now_s: float) -> str:
-    """Who is away, what that means, and what to do."""
     name, away = process["name"], since(process["awaySince"], now_s)
     meaning = "The others continue."
     if process["kind"] == "gateway":
         meaning = "Its clients need another gateway, unless other processes serve its port."
     elif process["kind"] == "slave" and (alone := _only_here(view, name)):
         meaning = f"{_shards(alone)} can't work without it."
-    remedy = "Start it again, unless the launcher does."
-    if process["kind"] == "etcd":
-        remedy += f" If its data is damaged, delete the folder {name}: it gets a copy."
-    return f"{name} has been away for {away}. {meaning} {remedy}"
+    return f"{name} has been away for {away}. {meaning}"
 
 
 def _only_here(view: View, slave: str) -> list[int]:

@@ -1,4 +1,4 @@
-"""The command line of `status.py`."""
+"""`quarkparsec status`: asks every gateway, and shows what they say together."""
 
 from __future__ import annotations
 
@@ -6,9 +6,10 @@ import asyncio
 import contextlib
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
+from urllib.parse import urlsplit
 
 import aiohttp
 import click
@@ -18,7 +19,7 @@ from rich.live import Live
 
 from cluster import exit_status
 from cluster.command import Command
-from cluster.commands.operating.diagnosis import diagnose
+from cluster.commands.operating.diagnosis import diagnose, weigh
 from cluster.commands.operating.overview import overview
 from cluster.config import load_config
 from cluster.limits import MASTER_RESTART_MS
@@ -27,6 +28,7 @@ from cluster.options import Url, data_dir_option
 from cluster.rpc_client import RpcClient
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.following.urls import shown_url
+from quarkparsec.jsonrpc.policy import is_loopback
 
 PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
 """A gateway first waits for a master that was lost, and then says that there is none."""
@@ -34,8 +36,16 @@ PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
 INDEX_PATIENCE_S: Final = 2.0
 """A slave that is stuck must not keep the rest from being shown."""
 
+OTHERS_PATIENCE_S: Final = 1.0
+"""The time for the other gateways, once one has shown a chain that goes on. A lost host never answers."""
+
 REFRESH_S: Final = 1.0
 
+_IF_SILENT: Final = "If the cluster should run on this machine, start it with quarkparsec run"
+_IF_REMOTE: Final = (
+    "Check this machine's network. If the cluster is down, start it with quarkparsec run, "
+    "or with quarkparsec run-host on each of several hosts"
+)
 _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"
 
 
@@ -53,7 +63,7 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     """Show the state of a running cluster, and what to do if something is wrong.
 
     For each shard: its leader, the replicas that follow, and those that lag or are away. Then all processes, and the
-    progress of the history index while it is being built.
+    progress of the history index while it is being built. All gateways are asked, so one that is cut off is named.
 
     Exits with status 1 if something is wrong.
     """
@@ -100,38 +110,44 @@ async def _draw(session: aiohttp.ClientSession, urls: Sequence[str]) -> Renderab
     return overview(view, diagnose(view, time.time()), time.time())
 
 
-async def _ask(gateway: RpcClient) -> dict[str, Any]:
-    """The cluster as a gateway sees it. The progress of the index is null unless all shards tell it at once."""
-    view: dict[str, Any] = {**await gateway.call("qp_getCluster"), "index": None}
+async def _read_index(gateway: RpcClient, view: Mapping[str, Any]) -> Any:
+    """The progress of the index; None unless all shards tell it at once."""
     if all(shard["available"] for shard in view["shards"]):
         with contextlib.suppress(QuarkparsecError, TimeoutError):
             async with asyncio.timeout(INDEX_PATIENCE_S):
-                view["index"] = await gateway.call("qp_getIndexStatus")
-    return view
+                return await gateway.call("qp_getIndexStatus")
+    return None
 
 
 async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str, Any]:
-    """The answer of the gateway that is the first to have one. Raises Unavailable."""
-    asked = [asyncio.create_task(_ask(RpcClient(session, url)), name=url) for url in urls]
+    """The cluster as its gateways see it. Raises Unavailable if none answers."""
+    views: dict[str, Any] = {}
     reason = f"it didn't answer within {PATIENCE_S:g} s"
-    advice = "If the cluster should run on this machine, start it with quarkparsec run"
-    try:
-        async with asyncio.timeout(PATIENCE_S):
-            for answer in asyncio.as_completed(asked):
-                try:
-                    view: dict[str, Any] = await answer
-                except Rejected as error:
-                    reason, advice = str(error), _IF_REFUSED
-                except QuarkparsecError as error:
-                    reason = str(error)
-                else:
-                    return view
-    except TimeoutError:
-        pass
-    finally:
-        for task in asked:
-            task.cancel()
-        await asyncio.gather(*asked, return_exceptions=True)
-    raise Unavailable(
-        f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
+    advice = (
+        _IF_SILENT
+        if all(is_loopback(urlsplit(url).hostname or "") for url in urls)
+        else _IF_REMOTE
     )
+
+    async def ask(url: str, patience: asyncio.Timeout) -> None:
+        nonlocal reason, advice
+        try:
+            views[url] = await RpcClient(session, url).call("qp_getCluster")
+        except Rejected as error:
+            reason, advice = str(error), _IF_REFUSED
+        except QuarkparsecError as error:
+            reason = str(error)
+        else:
+            if not views[url]["trouble"] and not patience.expired():
+                soon_s = asyncio.get_running_loop().time() + OTHERS_PATIENCE_S
+                patience.reschedule(min(soon_s, patience.when() or soon_s))
+
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(PATIENCE_S) as patience:
+            await asyncio.gather(*(ask(url, patience) for url in urls))
+    if not views:
+        raise Unavailable(
+            f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
+        )
+    url, view = weigh({url: views[url] for url in urls if url in views})
+    return view | {"index": await _read_index(RpcClient(session, url), view)}

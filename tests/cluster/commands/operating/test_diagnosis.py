@@ -7,7 +7,7 @@ from typing import Any, Final
 import pytest
 from rich.console import Console
 
-from cluster.commands.operating.diagnosis import diagnose, since
+from cluster.commands.operating.diagnosis import diagnose, since, weigh
 from cluster.commands.operating.overview import overview
 
 NOW_S: Final = 1_700_000_000
@@ -210,3 +210,48 @@ def test_an_index_that_is_not_complete_is_shown_and_is_no_problem(
     assert words in shown
     assert "Everything works." in shown
     assert "index" not in drawn(cluster(1) | {"index": index | {"complete": True}})
+
+
+def on_hosts(*unreached, trouble=None):
+    """What a gateway on one of three hosts says."""
+    slaves = [{"name": name, "connected": name not in unreached} for name in SLAVES]
+    return cluster() | {"hostCount": "0x3", "slaves": slaves, "trouble": trouble}
+
+
+def test_the_gateway_that_knows_most_is_believed_and_one_that_is_cut_off_is_named():
+    lone, other = on_hosts("slave-0", "slave-1", trouble="no master leads"), on_hosts("slave-2")
+    lose(other, "slave-2")
+    url, view = weigh({"http://lone": lone, "http://other": other})
+    cut_off, absence, _ = diagnose(view, NOW_S)
+    assert url == "http://other"
+    assert cut_off.startswith(
+        "The gateway at http://lone runs, but can't reach the leading master, slave-0 and slave-1."
+    )
+    assert absence == "slave-2 has been away for 2 min. The others continue."
+
+
+def test_a_gateway_that_is_alone_does_not_claim_that_the_chain_has_stopped():
+    (said,) = diagnose(on_hosts("slave-0", "slave-1", trouble="no master leads"), NOW_S)
+    assert "If its network is cut, the other hosts go on" in said
+
+
+def test_the_advice_for_what_is_away_fits_one_machine_or_several():
+    one, several = cluster(), on_hosts()
+    for view in (one, several):
+        view["processes"].append(process("etcd", "etcd-1", 5))
+    assert "unless the launcher does. If its data is damaged, delete" in diagnose(one, NOW_S)[0]
+    said = " ".join(diagnose(several, NOW_S))
+    assert all(each in said for each in ("quarkparsec run-host", "quarkparsec replace-host"))
+    assert not any(each in said for each in ("launcher", "delete"))
+
+
+def test_bad_links_are_told_once_and_by_the_process_that_has_most():
+    view = on_hosts()
+    first, second, third = view["processes"][1:4]
+    first |= {"unreachable": ["slave-1"], "lossy": ["slave-2"]}
+    second |= {"unreachable": ["slave-0"], "lossy": ["slave-2"]}
+    third |= {"lossy": ["master-0", "slave-0"]}
+    assert [each.partition(". ")[0] for each in diagnose(view, NOW_S)] == [
+        "slave-0 has no link to slave-1",
+        "slave-2 loses packets on its link to master-0, slave-0 and slave-1",
+    ]
