@@ -6,7 +6,7 @@ import json
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing, suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from threading import Thread
@@ -31,7 +31,7 @@ from cluster.master.etcd import (
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from tests.cluster.free_port import free_cluster_port, free_port
 from tests.cluster.running_etcd import ANSWER_MS, RunningEtcd
-from tests.patience import PATIENCE_S
+from tests.patience import PATIENCE_S, wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -284,3 +284,27 @@ def test_a_user_logs_in_with_a_password(etcd: RunningEtcd) -> None:
         user.request("auth/disable", {}, ANSWER_MS)
         for client in (admin, user, stranger):
             client.close()
+
+
+def test_the_member_that_leads_lets_another_one_lead(etcd: RunningEtcd) -> None:
+    with ExitStack() as stack:
+        accesses = (etcd.access._replace(endpoints=(each,)) for each in etcd.access.endpoints)
+        members = [stack.enter_context(closing(Etcd(each))) for each in accesses]
+        heir = next(each for each in members if not each.is_leader())
+
+        def has_moved() -> bool:
+            with suppress(Rejected, Unavailable):  # a busy machine may cause an election meanwhile
+                for leader in filter(Etcd.is_leader, members):
+                    leader.move_leader(heir.identify()[0])
+                return heir.is_leader()
+            return False
+
+        wait_for(has_moved, "the other member doesn't lead")
+
+
+def test_a_client_asks_its_own_host_first_and_passes_on_who_has_failed() -> None:
+    far, near = Endpoint("127.0.0.2", 1), Endpoint("127.0.0.1", free_port())
+    client = Etcd(Access((far, near), None, None).beginning_with(near.host))
+    assert client.access.endpoints == (near, far)
+    client._turn_to_next(TimeoutError())
+    assert client.access.endpoints == (far, near)
