@@ -132,7 +132,7 @@ class Sequencer:
                 if isinstance(outcome, Failed)
                 else Failed("its accounts aren't under the keys that it names", True)
             )
-        if (due_key := draft.due_key(transaction)) is not None:
+        if (due_key := draft.due_key(transaction, lender=lender)) is not None:
             draft.journal.rollback(0)
             del self._printed[printed:]
             return self._run(transaction, due_key)

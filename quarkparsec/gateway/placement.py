@@ -5,14 +5,13 @@ transaction's frames:
 
 1. A call or a payment has the key of its recipient: the contract's key, or the recipient's home key if it isn't a
    contract. If the contract's code is portable, the shard takes the sender's key instead.
-2. A creation has the key of the first contract in its access list, or else the key that the genesis file says. The
-   same applies to a call of a contract that can run in every shard, because it has no storage.
-   Under `any_key`, a key that the list requests (`chain.creation`) comes first.
-   Under `any_key` with `contract_key: home`, the sender counts as a contract in that list, with its home key. If the
-   list decides nothing there, a creation has the key of the first *anchor* that its init code mentions
-   (`mentions.py`): a contract that only runs where it lives, and isn't well-known.
+2. A creation has the key that `chain.contract_keys` chooses. The same applies to a call of a contract that can run
+   in every shard, because it has no storage. Under `any_key`, a key that the access list requests (`chain.creation`)
+   comes first.
 3. A transaction that names a key keeps it. There is one exception: if any contract can call any other, a call runs
    where its contract lives, whatever key it names.
+
+That key is a guess from what the gateway knows. The executing shard corrects it (`shard.lanes.frame_keys`).
 
 The master's directory (root/directory.py) knows the keys of contracts. A gateway asks once about each recipient, and
 caches the answer. A block that creates a contract there makes the answer outdated:
@@ -23,91 +22,37 @@ caches the answer. A block that creates a contract there makes the answer outdat
    creator, before a block contains it.
 
 The directory doesn't know which contracts are anchors. The gateway reads the code of each once, to see that.
-
-Finds the addresses that init code mentions, without running it.
-
-Nothing marks where the code ends and the constructor's arguments begin, or which words are addresses. So these are
-only candidates: the directory says which of them are contracts.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import chain
 from typing import Final
 
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.contract_keys import ContractKeys, listed
 from quarkparsec.chain.creation import create_address, requested_key
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.transaction import AccessList, Transaction
-from quarkparsec.limits import (
-    DEPENDENCIES_MAX,
-    LOCATION_CACHE_MAX,
-    MENTIONS_MAX,
-    SUBMITTED_CACHE_MAX,
-    TRANSACTION_BYTES_MAX,
-)
+from quarkparsec.limits import LOCATION_CACHE_MAX, SUBMITTED_CACHE_MAX
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of, is_portable
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
-from quarkparsec.types import (
-    RECIPIENT_BYTES,
-    Epoch,
-    Hash32,
-    Recipient,
-    ShardKey,
-    home_key,
-    shard_of,
-)
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import Submission
 from quarkparsec.wire.root_queries import Location
-
-COMMON_KEY: Final = ShardKey(0)
-"""The key of all contracts if the genesis file says `contract_key: common`."""
-
-_DEPLOYER_CODE: Final = bytes.fromhex(
-    "7f" + "ff" * 31 + "e03601600081602082378035828234f58015156039578182fd5b8082525050506014600cf3"
-)
-"""The code of the deterministic deployer and of Safe's factory. They are called with a salt and init code."""
-_SALT_BYTES: Final = 32
-
-
-_WORD_BYTES: Final = 32
-_PADDING: Final = bytes(_WORD_BYTES - RECIPIENT_BYTES)
-_NO_ADDRESSES: Final = frozenset((b"", bytes(RECIPIENT_BYTES), b"\xff" * RECIPIENT_BYTES))
-"""Compilers fill their code with zeros and masks."""
-
-_SMALL: Final = bytes(6)
-"""The start of a word below 2^112. Hardly any address is that small, and hardly any amount larger."""
-
-_PUSH0: Final = 0x5F
-_OTHER_PUSHES: Final = b"|".join(
-    rb"\x%02x.{%d}" % (_PUSH0 + size, size) for size in range(1, _WORD_BYTES) if size != 20
-)
-_PUSHED: Final = re.compile(
-    rb"(?:[^\x60-\x7f]+|%b)*(?:(?:\x73|\x7f\0{12})(.{20})|.{0,33})" % _OTHER_PUSHES, re.DOTALL
-)
-"""The instructions up to the next PUSH20 or PUSH32, and its operand if that could be an address.
-
-The last choice always matches, so no byte is read twice.
-"""
 
 
 class Placement:
     """The keys of contracts that one gateway knows, and its decisions about transactions."""
 
     def __init__(self, genesis: Genesis) -> None:
-        self._is_common: Final = genesis.contract_key == "common"
         self._any_key: Final = genesis.contract_calls == "any_key"
-        self._follows_mentions: Final = self._any_key and not self._is_common
-        self._deployers: Final = frozenset(
-            each for each in genesis.everywhere if genesis.well_known[each].code == _DEPLOYER_CODE
-        )
+        self._contract_keys: Final = ContractKeys.of(genesis)
         self._genesis: Final = genesis
         self._everywhere = genesis.everywhere | PRECOMPILES[genesis.fork]
         self._head = Epoch(0)
@@ -145,7 +90,9 @@ class Placement:
         submissions = []
         for transaction in transactions:
             to, key, sender = transaction.to, transaction.to_key, transaction.sender
-            if to is not None and to not in self._everywhere:
+            if to == sender and key is not None:
+                frame_key, runs_code = key, False  # even if its account at home delegates to code
+            elif to is not None and to not in self._everywhere:
                 frame_key, runs_code = known[to] if key is None else self._called(known[to], key)
             elif key is not None or (
                 self._any_key and (key := requested_key(transaction)) is not None
@@ -168,7 +115,9 @@ class Placement:
 
     def mentions_of(self, sent: Iterable[Transaction | CallMessage]) -> list[Sequence[Recipient]]:
         """For each creation that has any, the recipients that it follows if they are anchors, best first."""
-        creations = [each for each in sent if each.to is None or each.to in self._deployers]
+        creations = [
+            each for each in sent if each.to is None or each.to in self._contract_keys.deployers
+        ]
         return [some for each in creations if (some := self._mentioned(each.to, each.data))]
 
     def key_of_call(
@@ -261,20 +210,12 @@ class Placement:
 
     def _followed(self, sent: Transaction | CallMessage) -> list[Recipient]:
         """The recipients that decide about a creation, or a call of a contract that runs in every shard."""
-        named = (recipient for recipient, _ in sent.access_list[:DEPENDENCIES_MAX])
-        listed = [recipient for recipient in named if recipient not in self._everywhere]
-        return [*listed, *self._mentioned(sent.to, sent.data)]
+        named = [each for each in listed(sent.access_list) if each not in self._everywhere]
+        return [*named, *self._mentioned(sent.to, sent.data)]
 
     def _mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:
-        """The recipients that a creation follows if they are anchors, best first. Other transactions have none."""
-        if not self._follows_mentions or not (to is None or to in self._deployers):
-            return ()
-        well_known = self._genesis.well_known
-        return [
-            recipient
-            for recipient in mentions(data if to is None else data[_SALT_BYTES:])
-            if recipient not in self._everywhere and recipient not in well_known
-        ]
+        found = self._contract_keys.mentioned(to, data)
+        return [recipient for recipient in found if recipient not in self._everywhere]
 
     def _anchors(
         self, to: Recipient | None, data: bytes, created: Mapping[Recipient, bool]
@@ -291,15 +232,11 @@ class Placement:
         anchors: Iterable[Recipient],
         known: Mapping[Recipient, Location],
     ) -> ShardKey:
-        """The key of the first contract in the access list or among the anchors, or else the genesis file's."""
-        listed = (recipient for recipient, _ in access_list[:DEPENDENCIES_MAX])
-        for recipient in chain(listed, anchors):
-            if recipient == sender and self._follows_mentions:
-                break
+        def key_of_contract(recipient: Recipient) -> ShardKey | None:
             location = known.get(recipient)
-            if location is not None and location.is_contract:
-                return location.shard_key
-        return COMMON_KEY if self._is_common else home_key(sender)
+            return location.shard_key if location is not None and location.is_contract else None
+
+        return self._contract_keys.choose(sender, access_list, anchors, key_of_contract)
 
     def _or_expected(self, locations: Mapping[Recipient, Location]) -> dict[Recipient, Location]:
         """The locations of recipients, including contracts that admitted transactions will create."""
@@ -309,27 +246,3 @@ class Placement:
 
 def _created_by(transaction: Transaction) -> Recipient:
     return create_address(transaction.sender, transaction.nonce)
-
-
-def mentions(init_code: bytes) -> list[Recipient]:
-    """Zero-padded words that are aligned with the end, as arguments are; then the addresses that the code pushes.
-
-    Both are in the order of the data. Of too many, the last words count, and the first pushes. But words that are
-    more likely amounts never displace others.
-    """
-    if len(init_code) > TRANSACTION_BYTES_MAX:
-        return []
-    starts = range(len(init_code) % _WORD_BYTES, len(init_code), _WORD_BYTES)
-    words = _distinct(
-        init_code[start + len(_PADDING) : start + _WORD_BYTES]
-        for start in starts
-        if init_code.startswith(_PADDING, start)
-    )
-    small = [word for word in words if word.startswith(_SMALL)]
-    counted = {*[*small, *[word for word in words if not word.startswith(_SMALL)]][-MENTIONS_MAX:]}
-    pushed = _distinct(_PUSHED.findall(init_code))
-    return _distinct([*[word for word in words if word in counted], *pushed[:MENTIONS_MAX]])
-
-
-def _distinct(found: Iterable[bytes]) -> list[Recipient]:
-    return [Recipient(each) for each in dict.fromkeys(found) if each not in _NO_ADDRESSES]

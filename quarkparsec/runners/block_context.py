@@ -5,8 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple
 
+from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.fork import Fork
-from quarkparsec.chain.rules import LATEST_REVISION, RUNS_ANYWHERE, USUAL_PERMISSIONS, Permissions
+from quarkparsec.chain.rules import (
+    CHECKED_PLACES,
+    LATEST_REVISION,
+    RUNS_ANYWHERE,
+    USUAL_PERMISSIONS,
+    Permissions,
+)
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.history_contract import HistoryContract
 from quarkparsec.state.missing import StaleCopies
@@ -66,6 +73,13 @@ class BlockContext(NamedTuple):
 
     console: Callable[[bytes], None] | None = None
     """Gets the input of each call of console.log, on a development chain."""
+
+    contract_keys: ContractKeys = ContractKeys()
+
+    @property
+    def checks_places(self) -> bool:
+        """Whether every place that can change a result follows from the state (shard/lanes/frame_keys.py)."""
+        return self.revision >= CHECKED_PLACES
 
     @property
     def runs_anywhere(self) -> bool:

@@ -15,6 +15,7 @@ from functools import cache
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.named_targets import find_target
 from quarkparsec.runners.outcome import Failed, NeedKeys, Outcome
 from quarkparsec.runners.transfer import is_transfer, transfer
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
@@ -52,12 +53,16 @@ def execute(
     journal = state.journal
     journal.begin_transaction(frame_key, transaction.named)
     try:
+        if transaction.to_key is not None:
+            find_target(state, transaction, block)
         terms = check(state, transaction, block, left)
     except (Rejected, KeysNeeded) as obstacle:
         return _not_run(obstacle)
     recipient = transaction.to
+    # Under another key than the named one, the run may have to be undone, which a transfer can't be.
+    is_final = transaction.to_key is None or transaction.to_key == frame_key
     try:
-        if recipient is not None and is_transfer(journal, transaction, recipient, block):
+        if recipient and is_final and is_transfer(journal, transaction, recipient, block):
             return transfer(journal, transaction, recipient, terms)
     except KeysNeeded:
         pass  # the EVM finds out at once what else is missing, such as the code
@@ -81,6 +86,8 @@ def execute_ticketed(
     state.journal.begin_transaction(frame_key, transaction.named)
     state.borrowed.begin_loan(borrowed, lender)
     try:
+        if transaction.to_key is not None:
+            find_target(state, transaction, block)
         terms = check(state, transaction, block, gas_left)
     except (Rejected, KeysNeeded) as obstacle:
         return _not_run(obstacle)

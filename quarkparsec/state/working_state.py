@@ -38,6 +38,7 @@ class WorkingState:
     ) -> None:
         """`history`: None in a block without that contract. `stale`: what stands in for missing entries."""
         self.has_history: Final = history is not None
+        self.shard_count: Final = place.shard_count
         self.shard: Final = ShardReader(source, place)
         self.borrowed: Final = BorrowedReader(self.shard, StandIns(place.owns, stale))
         self.spread: Final = SpreadReader(self.borrowed)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.gateway.placement import mentions
+from quarkparsec.chain.mentions import mentions
 from quarkparsec.limits import MENTIONS_MAX, TRANSACTION_BYTES_MAX
 
 ONE, TWO = b"\x11" * 20, b"\x0a" * 20

@@ -53,7 +53,7 @@ def test_a_payee_with_another_home_is_only_paid_here_under_an_explicit_key() -> 
     assert isinstance(outcome, NeedKeys)
     places = {(need.recipient, need.shard_key) for need in outcome.needs}
     assert places == {(ELSEWHERE, home_key(ELSEWHERE))}
-    stage.execute(ELSEWHERE, value=3, from_key=KEY, to_key=OTHER_KEY)
+    stage.execute(ELSEWHERE, value=3, from_key=KEY, to_key=OTHER_KEY, gas_limit=21_000)
     change = stage.working.changes()[ELSEWHERE].account
     assert change is not None
     assert (change.balance, change.shard_key) == (3, OTHER_KEY)

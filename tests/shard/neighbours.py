@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.chain.creation import create2_address, create_address
+from quarkparsec.chain.creation import PLACEMENT, create2_address, create_address
 from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction
@@ -83,6 +83,11 @@ def sign(wallet: Wallet, nonce: int, to: Recipient | None, **fields: Any) -> Tra
     """A transaction for the cluster's chain id, with enough gas for almost anything."""
     terms = {"gas_limit": GAS, "fee_cap": 100, "tip": PRICE - BASE_FEE}
     return wallet.sign(nonce, to, **(terms | fields))
+
+
+def requesting(key: int) -> dict[str, Any]:
+    """The access list with which a transaction asks for the key of its new contracts."""
+    return {"listed": (PLACEMENT,), "slots": (key.to_bytes(32, "big"),)}
 
 
 def no_slots(*_: object) -> list[Slot]:

@@ -7,6 +7,10 @@ end, the header must be the one in the signed root block.
 Only a check that names the lie makes a block invalid. Any other error is this node's own. A false copy in a leg is
 found by the shard that has lent or executed the account, and that counts even if the other shard fails on it.
 
+From revision 4 on, the producer chooses no place that can change a result. The key of a transaction's frames follows
+from `lanes.frame_keys`, and a named target from `runners.named_targets`. Any other account is the one at home, or a
+contract (`loans`).
+
 Before revision 1 of the rules, a producer may give a transaction up (`runners.trial`), and only the producer has seen
 the clock. There, that is refused only for a payment to an account that has never had code.
 """
@@ -25,22 +29,32 @@ from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header, differences
 from quarkparsec.chain.legs import Credit, ExecutionLeg, Intervention, Legs, TicketLeg, WriteSet
-from quarkparsec.chain.rules import ONLY_GAS_DECIDES
+from quarkparsec.chain.rules import CHECKED_PLACES, ONLY_GAS_DECIDES
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.errors import InvalidBlock, InvalidInput, Rejected
+from quarkparsec.runners.named_targets import is_between_own_accounts, may_miss_contract
 from quarkparsec.runners.trial import abandonment_fault, is_given_up
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import Due, own_faults, run_lanes
 from quarkparsec.shard.checks.legs import LegAgreement
-from quarkparsec.shard.checks.loans import Loans, ShardLoans
+from quarkparsec.shard.checks.loans import (
+    NOT_AT_HOME,
+    Loans,
+    ShardLoans,
+    away_from_home,
+    has_new_nonce,
+)
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.run import lane_ended
+from quarkparsec.shard.lanes.transfers import CreditKeys
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
+from quarkparsec.state.account import delegate_of
 from quarkparsec.state.copies import account_of
+from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import (
@@ -51,14 +65,12 @@ from quarkparsec.types import (
     ShardId,
     Wei,
     home_key,
-    shard_of,
 )
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import GivenBlock, LaneEnded
 
 FAULT_CHARACTERS_MAX: Final = 500
 """The length of the reason why a block is invalid. The reason may quote the block."""
-_NOT_AT_HOME: Final = "borrowed an account of %s that isn't the one at home"
 
 
 def import_round(
@@ -99,7 +111,8 @@ class _Import:
         self._contracts: set[Recipient] = set()
         """What the open leg has borrowed away from its home, and is taken for a contract."""
         self._last: Due | None = None
-        """The transaction that has just run, until its new contracts are checked."""
+        """The transaction that has just run, until its key is checked."""
+        self._checks_places = draft.context.checks_places and not self._is_development
 
     def run(self, given: GivenBlock) -> BuiltBlock:
         state, draft = self._state, self._draft
@@ -116,11 +129,14 @@ class _Import:
             if not isinstance(leg, Intervention):
                 _check_form(leg)
         sweep(draft, state)
-        watch = partial(self._watch, loans.of_shard(state.shard_id, _refuse))
+        lent = loans.of_shard(state.shard_id, _refuse, checks_places=self._checks_places)
+        watch = partial(self._watch, lent)
         for due in run_lanes(draft, block, watch, recovers=not self._is_development):
-            self._check_creations()
+            self._check_last_key()
             self._check(due)
             self._last = due
+        if self._checks_places:
+            loans.check_homes(draft.state, state.shard_id, _refuse)
         LegAgreement(legs, {state.shard_id: self._sent}, state.shard_count).check(_refuse)
         self._take_credits(block.legs)
         built = build_block(state, draft, fees, self._opening)
@@ -131,8 +147,10 @@ class _Import:
         return built._replace(tickets=None)
 
     def _watch(self, loans: ShardLoans, state: WorkingState, leg: TicketLeg | None) -> None:
-        self._check_creations()
+        self._check_last_key()
         loans.watch(state, leg)
+        if isinstance(leg, ExecutionLeg) and self._contracts and self._checks_places:
+            self._check_nonces(leg)
         for copy in leg.returned if isinstance(leg, WriteSet) else ():
             account, before = account_of(copy), self._state.account(copy.recipient)
             known = EMPTY_HASH, before and before.code_hash
@@ -158,9 +176,9 @@ class _Import:
             _blame(due, "was given up, but runs no code")
 
     def _may_choose_key(self, due: Due) -> bool:
-        """The key of the frames decides where new contracts live, and under the contract rule what can be called."""
+        """What revisions 1 to 3 ask of a key before the run. Later ones ask more, after it."""
         (transaction, frame_key, _), draft = due.signed, self._draft
-        if self._is_development or draft.context.revision < ONLY_GAS_DECIDES:
+        if self._is_development or not ONLY_GAS_DECIDES <= draft.context.revision < CHECKED_PLACES:
             return True
         if transaction.to is None:
             return transaction.to_key in (None, frame_key)
@@ -173,10 +191,18 @@ class _Import:
         is_open = draft.context.any_key and not draft.state.shard.owns(contract.shard_key)
         return is_open or draft.true_key(transaction, frame_key) == frame_key
 
-    def _check_creations(self) -> None:
+    def _check_last_key(self) -> None:
         last, self._last = self._last, None
-        if last is not None and self._draft.due_key(last.signed.transaction) is not None:
-            _blame(last, "created a contract under another key than its own")
+        if last is None:
+            return
+        try:
+            key = self._draft.due_key(last.signed.transaction)
+        except KeysNeeded:
+            _blame(last, "hasn't borrowed the accounts that decide its key")
+        if key is not None:
+            _blame(
+                last, f"ran under key {last.signed.frame_key:#010x}, but its own is {key:#010x}"
+            )
 
     def _check_transfer(self, due: Due) -> None:
         transaction, frame_key, _ = due.signed
@@ -185,6 +211,7 @@ class _Import:
             to is None
             or transaction.authorizations
             or (transaction.data and to != transaction.sender)
+            or may_miss_contract(transaction, self._draft.context, self._state.shard_count)
         ):
             _blame(due, "is taken for a transfer, but is none")
         if frame_key != (home_key(to) if named is None else named):
@@ -196,18 +223,31 @@ class _Import:
         transaction, count = due.signed.transaction, self._state.shard_count
         if not self._draft.state.borrowed.is_in_leg:
             self._contracts.clear()
+        draft = self._draft
+        if self._checks_places and is_between_own_accounts(
+            draft.state, transaction, draft.context
+        ):
+            _blame(due, "is a transfer to its sender's other account, which it doesn't reach")
+        # A named target is never borrowed, unless it is a contract.
+        named = transaction.named[:1] if self._checks_places else transaction.named
         for copy in due.borrowed:
-            account, recipient = account_of(copy), copy.recipient
-            if account is None or copy.is_reference:
+            account, recipient = away_from_home(copy, count), copy.recipient
+            if account is None or Address(recipient, account.shard_key) in named:
                 continue
-            is_home = shard_of(account.shard_key, count) == shard_of(home_key(recipient), count)
-            if is_home or Address(recipient, account.shard_key) in transaction.named:
-                continue
-            if not (account.nonce or account.has_code):
-                _blame(due, _NOT_AT_HOME % recipient.hex())
+            is_user = self._checks_places and delegate_of(copy.code) is not None
+            if is_user or not (account.nonce or account.has_code):
+                _blame(due, NOT_AT_HOME % recipient.hex())
             self._contracts.add(recipient)
         if transaction.sender in self._contracts:
-            _blame(due, _NOT_AT_HOME % transaction.sender.hex())
+            _blame(due, NOT_AT_HOME % transaction.sender.hex())
+
+    def _check_nonces(self, leg: ExecutionLeg) -> None:
+        """A contract without code keeps its nonce. So its home needn't ask about an account that gets a new one."""
+        for copy in leg.borrowed:
+            account = account_of(copy) if copy.recipient in self._contracts else None
+            is_idle = account is not None and not account.has_code
+            if is_idle and has_new_nonce(copy, self._draft.state.borrowed.returned()):
+                _refuse(f"ticket {leg.ticket} {NOT_AT_HOME % copy.recipient.hex()}")
 
     def _is_payment(self, due: Due) -> bool:
         """Whether no run of a transaction can ever have run code."""
@@ -223,6 +263,21 @@ class _Import:
         for credit in (credit for each in legs.credits for credit in each.credits):
             if isinstance(credit, Credit) and self._runs_code(credit.recipient):
                 _refuse(f"a transfer pays contract {credit.recipient.hex()} without running it")
+        if self._checks_places:
+            self._check_keys_of_credits(legs)
+
+    def _check_keys_of_credits(self, legs: Legs) -> None:
+        """A shard has one entry for a recipient. Money for another key must not end there."""
+        keys = CreditKeys(self._draft.state.shard)
+        arrived = [each for each in legs.credits if each.source != self._state.shard_id]
+        for credit in (credit for each in arrived for credit in each.credits):
+            if (
+                isinstance(credit, Credit)
+                and keys.of(credit.recipient, credit.shard_key) != credit.shard_key
+            ):
+                _refuse(
+                    f"a transfer pays {credit.recipient.hex()} under a key that it hasn't here"
+                )
 
     def _runs_code(self, recipient: Recipient) -> bool:
         draft = self._draft

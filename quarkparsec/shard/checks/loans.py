@@ -11,6 +11,10 @@ that.
 What is compared are the `Facts` of a copy, which are all that a run sees of it. A shard that was asked for an account
 of others, after a round that moved it there had failed, lends a copy that says nothing.
 
+An account away from its home stands for its address only if it is a contract, and any user can open one with a nonce
+or a delegation there. So a lender checks that a delegation comes with its code, which shows the borrower what it is.
+A contract without code looks like a user everywhere but at its home, which has a reference to it (`check_homes`).
+
 One fact may be outdated: whether an account has storage, if it got its first words in this epoch. Others write and
 clear words without locking the whole account. That fact decides whether a contract can be created at the address, and
 whether the account is deleted if it is touched. But only rows and parts get words without a nonce or code, and no
@@ -21,18 +25,21 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from functools import cached_property
 from operator import attrgetter
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg, WriteSet
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import ReportFinding
-from quarkparsec.state.account import UNSEALED_ROOT
+from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.copies import Facts, account_of, facts_of
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Recipient, ShardId, home_key, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
+
+NOT_AT_HOME: Final = "borrowed an account of %s that isn't the one at home"
 
 
 class _Loan(NamedTuple):
@@ -53,6 +60,7 @@ class Loans:
     def __init__(self, legs: Mapping[ShardId, Legs], shard_count: int) -> None:
         """`legs` has the legs of all participants of an epoch."""
         self._legs: Final = {shard_id: each.tickets for shard_id, each in legs.items()}
+        self._shard_count: Final = shard_count
         self._loans: Final[dict[ShardId, list[_Loan]]] = defaultdict(list)
         """The borrowed accounts, by lender."""
         self._taken_back: Final[dict[int, list[EntryCopy]]] = defaultdict(list)
@@ -64,7 +72,34 @@ class Loans:
                 for loan in (_Loan(leg, copy) for copy in leg.borrowed if _says_something(copy)):
                     self._loans[shard_of(loan.address.shard_key, shard_count)].append(loan)
 
-    def of_shard(self, shard_id: ShardId, report: ReportFinding) -> ShardLoans:
+    def check_homes(self, state: WorkingState, shard_id: ShardId, report: ReportFinding) -> None:
+        """Check after a shard's legs that it has a reference to each of its addresses that was lent as a contract
+        without code. References are never deleted."""
+        for loan in self._without_code:
+            recipient, key = loan.address
+            home = shard_of(home_key(recipient), state.shard_count)
+            if home == shard_id:
+                row = state.shard.row(recipient)
+                if not (state.shard.is_reference(row) and row.shard_key == key):
+                    report(NOT_AT_HOME % recipient.hex())
+            elif home not in self._legs and shard_id == min(self._legs):
+                report(f"{NOT_AT_HOME % recipient.hex()}: shard {home} took no part")
+
+    @cached_property
+    def _without_code(self) -> list[_Loan]:
+        """The loans away from home that have no code and haven't paid for a transaction, as a user's there would."""
+        found = []
+        for loan in (loan for some in self._loans.values() for loan in some):
+            account = away_from_home(loan.copy, self._shard_count)
+            if account is not None and not account.has_code:
+                returned = self._taken_back.get(loan.leg.ticket, ())
+                if not has_new_nonce(loan.copy, returned):
+                    found.append(loan)
+        return found
+
+    def of_shard(
+        self, shard_id: ShardId, report: ReportFinding, *, checks_places: bool = True
+    ) -> ShardLoans:
         """The check of one shard, for one replay of its block."""
         if shard_id == min(self._legs):  # one shard reports what concerns none
             for absent in sorted(self._loans.keys() - self._legs.keys()):
@@ -74,7 +109,7 @@ class Loans:
         due: dict[int, list[_Loan]] = defaultdict(list)
         for loan in self._loans.get(shard_id, ()):
             due[bisect_left(order, _place(loan.leg))].append(loan)
-        return ShardLoans(due, self._taken_back, report)
+        return ShardLoans(due, self._taken_back, report, checks_places=checks_places)
 
 
 class ShardLoans:
@@ -85,11 +120,14 @@ class ShardLoans:
         due: Mapping[int, list[_Loan]],
         taken_back: Mapping[int, list[EntryCopy]],
         report: ReportFinding,
+        *,
+        checks_places: bool,
     ) -> None:
         """`due`: the loans to check, by the number of the shard's own legs before them."""
         self._due: Final = due
         self._taken_back: Final = taken_back
         self._report: Final = report
+        self._checks_places: Final = checks_places
         self._legs_seen = 0
         loans = [loan for some in due.values() for loan in some]
         self._awaiting_words = {each.copy.recipient for each in loans if _has_new_words(each.copy)}
@@ -118,6 +156,9 @@ class ShardLoans:
         if facts_of(here) != facts_of(loan.copy) and not self._is_only_outdated(loan, here):
             recipient, ticket = loan.copy.recipient.hex(), loan.leg.ticket
             self._report(f"ticket {ticket} borrowed account {recipient} as it never was here")
+        hides_code = self._checks_places and here.code and here.code != loan.copy.code
+        if hides_code and not state.shard.is_resident(state.shard.row(here.recipient)):
+            self._report(f"{NOT_AT_HOME % here.recipient.hex()}, and hid its delegation")
 
     def _is_only_outdated(self, loan: _Loan, here: EntryCopy) -> bool:
         """Whether a copy differs only by first words that others have written or cleared since it was lent."""
@@ -135,6 +176,20 @@ def lent_at(copy: EntryCopy) -> Address:
     """Where a copy was borrowed: references and accounts that don't exist, at home."""
     account = None if copy.is_reference else account_of(copy)
     return Address(copy.recipient, account.shard_key if account else home_key(copy.recipient))
+
+
+def away_from_home(copy: EntryCopy, shard_count: int) -> Account | None:
+    """The account in a copy, if it was lent by another shard than its home."""
+    account = None if copy.is_reference else account_of(copy)
+    is_away = account and (account.shard_key - home_key(copy.recipient)) % shard_count
+    return account if is_away else None
+
+
+def has_new_nonce(copy: EntryCopy, returned: Iterable[EntryCopy]) -> bool:
+    """Whether a leg has returned a borrowed account with another nonce."""
+    before = account_of(copy)
+    after = [account_of(each) for each in returned if each.recipient == copy.recipient]
+    return any(each and before and each.nonce != before.nonce for each in after)
 
 
 def _says_something(copy: EntryCopy) -> bool:

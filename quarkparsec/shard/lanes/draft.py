@@ -14,7 +14,6 @@ from msgspec.structs import replace
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.block_order import outline_of
-from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.fees import effective_gas_price
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Legs, TicketLeg
@@ -27,7 +26,9 @@ from quarkparsec.errors import invariant
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.shard.lanes.frame_keys import key_before_revision_4, required_key
 from quarkparsec.shard.lanes.quarantine import Probation
+from quarkparsec.state.readers.borrowed import Lender
 from quarkparsec.state.sweeping import Piece
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, LockType, Recipient, ShardId, ShardKey
@@ -98,6 +99,8 @@ class BlockDraft:
         """recipient ‖ slot → what this block's transactions add to rows of other shards."""
         self.credits: dict[ShardId, tuple[Credit | RowCredit, ...]] = {}
         """What other shards have sent."""
+        self.witnesses: Final[set[ShardKey]] = set()
+        """Keys of shards that must take part in the epoch, even if they get nothing. Lane 3 enlists them."""
         self._contract_keys: Final[dict[Recipient, ShardKey]] = {}
         """The keys of the called contracts whose code runs where they live. Neither code nor key can change."""
 
@@ -215,6 +218,9 @@ class BlockDraft:
         contract = self.state.shard.contract(to)
         if contract is None:
             return frame_key
+        is_named = transaction.to_key is not None and context.checks_places
+        if is_named and self.state.shard.is_delegated(contract):
+            return frame_key  # a user has a separate account under each key
         if context.any_key and self.state.shard.is_portable(contract):
             return transaction.origin_key
         if not self.state.shard.is_delegated(contract):
@@ -227,24 +233,31 @@ class BlockDraft:
         return is_plain_call and self.context.runs_anywhere
 
     def due_key(
-        self, transaction: Transaction, usual_key: ShardKey | None = None
+        self,
+        transaction: Transaction,
+        usual_key: ShardKey | None = None,
+        lender: Lender | None = None,
     ) -> ShardKey | None:
-        """The key that the last run should have had, if it has created a contract under another one.
+        """The key that the last run should have had, if another one can change its result. Raises KeysNeeded.
 
-        New contracts get the key of the frames, and where they live mustn't depend on a route. `usual_key`: the key
-        that the transaction had before it took one.
+        `usual_key`: the key that the transaction had before it took a route. `lender`: that of the run.
         """
-        journal, to = self.journal, transaction.to
-        if not journal.newborn or to is None or not self.can_route(transaction):
-            return None
-        key = requested_key(transaction)
-        if key is None:
-            key = journal.frame_key if usual_key is None else usual_key
-            # Portable code runs in its caller's shard, but only once that shard knows it to be portable.
-            is_with_caller = key == transaction.origin_key and self.state.runs_with_caller(to)
-            if not (is_with_caller or to in self.context.everywhere):
-                key = journal.key_of_code(to)
-        return None if key == journal.frame_key else key
+        state, context, had = self.state, self.context, self.journal.frame_key
+        if (
+            context.any_key
+            and not self.journal.newborn
+            and transaction.to_key is None
+            and transaction.to
+        ):
+            return None  # most transactions, so they are spared the rest
+        rule = required_key if context.checks_places else key_before_revision_4
+        state.borrowed.missing.begin(is_scouting=False)
+        state.borrowed.begin_loan((), lender)
+        try:
+            key = rule(state, transaction, context, had if usual_key is None else usual_key)
+        finally:
+            state.borrowed.end_loan()
+        return None if key == had else key
 
     def defer(self, candidate: Candidate) -> None:
         """Leave a transaction to a later lane."""

@@ -52,6 +52,7 @@ from quarkparsec.ordering.supervisor import Supervisor
 from quarkparsec.ordering.timeline import Timeline
 from quarkparsec.ordering.worker import Worker
 from quarkparsec.runners.dispatch import execute
+from quarkparsec.runners.named_targets import may_miss_contract
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys
 from quarkparsec.shard.candidate import MISSES_MAX, Candidate, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
@@ -61,7 +62,9 @@ from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
 from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, shard_of
+from quarkparsec.wire.borrowing import Need
 
 STRAND_LENGTH: Final = 1_024
 """Transactions in lane 1 that share an executor and its messages. This many cost hardly more than one. All of them
@@ -155,6 +158,10 @@ class Taker:
         """Give a call the key of the shard that is to execute it, and go on."""
         draft, transaction = self._draft, candidate.transaction
         to = transaction.to
+        if transaction.to_key is not None and may_miss_contract(
+            transaction, draft.context, self._shard_count
+        ):
+            candidate = replace(candidate, runs_code=True)  # lane 3 wouldn't ask the home
         may_be_call = candidate.runs_code or self._is_here(candidate)
         if to is not None and may_be_call and draft.state.runs_code(to):
             if is_payment(label):
@@ -259,16 +266,19 @@ class Taker:
         if beyond:
             return self._miss(candidate, outcome.gas_used, with_keys(label, beyond))
         if isinstance(outcome, Done):
-            if (key := draft.due_key(transaction, candidate.usual_key)) is not None:
-                draft.journal.rollback(0)
-                undone = candidate.abandoned(outcome.gas_used, took_ms=self._time.abandon_run())
-                self._pin(undone, key)
-                return self._pass_over(transaction)
-            if not outcome.row_credits or self._can_send(outcome):
+            try:
+                key = draft.due_key(transaction, candidate.usual_key)
+                needs = self._unsent(outcome) if outcome.row_credits else ()
+            except KeysNeeded as lacking:
+                key, needs = None, lacking.needs
+            if key is None and not needs:
                 draft.include(transaction, candidate.frame_key, outcome)
                 return INCLUDED
             draft.journal.rollback(0)
-            needs = tuple([credit.need for credit in outcome.row_credits])
+            if key is not None:
+                undone = candidate.abandoned(outcome.gas_used, took_ms=self._time.abandon_run())
+                self._pin(undone, key)
+                return self._pass_over(transaction)
             outcome = NeedKeys(needs, outcome.gas_used)
         elif draft.state.spread.spread_slots:
             # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
@@ -279,9 +289,10 @@ class Taker:
             return self._wait_for_shards(transaction)
         return self._defer(candidate)
 
-    def _can_send(self, done: Done) -> bool:
-        """Whether the shards are present that get row credits."""
-        return self._lane_router.can_reach([credit.need for credit in done.row_credits])
+    def _unsent(self, done: Done) -> tuple[Need, ...]:
+        """The rows that a run has credited, if the shard of one is away."""
+        needs = tuple([credit.need for credit in done.row_credits])
+        return () if self._lane_router.can_reach(needs) else needs
 
     # --- transactions that are not included
 

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from quarkparsec.chain.block import ShardBlock
+from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
@@ -96,4 +97,5 @@ def _context(
         permissions=rules.permissions,
         spread_contracts=rules.spread_contracts,
         revision=rules.revision,
+        contract_keys=ContractKeys.of(genesis),
     )

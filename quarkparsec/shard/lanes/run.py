@@ -259,7 +259,8 @@ def to_messages(
 
 def _wanted(open_round: OpenRound) -> set[int]:
     rows = [row for row in open_round.draft.deferred.values() if row]
-    wanted = {int(Lane.TRANSFERS)} if open_round.draft.sent_row_credits else set[int]()
+    sends = open_round.draft.sent_row_credits or open_round.draft.witnesses
+    wanted = {int(Lane.TRANSFERS)} if sends else set[int]()
     if any(takes_tickets(row, open_round.lane_router) for row in rows):
         wanted.add(Lane.TICKETS)
     if any(_ends_with_transfers(row, open_round.lane_router) for row in rows):
@@ -278,6 +279,7 @@ def _reached(open_round: OpenRound) -> set[ShardId]:
     reached = {
         lane_router.shard_of_key(credit.need.shard_key) for credit in draft.sent_row_credits
     }
+    reached.update(map(lane_router.shard_of_key, draft.witnesses))
     for row in draft.deferred.values():
         reached |= {lane_router.destination_of(candidate) for candidate in row}
     return reached - {lane_router.shard_id}

@@ -14,7 +14,7 @@ A transfer within this shard is part of the plan if it comes after one that leav
 stay in order.
 
 The lane also sends row credits: what transactions of lanes 1 and 2 have added to rows of other shards (`chain.rows`).
-Nobody refuses them.
+Nobody refuses them. A shard that must take part in the epoch although it gets nothing is sent an empty list.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.types import Address, Hash32, Lane, Recipient, ShardId, ShardKey, Wei
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.borrowing import RowCredit
@@ -54,6 +55,19 @@ class _Planned(Struct, frozen=True, gc=False):
 
     credit: Credit
     transfer: Candidate
+
+
+class CreditKeys:
+    """The keys under which one block finds the recipients of its credits."""
+
+    def __init__(self, shard: ShardReader) -> None:
+        self._shard: Final = shard
+        self._first: Final[dict[Recipient, ShardKey]] = {}
+        """The first key of each recipient that was sent a credit. An account has only one key."""
+
+    def of(self, recipient: Recipient, key: ShardKey) -> ShardKey:
+        """The key of the account that would get money which is sent to this one."""
+        return self._shard.key_of(Address(recipient, self._first.setdefault(recipient, key)))
 
 
 class TransferLane:
@@ -76,14 +90,16 @@ class TransferLane:
         self._calls: Final[dict[Hash32, Candidate]] = {}
         """Refused transfers: they are calls, because their recipient is a contract."""
         self._awaited: set[ShardId] = set()
-        self._first_keys: Final[dict[Recipient, ShardKey]] = {}
-        """The first key of each recipient that was sent a credit. An account has only one key."""
+        self._keys: Final = CreditKeys(draft.state.shard)
         self._incoming: Final[dict[ShardId, int]] = {}
         """The latest version from each source."""
         self._said_ms = 0
         self._has_ended = False
         self._row_credits: Final[dict[ShardId, list[RowCredit]]] = {}
         """The row credits of this block, by destination. They are complete when the lane begins."""
+        for key in sorted(draft.witnesses):
+            if lane_router.is_other(witness := lane_router.shard_of_key(key)):
+                self._row_credits[witness] = []
         for credit in draft.sent_row_credits:
             destination = lane_router.shard_of_key(credit.need.shard_key)
             self._row_credits.setdefault(destination, []).append(credit)
@@ -145,8 +161,7 @@ class TransferLane:
         return runs_code or self._key_of(credit) != credit.shard_key
 
     def _key_of(self, credit: SentCredit) -> ShardKey:
-        first = self._first_keys.setdefault(credit.recipient, credit.shard_key)
-        return self._draft.state.shard.key_of(Address(credit.recipient, first))
+        return self._keys.of(credit.recipient, credit.shard_key)
 
     def _take_answer(self, now_ms: int, source: ShardId, item: CreditsResponse) -> list[Outgoing]:
         if item.refused and source in self._awaited:

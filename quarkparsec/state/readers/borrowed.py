@@ -123,6 +123,20 @@ class BorrowedReader:
         self._lent_codes.clear()
         self.named.clear()
 
+    def unname(self, recipient: Recipient) -> None:
+        """Find a named entry of this shard as if it had no key in its name. No run has used it yet."""
+        del self.named[recipient]
+        if recipient not in self._copies:
+            self._covered.discard(recipient)
+            del self.entries[recipient]
+
+    def name_again(self, address: Address) -> None:
+        """Let a named entry of this shard count, whatever was borrowed of its recipient. No run has used that."""
+        self._copies.pop(address.recipient, None)
+        self._references.pop(address.recipient, None)
+        self._cover(self._shard.row(address.recipient))
+        self.named[address.recipient] = address.shard_key
+
     def returned(self) -> tuple[EntryCopy, ...]:
         """What has changed about the entries of other shards since they were borrowed."""
         copies = [

@@ -203,13 +203,13 @@ PLANTS = {
         FALSE_STATE,
     ),
     "any key of the shard will do": (
-        (importing._Import, "_check_creations", _skip),
+        (importing._Import, "_check_last_key", _skip),
         "a free address",
         "frame_key",
         FALSE_STATE,
     ),
     "a requested key isn't checked": (
-        (importing._Import, "_check_creations", _skip),
+        (importing._Import, "_check_last_key", _skip),
         "a requested key",
         "frame_key",
         FALSE_STATE,

@@ -28,6 +28,7 @@ from typing import Final
 from quarkparsec.broker.lock_table import Verdict
 from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.errors import ExecutionFault
+from quarkparsec.runners.named_targets import is_between_own_accounts
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
 from quarkparsec.shard.candidate import MISSES_MAX, Kind, misses_of
 from quarkparsec.shard.lanes.block_time import BlockTime
@@ -40,9 +41,14 @@ from quarkparsec.shard.lanes.tickets.learner import Learner
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.task import Task
-from quarkparsec.types import LockType
-from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY
+from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.types import LockType, ShardKey, home_key
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
+
+_NOT_A_CALL: Final = (
+    "no account under the named key: the sender has another key there, or no longer delegates"
+)
 
 
 class Decision(Enum):
@@ -179,12 +185,12 @@ class Decider:
                 Obstacle.INVALID if outcome.is_final else Obstacle.OUT_OF_TIME, outcome.reason
             )
             return Decision.REFUSED
-        lacking = self._lacking(outcome, loan) if isinstance(outcome, Done) else outcome.needs
-        due_key = None
         if isinstance(outcome, Done):
-            due_key = self._draft.due_key(task.transaction, task.submitted.usual_key)
+            due_key, lacking = self._review(task, outcome, loan)
             if due_key is None and not lacking:
                 return self._judge(task, ticket, loan, outcome, wounds)
+        else:
+            due_key, lacking = None, outcome.needs
         self._draft.journal.rollback(0)
         task.unpaid_ms += self._time.abandon_run(is_repeated=task.is_likely_unpaid)
         if due_key is not None:
@@ -201,6 +207,10 @@ class Decider:
 
     def _run(self, task: Task, loan: Loan) -> Outcome:
         transaction, state = task.transaction, self._draft.state
+        if transaction.to_key is not None and is_between_own_accounts(
+            state, transaction, self._draft.context
+        ):
+            return Failed(_NOT_A_CALL, True)
         loan.begin(task.places)
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
         origin_key = transaction.origin_key
@@ -225,8 +235,18 @@ class Decider:
             self._hints.doubt_formulas(transaction)
         return outcome
 
-    def _lacking(self, done: Done, loan: Loan) -> Needs:
-        """What a run that has found everything still lacks: locks for writing, or the shards of its row credits."""
+    def _review(self, task: Task, done: Done, loan: Loan) -> tuple[ShardKey | None, Needs]:
+        """The other key that a finished run should have had, and what it lacks."""
+        try:
+            key = self._draft.due_key(task.transaction, task.submitted.usual_key, loan)
+        except KeysNeeded as needed:
+            return None, needed.needs
+        return key, self._lacking(task, done, loan)
+
+    def _lacking(self, task: Task, done: Done, loan: Loan) -> Needs:
+        """What a run that has found everything still lacks: locks for writing, or shards that must take part."""
+        if loan.away and not self._lane_router.can_reach(homes := self._homes(task, loan)):
+            return homes
         if done.row_credits:
             credited = tuple([credit.need for credit in done.row_credits])
             if not self._lane_router.can_reach(credited):
@@ -236,6 +256,11 @@ class Decider:
         return (
             loan.unlocked(borrowed.returned()) if any(map(borrowed.has_changed, written)) else ()
         )
+
+    def _homes(self, task: Task, loan: Loan) -> Needs:
+        """The homes of the contracts without code that a run has borrowed. Only they can tell those from users."""
+        away = loan.away - {task.transaction.sender} if self._draft.context.checks_places else ()
+        return tuple([Need(recipient, home_key(recipient)) for recipient in sorted(away)])
 
     def _after_miss(self, task: Task, *, is_costly: bool) -> None:
         """Refuse a transaction of a batch, unless the next batch should try it again."""
@@ -269,6 +294,8 @@ class Decider:
                 return Decision.REFUSED
             self._leg = ExecutionLeg(locks.position + 1, number, ())
         locks.use_position()
+        if loan.away:
+            self._draft.witnesses.update([need.shard_key for need in self._homes(task, loan)])
         include_in_leg(self._draft, transaction, done)
         self._learner.learn(task, loan, done)
         loan.keep()

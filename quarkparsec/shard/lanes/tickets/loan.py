@@ -76,10 +76,13 @@ class Loan:
         self._kept = 0
         """How many keys of `_taken` the leg's included transactions have taken. The running one has taken the
         rest."""
+        self.away: Final[set[Recipient]] = set()
+        """The accounts that the running transaction has taken away from their homes, apart from those with code."""
 
     def begin(self, places: Mapping[Recipient, ShardKey]) -> None:
         """Serve another transaction. `places`: where its earlier runs have found accounts."""
         self._places = places
+        self.away.clear()
         if not self._kept:
             self._taken.clear()
 
@@ -94,8 +97,11 @@ class Loan:
             return None
         if not lent.is_contract:
             wanted = self._places.get(recipient) if shard_key is None else shard_key
-            if lent.shard_key != (home_key(recipient) if wanted is None else wanted):
+            home = home_key(recipient)
+            if lent.shard_key != (home if wanted is None else wanted):
                 return None
+            if lent.shard_key != home and not lent.copy.is_reference:
+                self.away.add(recipient)
         self._taken[recipient] = lent
         return lent.copy
 

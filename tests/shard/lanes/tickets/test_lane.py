@@ -24,6 +24,7 @@ from tests.shard.neighbours import (
     home_of,
     nonce_for_home,
     number_of,
+    requesting,
     salt_for_home,
     sign,
 )
@@ -213,7 +214,7 @@ def test_a_creation_with_another_shards_key_is_paid_for_at_home() -> None:
     contract = create_address(ALICE.recipient, nonce)
     shards = Neighbours(balances={(contract, home_key(contract)): 500})
     before = [sign(ALICE, each, BOB.recipient, gas_limit=21_000) for each in range(nonce)]
-    create = sign(ALICE, nonce, None, value=9, data=storing(42))
+    create = sign(ALICE, nonce, None, value=9, data=storing(42), **requesting(0x22))
     settled = shards.run(*before, shards.candidate(create, key=0x22))
     _, receipt = settled.done(create)
     assert settled.done(create).shard_id == 2
@@ -231,7 +232,7 @@ def test_a_contract_created_at_home_keeps_the_money_there() -> None:
     contract = create_address(ALICE.recipient, nonce)
     shards = Neighbours(balances={(contract, home_key(contract)): 500})
     before = [sign(ALICE, each, BOB.recipient, gas_limit=21_000) for each in range(nonce)]
-    create = sign(ALICE, nonce, None, data=storing(42))
+    create = sign(ALICE, nonce, None, data=storing(42), **requesting(0x22))
     shards.run(*before, shards.candidate(create, key=0x22))
     account = shards.account(contract, 2)
     assert account is not None

@@ -15,6 +15,7 @@ from tests.shard.neighbours import (
     SHARD_COUNT,
     Neighbours,
     contract_at,
+    requesting,
     salt_for_home,
     sign,
 )
@@ -87,6 +88,6 @@ def signed(shards: Neighbours, wishes: Sequence[Wish]) -> list[Candidate]:
         elif kind == "deploy":
             made.append(shards.candidate(sign(wallet, nonce, DEPLOYER, data=DEPLOYMENTS[choice])))
         else:
-            created = sign(wallet, nonce, None, data=INITCODE)
+            created = sign(wallet, nonce, None, data=INITCODE, **requesting(choice))
             made.append(shards.candidate(created, key=choice))
     return made

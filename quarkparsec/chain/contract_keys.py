@@ -1,0 +1,77 @@
+"""The shard key of a creation that names none, and of a call of a contract that runs in every shard.
+
+It is that of the first contract in the access list, or else the one that the genesis file says. Under `any_key` with
+`contract_key: home`, the sender counts as a contract in that list, with its home key. If the list decides nothing
+there, a creation has the key of the first *anchor* that its init code mentions (`mentions`): a contract that only
+runs where it lives, and isn't well-known.
+
+A gateway asks this with what the directory knows. The executing shard and its followers ask it with the state.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from itertools import chain
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.creation import PLACEMENT
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.mentions import mentions
+from quarkparsec.chain.transaction import AccessList
+from quarkparsec.limits import DEPENDENCIES_MAX
+from quarkparsec.state.spreading import SPREAD_ADDRESS
+from quarkparsec.types import Recipient, ShardKey, home_key
+
+COMMON_KEY: Final = ShardKey(0)
+"""The key of all contracts if the genesis file says `contract_key: common`."""
+
+_DEPLOYER_CODE: Final = bytes.fromhex(
+    "7f" + "ff" * 31 + "e03601600081602082378035828234f58015156039578182fd5b8082525050506014600cf3"
+)
+"""The code of the deterministic deployer and of Safe's factory. They are called with a salt and init code."""
+_SALT_BYTES: Final = 32
+
+
+class ContractKeys(NamedTuple):
+    """What a genesis file says about the keys of new contracts."""
+
+    is_common: bool = False
+    follows_mentions: bool = True
+    deployers: frozenset[Recipient] = frozenset()
+    """The contracts that run in every shard, and are called with a salt and init code."""
+    well_known: frozenset[Recipient] = frozenset()
+
+    @classmethod
+    def of(cls, genesis: Genesis) -> ContractKeys:
+        is_common, known = genesis.contract_key == "common", genesis.well_known
+        deployers = [each for each in genesis.everywhere if known[each].code == _DEPLOYER_CODE]
+        follows_mentions = genesis.contract_calls == "any_key" and not is_common
+        return cls(is_common, follows_mentions, frozenset(deployers), frozenset(known))
+
+    def mentioned(self, to: Recipient | None, data: bytes) -> Sequence[Recipient]:
+        """The recipients that a creation follows if they are anchors, best first. Other transactions have none."""
+        if not self.follows_mentions or not (to is None or to in self.deployers):
+            return ()
+        found = mentions(data if to is None else data[_SALT_BYTES:])
+        return [recipient for recipient in found if recipient not in self.well_known]
+
+    def choose(
+        self,
+        sender: Recipient,
+        access_list: AccessList,
+        anchors: Iterable[Recipient],
+        key_of_contract: Callable[[Recipient], ShardKey | None],
+    ) -> ShardKey:
+        """The key of the first contract in the access list or among the anchors, or else the genesis file's."""
+        for recipient in chain(listed(access_list), anchors):
+            if recipient == sender and self.follows_mentions:
+                break
+            if (key := key_of_contract(recipient)) is not None:
+                return key
+        return COMMON_KEY if self.is_common else home_key(sender)
+
+
+def listed(access_list: AccessList) -> list[Recipient]:
+    """The entries of an access list that may be contracts on which the transaction depends."""
+    named = (recipient for recipient, _ in access_list[:DEPENDENCIES_MAX])
+    return [recipient for recipient in named if recipient not in (PLACEMENT, SPREAD_ADDRESS)]

@@ -1,0 +1,59 @@
+"""Which account is the target of a transaction that names it with a shard key away from its home.
+
+A user has a separate account under each key. But under `any_key`, a contract is the same under every key, and the
+shard of the named key may never have heard of it. So that shard asks the target's home before it pays its own entry.
+It needn't if the entry has a nonce, which only a user's has, or if the transaction has no gas to run any code.
+"""
+
+from __future__ import annotations
+
+from quarkparsec.chain.fees import TRANSACTION_GAS
+from quarkparsec.chain.fork import PRECOMPILES
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.state.account import delegate_of
+from quarkparsec.state.working_state import WorkingState
+from quarkparsec.types import Address, home_key, shard_of
+
+
+def may_miss_contract(transaction: Transaction, block: BlockContext, shard_count: int) -> bool:
+    """Whether a transaction may be a call of a contract that the shard of its named key doesn't know."""
+    to, key = transaction.to, transaction.to_key
+    if to is None or key is None or not (block.any_key and block.checks_places):
+        return False
+    return (
+        transaction.gas_limit > TRANSACTION_GAS
+        and to != transaction.sender
+        and to not in PRECOMPILES[block.fork]
+        and shard_of(key, shard_count) != shard_of(home_key(to), shard_count)
+    )
+
+
+def find_target(state: WorkingState, transaction: Transaction, block: BlockContext) -> None:
+    """Let a transaction that has just begun see its target, if it names an entry of this shard. Raises KeysNeeded.
+
+    Whatever else its leg has borrowed of that recipient doesn't count.
+    """
+    to, key, borrowed = transaction.to, transaction.to_key, state.borrowed
+    if to is None or key is None or not (block.checks_places and state.shard.owns(key)):
+        return
+    if to == transaction.sender or to not in borrowed.named:
+        return
+    is_known = state.shard.row(to).nonce or state.runs_code(to)
+    if not is_known and may_miss_contract(transaction, block, state.shard_count):
+        borrowed.unname(to)
+        if state.journal.has_code(to) and delegate_of(state.journal.code(to)) is None:
+            return
+    borrowed.name_again(Address(to, key))
+
+
+def is_between_own_accounts(
+    state: WorkingState, transaction: Transaction, block: BlockContext
+) -> bool:
+    """Whether a transaction pays its sender's account in this shard from one in another. Only lane 3 can do that,
+    because a run sees one account of each recipient."""
+    key, sender = transaction.to_key, transaction.sender
+    if key is None or transaction.to != sender or not block.checks_places:
+        return False
+    is_crossing = state.shard.owns(key) and not state.shard.owns(transaction.origin_key)
+    return is_crossing and not state.runs_code(sender)

@@ -1,0 +1,125 @@
+"""The key that a transaction's frames must have. A producer asks this after each run, and so do its followers.
+
+Gateways and routes only guess a key. It can change a result in three ways: new contracts get it, under `same_key` it
+says what can be called, and it decides in which shard a named account is found. Otherwise, any key will do.
+
+    the transaction                                           its key
+    names one, unless it calls a contract under any_key       the one that it names
+    runs no code, or under any_key creates nothing            any
+    requests one for its new contracts, under any_key         the one that it requests
+    is a creation, or its target runs in every shard          what `chain.contract_keys` chooses
+    calls portable code, under any_key                        its sender's
+    calls any other code                                      that of its target
+
+Everything is read through the journal, so lenders check it. Only the anchors that init code mentions aren't looked
+for in other shards, because a creation would then wait for the home of every number in its code. So an anchor counts
+if it has the key that the gateway has guessed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from quarkparsec.chain.creation import requested_key
+from quarkparsec.chain.fork import PRECOMPILES
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.state.account import delegate_of
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.working_state import WorkingState
+from quarkparsec.types import Recipient, ShardKey, home_key
+from quarkparsec.wire.borrowing import Need
+
+
+def required_key(
+    state: WorkingState, transaction: Transaction, block: BlockContext, guess: ShardKey
+) -> ShardKey | None:
+    """The key for the transaction that the journal has just run; None if any will do. Raises KeysNeeded.
+
+    `guess`: the key that it had before it took a route.
+    """
+    journal, to, named = state.journal, transaction.to, transaction.to_key
+    if named is not None and not (block.any_key and _calls_contract(state, transaction, block)):
+        return named
+    if block.any_key and to is not None and not journal.newborn:
+        return None
+    if block.any_key and named is None and (key := requested_key(transaction)) is not None:
+        return key
+    if to is None or to in block.everywhere:
+        # Only the shard of the guess has its anchor.
+        is_routed = block.any_key and guess != journal.frame_key
+        return guess if is_routed else _chosen_key(state, transaction, block)
+    if _is_built_in(to, block) or not journal.has_code(to):
+        return None
+    if block.any_key and state.runs_with_caller(to):
+        return transaction.origin_key
+    return journal.key_of_code(to)
+
+
+def key_before_revision_4(
+    state: WorkingState, transaction: Transaction, block: BlockContext, guess: ShardKey
+) -> ShardKey | None:
+    """Like `required_key`, in blocks that only keep a route from deciding where new contracts live."""
+    journal, to = state.journal, transaction.to
+    if not (journal.newborn and to and transaction.from_key is None and block.runs_anywhere):
+        return None
+    if (key := requested_key(transaction)) is not None:
+        return key
+    # Portable code runs in its caller's shard, but only once that shard knows it to be portable.
+    is_with_caller = guess == transaction.origin_key and state.runs_with_caller(to)
+    return guess if is_with_caller or to in block.everywhere else journal.key_of_code(to)
+
+
+def _calls_contract(state: WorkingState, transaction: Transaction, block: BlockContext) -> bool:
+    """Whether the target of a transaction with explicit keys is a contract, which is the same under every key."""
+    journal, to = state.journal, transaction.to
+    if to is None or to in block.everywhere or _is_built_in(to, block):
+        return False
+    if journal.has_code(to):
+        return delegate_of(journal.code(to)) is None
+    target = journal.contracts.contract(to)
+    is_elsewhere = target.shard_key not in (home_key(to), transaction.to_key)
+    return is_elsewhere and target.nonce > 0 and to != transaction.sender  # it has no code
+
+
+def _chosen_key(state: WorkingState, transaction: Transaction, block: BlockContext) -> ShardKey:
+    lacking: list[Need] = []
+
+    def key_of_contract(recipient: Recipient) -> ShardKey | None:
+        if recipient in block.everywhere or _is_built_in(recipient, block):
+            return None
+        try:
+            found = state.journal.contracts.contract(recipient)
+        except KeysNeeded as needed:  # go on, so that one more run has all of them
+            lacking.extend(needed.needs)
+            return None
+        return found.shard_key if found.has_code and not found.created else None
+
+    anchors = _anchors(state, transaction, block)
+    key = block.contract_keys.choose(
+        transaction.sender, transaction.access_list, anchors, key_of_contract
+    )
+    if lacking:
+        raise KeysNeeded(*lacking)
+    return key
+
+
+def _anchors(
+    state: WorkingState, transaction: Transaction, block: BlockContext
+) -> Iterator[Recipient]:
+    """The anchors that a creation mentions, and that have the key of its frames."""
+    shard, key = state.shard, state.journal.frame_key
+    if key == home_key(transaction.sender):  # it gets that without any
+        return
+    for recipient in block.contract_keys.mentioned(transaction.to, transaction.data):
+        found = shard.contract(recipient)
+        is_beside = found is not None and found.shard_key == key
+        if found and is_beside and not (shard.is_portable(found) or shard.is_delegated(found)):
+            yield recipient
+
+
+def _is_built_in(recipient: Recipient, block: BlockContext) -> bool:
+    """Whether the node itself provides the contract, in every shard. None of them calls or creates another."""
+    is_history = recipient == HISTORY_ADDRESS and block.history_since > 0
+    return is_history or recipient in PRECOMPILES[block.fork]
