@@ -7,6 +7,7 @@ from typing import Final
 
 from quarkparsec.chain.transaction import (
     DYNAMIC_FEE,
+    NATIVE,
     SET_CODE,
     Transaction,
     decode_transaction,
@@ -63,10 +64,25 @@ class Wallet:
         raw = kind + rlp.encode(self._signed(kind, fields))
         return decode_transaction(raw, self.recipient)
 
-    def authorize(self, delegate: Recipient, nonce: int) -> rlp.Item:
+    def sign_native(
+        self, nonce: int, from_key: int, to: Recipient, to_key: int, value: int, gas_limit: int
+    ) -> Transaction:
+        """A payment that names the shard keys of both sides."""
+        numbers = CHAIN_ID, nonce, TIP, FEE_CAP, gas_limit, from_key, to_key
+        fields: list[rlp.Item] = [
+            *map(rlp.scalar_bytes, numbers),
+            to,
+            rlp.scalar_bytes(value),
+            b"",
+            [],
+        ]
+        kind = bytes((NATIVE,))
+        return decode_transaction(kind + rlp.encode(self._signed(kind, fields)), self.recipient)
+
+    def authorize(self, delegate: Recipient, nonce: int, chain_id: int = CHAIN_ID) -> rlp.Item:
         """The permission to run the code of `delegate` as this account's own (EIP-7702)."""
         return self._signed(
-            b"\x05", [rlp.scalar_bytes(CHAIN_ID), delegate, rlp.scalar_bytes(nonce)]
+            b"\x05", [rlp.scalar_bytes(chain_id), delegate, rlp.scalar_bytes(nonce)]
         )
 
     def _signed(self, prefix: bytes, fields: list[rlp.Item]) -> list[rlp.Item]:

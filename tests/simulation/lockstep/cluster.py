@@ -8,13 +8,15 @@ from functools import partial
 
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.effects import STOPPED, JobDone, Persist, Persisted, Run, Send, Tick, WakeAt
+from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import ClockRead, LinkUp, Refuted
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.events import RoundFailed, RunsUndone
+from quarkparsec.shard.events import DatabaseSplit, RoundFailed, RunsUndone, SplitDatabase
 from quarkparsec.shard.failure import judge
 from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.shard.machine import ShardMachine
@@ -62,7 +64,6 @@ class Cluster:
 
     def __init__(self, genesis, disks, *, follows=False):
         self.genesis, self.disks = (genesis, {name: it.snapshot() for name, it in disks.items()})
-        self.shards = range(genesis.shard_count)
         self.machines, self.told, self.sent = {}, [], []
         self.stops = []
         """The errors that have stopped machines."""
@@ -75,6 +76,10 @@ class Cluster:
         for name in self.disks:
             self._open(name)
         self.run(lambda: True)
+
+    @property
+    def shards(self):
+        return range(len(self.disks) - 1)
 
     @property
     def chain(self):
@@ -127,6 +132,17 @@ class Cluster:
             return self._is_at_rest() and not any(self.machines[it].pool for it in self.shards)
 
         self.run(is_done)
+
+    def split(self):
+        """Double the shards, and run until they are swept."""
+        count = 2 * len(self.shards)
+        self.run(self._is_at_rest)
+        self._later(MASTER, partial(self.machines[MASTER].reshard, self.now_ms, count))
+        self.run(
+            lambda: (
+                len(self.shards) == count and self._is_at_rest() and is_swept(self.chain.head())
+            )
+        )
 
     def follow(self, blocks):
         """Run until the blocks are imported, or one is refuted or too early. Returns the refutation."""
@@ -229,6 +245,11 @@ class Cluster:
             self._later(name, lambda: step(JobDone(effect.job_id, effect.job(STOPPED))))
         elif isinstance(effect, HeadAdvanced):
             self.head_log.take(effect)
+        elif isinstance(effect, SplitDatabase):
+            self.disks[effect.shard_id] = half = disk.snapshot()
+            half.write(half_batch(half, effect.born), sync=True)
+            self._open(effect.shard_id)
+            self._give(name, DatabaseSplit(effect.shard_id))
         elif isinstance(effect, WakeAt):
             self._wakes[name] = effect.at_ms
         else:

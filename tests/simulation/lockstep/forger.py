@@ -105,7 +105,8 @@ class Forger:
         self._shards = self._honest.root.participants
         self.chain = RootStore(scene.disks[MASTER])
         self.states = [
-            open_shard(scene.disks[each], genesis, each) for each in range(genesis.shard_count)
+            open_shard(scene.disks[each], genesis, each)
+            for each in range(scene.parent.shard_count)
         ]
         self._execute = cache(self._execute)
 

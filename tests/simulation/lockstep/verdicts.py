@@ -6,8 +6,6 @@ the shards' true states, and uses none of the block's legs.
 
 from collections import Counter
 
-from msgspec.structs import replace
-
 from quarkparsec.audit.importing import EpochImport
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.development.sequencer import Sequencer
@@ -64,14 +62,14 @@ class Court:
             self._follower = None if follower.stops else follower
             require(refuted.is_provable, "there is no evidence")
             invalid_block(scene.genesis, refuted.blocks, refuted.reason)
-            require(self._fault_of(blocks[0]), "the evidence convinces nobody")
+            require(self.fault_of(blocks[0]), "the evidence convinces nobody")
             return "evidence"
         if follower.machines[MASTER].importer.early:
             return "too early"
         self._compare(follower, blocks[0].root)
         return "harmless"
 
-    def _fault_of(self, block):
+    def fault_of(self, block):
         """What another node finds."""
         genesis, parent, forger = self._scene.genesis, self._scene.parent, self.forger
         if fault := root_fault(genesis, block.root, parent):
@@ -91,20 +89,18 @@ class Court:
         for entry, _ in results:
             candidate = sent.get(entry.raw)
             require(candidate, "it is accepted with a transaction that nobody has signed")
-            if candidate.transaction.to is None:  # the producer chooses where a new contract lives
-                candidate = replace(candidate, frame_key=entry.frame_key)
             require(not sequencer.run(candidate), "it is accepted with an invalid transaction")
         honest = sequencer.seal()
         receipts = honest.root.order.merge({key: it.receipts for key, it in honest.shards.items()})
-        shown = [_shown(receipt) for _, receipt in results]
-        require(shown == list(map(_shown, receipts)), "it is accepted with false receipts")
+        shown = [shown_of(receipt) for _, receipt in results]
+        require(shown == list(map(shown_of, receipts)), "it is accepted with false receipts")
         stores = [scene.disks[each].snapshot() for each in follower.shards]
         for shard_id, built in honest.shards.items():
             stores[shard_id].write(built.state.batch, sync=False)
         require(follower.state == state_in(stores), "it is accepted with a false state")
 
 
-def _shown(receipt):
+def shown_of(receipt):
     return receipt.status, receipt.gas_used, receipt.logs, receipt.contract
 
 
