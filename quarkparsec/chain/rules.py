@@ -22,6 +22,7 @@ from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.fork import FEATURES, FORKS, Fork
+from quarkparsec.chain.list_edits import LISTS, carried
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected, UnknownRules
 from quarkparsec.limits import (
@@ -100,6 +101,10 @@ class Permissions(NamedOnly, _PermissionsTuple):
     def initcode_size_limit(self) -> int:
         """The most bytes of init code, as in EIP-3860."""
         return 2 * self.code_size_limit
+
+    def may_send(self, account: Recipient) -> bool:
+        """Whether the lists let an account send transactions."""
+        return (not self.senders or account in self.senders) and account not in self.denied_senders
 
     def may_create(self, origin: Recipient, creator: Recipient) -> bool:
         """Whether `creator` may create a contract in a transaction or a call of `origin`."""
@@ -425,9 +430,14 @@ def with_change(
     """The changes that follow `rules`, with one more. Raises Rejected if the rules of any block would be invalid.
 
     Changes for one block are joined, and values that change nothing are left out. So a change can be withdrawn by
-    asking for the old values at its block.
+    asking for the old values at its block. What it edits in a list is carried into the later ones (`list_edits`).
     """
     by_block = {change.block: change for change in upcoming}
+    for name in LISTS:
+        if (new := getattr(wanted, name)) is not None:
+            scheduled = {block: getattr(change, name) for block, change in by_block.items()}
+            later = carried(name, getattr(rules, name), scheduled, wanted.block, new)
+            by_block |= {at: by_block[at]._replace(**{name: it}) for at, it in later.items()}
     by_block[wanted.block] = by_block.get(wanted.block, wanted)._replace(**wanted.values)
     kept = []
     for block in sorted(by_block):

@@ -81,6 +81,10 @@ class BlockContext(NamedTuple):
         """Whether every place that can change a result follows from the state (shard/lanes/frame_keys.py)."""
         return self.revision >= CHECKED_PLACES
 
+    def may_delegate(self, account: Recipient) -> bool:
+        """Whether an account's authorizations and its delegation count (EIP-7702). Both let it spend."""
+        return self.permissions.may_send(account) or self.revision < CHECKED_PLACES
+
     @property
     def runs_anywhere(self) -> bool:
         """Whether a call may run under another key than its contract's (shard/lanes/routes.py)."""

@@ -57,6 +57,7 @@ _NAMES: Final = {
     "fixedBaseFee": "fixed base fee",
     "deniedSenders": "who is denied",
 }
+_LISTS: Final = ("senders", "deployers", "deniedSenders")
 
 _DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
 _HEXADECIMAL: Final = re.compile(r"0[xX][0-9a-fA-F]{1,16}")
@@ -160,7 +161,8 @@ def _change(
     yes: bool,
 ) -> None:
     """Show the change, and record it. Raises Rejected, Unavailable."""
-    wanted = _wanted(data_dir, at_block, options)
+    seen = _rules_at(data_dir, at_block, options)
+    wanted = _wanted(seen, at_block, options)
     plan = _preview(data_dir, wanted)
     click.echo(f"From {f'block {at_block:,}' if at_block else 'the next block'} on:\n{plan}")
     if dry_run:
@@ -169,15 +171,34 @@ def _change(
     if sys.stdin.isatty() and not yes:
         if not click.confirm("Make this change?"):
             raise click.ClickException("nothing was changed")
-        if _preview(data_dir, _wanted(data_dir, at_block, options)) != plan:
+        seen = _rules_at(data_dir, at_block, options)
+        wanted = _wanted(seen, at_block, options)
+        if _preview(data_dir, wanted) != plan:
             raise Rejected("somebody else has changed the rules meanwhile; run the command again")
     rollback.commit()  # whatever the answer is, the chain may need a new key from now on
     try:
         made = asyncio.run(_ask(data_dir, "admin_changeRules", wanted))
+        if missed := _missed_edits(seen, made):
+            made = asyncio.run(_ask(data_dir, "admin_changeRules", missed | {"atBlock": at_block}))
     except Unavailable as error:
         text = "the change may have been recorded all the same, which `quarkparsec status` shows"
         raise Unavailable(f"{error}; {text}") from error
     click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
+
+
+def _missed_edits(seen: Mapping[str, Any], made: Mapping[str, Any]) -> dict[str, Any]:
+    """The lists with the edits that a change has undone, because they took effect after the command had looked."""
+    missed = {}
+    for name in _LISTS:
+        read, before, after = (
+            {*each.get(name, ())} for each in (seen, made["before"], made["after"])
+        )
+        due = (after | (before - read)) - (read - before)
+        # An allow-list without accounts stands for everybody, so no account can be told to be added or removed.
+        is_comparable = name == "deniedSenders" or (before and after and due)
+        if before != after and due != after and is_comparable:
+            missed[name] = sorted(due)
+    return missed
 
 
 def _producer(data_dir: Path, wanted: str, rollback: Rollback, *, is_dry_run: bool) -> Recipient:
@@ -203,8 +224,10 @@ def _new_key(path: Path, rollback: Rollback) -> Recipient:
     return add_key(path)
 
 
-def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) -> dict[str, Any]:
-    """The argument of admin_changeRules. Raises InvalidInput, Unavailable."""
+def _wanted(
+    rules: Mapping[str, Any], at_block: int | None, options: Mapping[str, Any]
+) -> dict[str, Any]:
+    """The argument of admin_changeRules, for a block that would have these rules. Raises InvalidInput."""
     coinbase: Destination | None = options["coinbase"]
     if coinbase is not None and coinbase.shard_key is not None:
         raise click.UsageError("--coinbase takes 20 bytes, without a shard key")
@@ -222,20 +245,22 @@ def _wanted(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) ->
     # A gateway of an earlier release refuses these names, even without a value.
     wanted |= {name: options[one] for name, one in FEE_RULES.items() if options[one] is not None}
     if options["deny_sender"] or options["undeny_sender"]:
-        listed = _rules_at(data_dir, at_block).get("deniedSenders", ())
+        listed = rules.get("deniedSenders", ())
         wanted["deniedSenders"] = edited_denials(
             listed, options["deny_sender"], options["undeny_sender"]
         )
     for role in ("sender", "deployer"):
         allowed, revoked = options[f"allow_{role}"], options[f"revoke_{role}"]
         if allowed or revoked:
-            listed = _rules_at(data_dir, at_block).get(f"{role}s", ())
+            listed = rules.get(f"{role}s", ())
             wanted[f"{role}s"] = edited(listed, allowed, revoked)
     return wanted
 
 
-def _rules_at(data_dir: Path, at_block: int | None) -> dict[str, Any]:
-    """The rules that the first block of a change would have without it."""
+def _rules_at(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) -> dict[str, Any]:
+    """The rules that the first block of a change would have without it, if the change edits a list."""
+    if not any(value for name, value in options.items() if name.endswith(("sender", "deployer"))):
+        return {}
     status = _ask_running(data_dir, "admin_status")
     rules, block = dict(status.get("rules", {})), at_block or int(status["epoch"], 16) + 2
     for change in rules.get("upcoming", ()):

@@ -1,6 +1,7 @@
 """Set-code authorizations: accounts let a contract's code run as their own (EIP-7702).
 
-They are applied before the transaction's first frame, and stay even if that frame fails. Invalid ones are skipped.
+They are applied before the transaction's first frame, and stay even if that frame fails. Invalid ones are skipped,
+and so are those of an account that may not send. A delegation that it has already isn't followed.
 
 An authorization is for one account, which its chain id selects. The cluster's chain id, or 0 for any chain, means
 the authority's home account. The chain id of a shard key means the account with that key, which must exist and be the
@@ -41,7 +42,7 @@ def _apply(world: World, authorization: Authorization) -> None:
     if authorization.nonce >= ACCOUNT_NONCE_MAX:
         return
     authority = authorization.authority()
-    if authority is None:
+    if authority is None or not world.block.may_delegate(authority):
         return
     journal.make_warm(authority)
     entry = journal.entry(authority)

@@ -54,7 +54,9 @@ def run_outermost(
     precompile = rules.precompiles.get(to)
     code = b"" if precompile else visible_code(world, to)
     delegate = delegate_of(code) if rules.delegates else None
-    if delegate is not None:
+    if delegate is not None and not world.block.may_delegate(to):
+        code = b""
+    elif delegate is not None:
         world.journal.make_warm(delegate)
         code = visible_code(world, delegate)
     frame = Frame(world, Message(world.origin, to, value, data, 0, False), code, gas)

@@ -7,16 +7,18 @@ from typing import Any
 import pytest
 
 from quarkparsec.chain.chain_ids import key_chain_id
+from quarkparsec.chain.rules import CHECKED_PLACES, Permissions
 from quarkparsec.chain.transaction import SET_CODE, Authorization
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.secp256k1 import public_key_of, signer_of
+from quarkparsec.runners.dispatch import execute, execute_ticketed
 from quarkparsec.runners.outcome import Done, NeedKeys
 from quarkparsec.state.account import DELEGATION_PREFIX
 from quarkparsec.types import LockType, Recipient, ShardKey, home_key
-from quarkparsec.wire.borrowing import Need
+from quarkparsec.wire.borrowing import EntryCopy, Need
 from tests.runners.assembler import assemble, returning
-from tests.runners.scene import CHAIN_ID, ETHER, Scene, recipient
+from tests.runners.scene import CHAIN_ID, ETHER, SENDER, Scene, done, recipient
 
 KEY = b"\x22" * 32
 AUTHORITY = Recipient(keccak(public_key_of(KEY))[12:])
@@ -50,9 +52,12 @@ def authorize(
 ) -> Done:
     sender = recipient(9, home=stage.shard_id)
     fields: dict[str, Any] = {"sender": sender}
-    if to_key is not None:
-        fields |= {"from_key": ShardKey(stage.shard_id), "to_key": to_key}
-    return stage.execute(to, key=key, type=SET_CODE, authorizations=authorizations, **fields)
+    fields |= {"type": SET_CODE, "authorizations": authorizations}
+    if to_key is None:
+        return stage.execute(to, key=key, **fields)
+    sent = stage.transaction(to, from_key=ShardKey(stage.shard_id), to_key=to_key, **fields)
+    from_home = [EntryCopy(to, b"")]  # says that it is no contract
+    return done(execute_ticketed(stage.working, sent, key, stage.block, sent.gas_limit, from_home))
 
 
 def is_delegated(stage: Scene) -> bool:
@@ -181,3 +186,39 @@ def test_an_authorization_for_a_shard_key_of_another_cluster_is_skipped() -> Non
     assert not is_delegated(stage)
     authorize(stage, authorization(chain_id=key_chain_id(CHAIN_ID, HOME)))
     assert is_delegated(stage)
+
+
+SWEEPER = assemble("0 0 0 0 SELFBALANCE ORIGIN GAS CALL")
+LISTS = {
+    "denied": (Permissions(denied_senders=frozenset({AUTHORITY})), False),
+    "not allowed": (Permissions(senders=frozenset({SENDER})), False),
+    "allowed": (Permissions(senders=frozenset({SENDER, AUTHORITY})), True),
+}
+
+
+@pytest.mark.parametrize("revision", [CHECKED_PLACES - 1, CHECKED_PLACES])
+@pytest.mark.parametrize(
+    "way", ["an authorization", "an earlier delegation", "a call by a contract"]
+)
+@pytest.mark.parametrize("standing", LISTS)
+def test_an_account_that_may_not_send_spends_nothing_by_delegating(
+    standing: str, way: str, revision: int
+) -> None:
+    permissions, may_send = LISTS[standing]
+    stage, relay = Scene(permissions=permissions), recipient(4)
+    stage.contract(DELEGATE, SWEEPER)
+    stage.contract(relay, assemble(f"0 0 0 0 CALLVALUE {int.from_bytes(AUTHORITY)} GAS CALL"))
+    is_new = way == "an authorization"
+    stage.state.put(
+        AUTHORITY, ETHER, code=b"" if is_new else DELEGATION_PREFIX + DELEGATE, shard_key=HOME
+    )
+    fields: dict[str, Any] = (
+        {"type": SET_CODE, "authorizations": (authorization(),)} if is_new else {}
+    )
+    sent = stage.transaction(relay if "contract" in way else AUTHORITY, value=5, **fields)
+    outcome = execute(stage.working, sent, HOME, stage.block._replace(revision=revision))
+    assert isinstance(outcome, Done)
+    assert outcome.status == 1
+    spends = may_send or revision < CHECKED_PLACES
+    assert stage.entry(AUTHORITY).balance == (0 if spends else ETHER + 5)
+    assert is_delegated(stage) == (spends or not is_new)

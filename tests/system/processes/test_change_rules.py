@@ -139,3 +139,26 @@ def test_a_contract_gets_its_tips_from_the_block_of_its_creation_on_wherever_it_
 
 def _master_log(cluster):
     return "".join(path.read_text() for path in cluster.data_dir.rglob("master-0.log"))
+
+
+def test_a_barred_account_stays_barred_when_a_change_that_was_scheduled_before_takes_effect(
+    cluster,
+):
+    operator, w3 = Operator(cluster), cluster.web3()
+
+    def change(*options):
+        status, said = operator.run_script("change_rules", *options)
+        assert status == 0, said
+
+    change("--allow-sender", f"{ALICE.address},{BOB.address},{CAROL.address}")
+    later = w3.eth.block_number + 5
+    change("--allow-sender", DAVE.address, "--deny-sender", ERIN.address, "--at-block", str(later))
+    change("--revoke-sender", BOB.address, "--deny-sender", CAROL.address)
+    while w3.eth.block_number < later:
+        send(w3, ALICE, to=PAYEE, gas=TRANSACTION_GAS_MIN, **FEES)
+    send(w3, DAVE, to=PAYEE, gas=TRANSACTION_GAS_MIN, **FEES)
+    for barred in (BOB, CAROL):
+        with pytest.raises(Exception, match="sender not authorized"):
+            send(w3, barred, to=PAYEE, gas=TRANSACTION_GAS_MIN, **FEES)
+    change("--allow-sender", "everybody", "--undeny-sender", "everybody")
+    send(w3, BOB, to=PAYEE, gas=TRANSACTION_GAS_MIN, **FEES)

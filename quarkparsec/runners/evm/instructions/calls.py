@@ -116,7 +116,7 @@ def _open_window(frame: Frame, window: list[int]) -> CallData:
 def load_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]:
     """Pay for access to the code at `recipient`, and return it. Follows one delegation (EIP-7702)."""
     code, precompile = load_own_code(frame, recipient)
-    return follow_delegation(frame, code), precompile
+    return follow_delegation(frame, recipient, code), precompile
 
 
 def load_own_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]:
@@ -132,11 +132,13 @@ def load_own_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile
     return code, None
 
 
-def follow_delegation(frame: Frame, code: bytes) -> bytes:
-    """The code that runs in place of this one. If that is a delegate's, the frame pays for the access."""
+def follow_delegation(frame: Frame, recipient: Recipient, code: bytes) -> bytes:
+    """The code that runs in place of an account's own. If that is a delegate's, the frame pays for the access."""
     delegate = delegate_of(code) if frame.state.rules.delegates else None
     if delegate is None:
         return code
+    if not frame.state.block.may_delegate(recipient):
+        return b""
     charge_access(frame, delegate)
     return visible_code(frame.state, delegate)
 

@@ -412,7 +412,7 @@ class _Host:
         is_plain = not code or code[0] != RESERVED_BYTE
         if not is_plain:
             self._cache.drop()  # a delegate becomes warm
-            code = calls.follow_delegation(frame, code)
+            code = calls.follow_delegation(frame, to, code)
         extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
         gas = calls.pay_for_call(frame, to, wanted, extra) + (
             calls.CALL_STIPEND_GAS if value else 0
