@@ -101,5 +101,5 @@ class LaneLinks:
 def _parts(message: LaneMessages) -> Iterator[LaneMessages]:
     """Divide a message into parts that fit in a frame, even with the largest transactions."""
     items = message.items
-    for start in range(0, len(items), LANE_ITEMS_MAX):
+    for start in range(0, len(items) or 1, LANE_ITEMS_MAX):  # an accusation has none
         yield msgspec.structs.replace(message, items=items[start : start + LANE_ITEMS_MAX])

@@ -20,8 +20,8 @@ Rules that hold everywhere, and that `invariants` checks:
 6. If the master repeats a message while a job or a write is under way, or while tickets make progress, the answer is
    `Working`.
 7. A round in which a job fails is never sealed. The shard drops it and joins again, so the master aborts it. The next
-   rounds look for a transaction that is to blame (`lanes.quarantine`). A follower can't leave any out, so its shard
-   stops, like one whose rounds fail without transactions.
+   rounds look for a transaction that is to blame, here and in the shards that it has heard from (`lanes.quarantine`).
+   A follower can't leave any out, so its shard stops, like one whose rounds fail without transactions.
 
 Between steps, the driver may read the pool and the state's head. Jobs read only their own input.
 """
@@ -64,7 +64,7 @@ from quarkparsec.shard.lanes.open_round import (
     OpenRound,
 )
 from quarkparsec.shard.lanes.quarantine import Quarantine
-from quarkparsec.shard.lanes.run import LaneRun, lane_ended, run_first
+from quarkparsec.shard.lanes.run import LaneRun, accusations, lane_ended, run_first
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
 from quarkparsec.shard.states import (
     Absent,
@@ -178,6 +178,8 @@ class ShardMachine:
         before, waiting = self._state, len(self.pool)
         if isinstance(event, JobDone) and isinstance(event.result, FaultyResult):
             self._state = self._take_faults(before, event.job_id, event.result, transition)
+        elif isinstance(event, LaneMessages) and event.is_accusation:
+            self._quarantine.hear(event.source, event.round)
         elif transition is not None:
             self._state = transition(self, before, event)
         if isinstance(before, Crossing) and not isinstance(self._state, Crossing | Building):
@@ -298,7 +300,9 @@ class ShardMachine:
         if (given := event.given) is not None:
             work = partial(import_round, self._genesis, self.shard_state, open_round, given)
             return Executing(open_round, self._run(open_round, lambda _: work()))
-        open_round.draft.probation = self._quarantine.probation()
+        open_round.draft.probation = self._quarantine.probation(
+            event.round, open_round.lane_router
+        )
         if event.late is not None:
             run_first(
                 self.shard_state, open_round, STOPPED
@@ -324,11 +328,13 @@ class ShardMachine:
         if not (isinstance(now, Executing | Crossing | Building) and now.job_id == job_id):
             self._effects.announce(RoundFailed(faulty.error, frozenset()))
             return now
-        tried = frozenset(now.open_round.draft.probation.tried)
-        self._quarantine.suspect(tried)
+        probation, said = now.open_round.draft.probation, accusations(now.open_round)
+        self._quarantine.suspect(probation, self.shard_id if said else None)
         if now.open_round.is_given or self._quarantine.is_hopeless:
             raise faulty.error
-        self._effects.announce(RoundFailed(faulty.error, tried))
+        self._effects.announce(RoundFailed(faulty.error, frozenset(probation.tried)))
+        for accusation in said:
+            self._effects.send(accusation)
         return self._join_attempts.begin(self._now_ms, None, None)
 
     def _repeat_answer(self, now: InRound) -> State:
@@ -455,7 +461,7 @@ class ShardMachine:
             return now
         head = self._chain.head_of(event)
         if isinstance(now, InDoubt) and event.block_hash == now.built.hash:
-            self._quarantine.clear(now.open_round.draft.probation.tried)
+            self._quarantine.clear(now.open_round.draft.probation.tried - now.built.stuck)
             return self._commit(head, (head.root_hash,), now.built)
         if event.block_hash != self._chain.block_hash:
             raise Corrupt("the root chain has a block of this shard that is missing here")

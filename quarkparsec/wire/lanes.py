@@ -297,3 +297,7 @@ class LaneMessages(Struct, frozen=True, tag=True):
     round: Round
     lane: CountField
     items: tuple[LaneItem, ...]
+
+    is_accusation: bool = False
+    """Whether the round has failed in the source, perhaps on what it got from here (shard/lanes/quarantine.py). Such
+    a message has no items and no answer."""

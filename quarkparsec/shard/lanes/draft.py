@@ -27,7 +27,7 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.frame_keys import key_before_revision_4, required_key
-from quarkparsec.shard.lanes.quarantine import Probation
+from quarkparsec.shard.lanes.quarantine import Probation, Ruling
 from quarkparsec.state.readers.borrowed import Lender
 from quarkparsec.state.sweeping import Piece
 from quarkparsec.state.working_state import WorkingState
@@ -175,6 +175,13 @@ class BlockDraft:
         loaded = [each for each in PRECOMPILES[context.fork] if each in journal.entries]
         always = WHOLE_SHARD_KEY, context.coinbase, *sorted(loaded)
         return journal.touches((*always, *transaction.warm_from_start))
+
+    def rule(self, transaction: Transaction) -> Ruling:
+        """What the quarantine lets the block do with a transaction. Ask before any work on it."""
+        ruling = self.probation.rule(transaction.hash)
+        if ruling is Ruling.REFUSE:
+            self.witnesses.update(map(ShardKey, self.probation.witnesses))
+        return ruling
 
     def refuse(self, transaction: Transaction, reason: str) -> None:
         """Record a transaction that no block can include at present."""

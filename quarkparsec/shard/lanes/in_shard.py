@@ -148,7 +148,7 @@ class Taker:
             return ending
         if transaction.gas_limit > draft.gas_left:
             return self._pass_over(transaction)
-        if (ruling := draft.probation.rule(transaction.hash)) is not Ruling.TRY:
+        if (ruling := draft.rule(transaction)) is not Ruling.TRY:
             if ruling is Ruling.REFUSE:
                 draft.refuse(transaction, ALWAYS_FAILS)
             return self._pass_over(transaction)

@@ -23,7 +23,7 @@ from quarkparsec.shard.lanes.tickets.paging import SlotsAfter
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.types import Hash32
+from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.epoch import Open, Round, Tickets
 from quarkparsec.wire.lanes import LaneMessages
 
@@ -73,6 +73,8 @@ class OpenRound(NamedTuple):
     slots_after: SlotsAfter
     early: list[LaneMessages]
     """Messages from other shards about a lane that isn't open here yet."""
+    sources: set[ShardId]
+    """The other shards from which the lanes have got any work."""
 
     is_given: bool = False
     """Whether a follower executes the producer's block. Then the pool has no part in it."""
@@ -126,5 +128,6 @@ def begin_round(
         hints,
         state.slots_after,
         [],
+        set(),
         event.given is not None,
     )

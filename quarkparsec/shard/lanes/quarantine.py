@@ -10,21 +10,36 @@ and in the end only one. Other transactions aren't held up. A committed block cl
 
 A suspect that has failed three rounds by itself is refused. That takes effect only if the block without it is
 committed, so a shard that can't make any block drops nothing.
+
+The transaction may also be another shard's, which has sent a credit, a write set or a request. So a shard whose round
+has failed *accuses* all that it has heard from, and they suspect what they have tried in that round. Then several
+shards bisect at once, and none must be blamed for the suspects of another. So they take their suspects one shard
+after the other, by the number of the round. And they refuse one only in a block in which their accusers take part.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Mapping, Set
 from enum import Enum, auto
 from typing import Final
 
-from quarkparsec.types import Hash32
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.types import Hash32, ShardId
+from quarkparsec.wire.epoch import Round
 
 WEIGHT_MAX: Final = 8.0
 """The weight at which a suspect is refused. One that is alone has 2 after its first failure."""
 
 EMPTY_FAILURES_MAX: Final = 3
 """Failed rounds in a row without any transaction. Then the fault is the shard's own, and it stops."""
+
+SHARED_FAILURES_MAX: Final = 32
+"""Failed rounds in a row for which a shard accuses others, before it stops. Bisection takes half as many at most.
+Each costs all shards a round, and new transactions may keep arriving for a shard that can't make any block."""
+
+RECENT_ROUNDS: Final = 4
+"""The rounds whose transactions a shard remembers. An accusation may arrive after the master has opened the next."""
 
 SUSPICION_BLOCKS_MAX: Final = 1_000
 """Blocks without a failure after which all suspects are forgotten. Some never come again."""
@@ -43,18 +58,34 @@ class Ruling(Enum):
 class Probation:
     """The transactions of one round. Its jobs use it, while the quarantine stays with the shard's machine."""
 
-    def __init__(self, weights: Mapping[Hash32, float] | None = None) -> None:
+    def __init__(
+        self,
+        weights: Mapping[Hash32, float] | None = None,
+        accusers: Set[ShardId] = frozenset(),
+        *,
+        takes_suspects: bool = True,
+        may_refuse: bool = True,
+    ) -> None:
         self.tried: Final[set[Hash32]] = set()
-        self._weights: Final = weights or {}
+        self.weights: Final = weights or {}
+        self.witnesses: Set[ShardId] = frozenset()
+        """The shards that must take part in the block, because it refuses what they have failed on."""
+        self._accusers: Final = accusers
+        self._takes_suspects: Final = takes_suspects
+        self._may_refuse: Final = may_refuse
         self._load = 0.0
 
     def rule(self, transaction_hash: Hash32) -> Ruling:
         """Ask before any work on a transaction."""
-        if self._weights and transaction_hash not in self.tried:
-            weight = self._weights.get(transaction_hash, 0.0)
+        if self.weights and transaction_hash not in self.tried:
+            weight = self.weights.get(transaction_hash, 0.0)
             if weight >= WEIGHT_MAX:
+                if not self._may_refuse:
+                    return Ruling.WAIT
+                self.witnesses = self._accusers
                 return Ruling.REFUSE
-            if weight and self._load and self._load + weight > 1:
+            is_full = self._load and self._load + weight > 1
+            if weight and (is_full or not self._takes_suspects):
                 return Ruling.WAIT
             self._load += weight
         self.tried.add(transaction_hash)
@@ -67,27 +98,61 @@ class Quarantine:
     def __init__(self) -> None:
         self._weights: Mapping[Hash32, float] = {}
         """Replaced and never changed, because the job of an aborted round may still read it."""
+        self._accusers = frozenset[ShardId]()
+        """The shards, this one included, whose rounds have failed while they had heard from others."""
+        self._recent: Final = deque[tuple[Round, Probation]](maxlen=RECENT_ROUNDS)
         self._empty_failures = 0
+        self._shared_failures = 0
         self._good_blocks = 0
 
     @property
     def is_hopeless(self) -> bool:
-        """Whether rounds fail even without transactions."""
-        return self._empty_failures >= EMPTY_FAILURES_MAX
+        """Whether rounds fail even without transactions, or whatever the other shards leave out."""
+        return (
+            self._empty_failures >= EMPTY_FAILURES_MAX
+            or self._shared_failures >= SHARED_FAILURES_MAX
+        )
 
-    def probation(self) -> Probation:
+    def probation(self, epoch_round: Round, router: LaneRouter) -> Probation:
         """The record for a new round."""
-        return Probation(self._weights)
+        accusers, number = self._accusers, epoch_round.epoch + epoch_round.attempt
+        probation = Probation(
+            self._weights,
+            accusers,
+            takes_suspects=not accusers or number % router.shard_count == router.shard_id,
+            may_refuse=accusers <= router.present,
+        )
+        self._recent.append((epoch_round, probation))
+        return probation
 
-    def suspect(self, tried: Set[Hash32]) -> None:
-        """A round has failed."""
-        old = self._weights
-        self._weights = {**old, **{each: 2 * old.get(each, 1 / len(tried)) for each in tried}}
-        self._empty_failures = 0 if tried else self._empty_failures + 1
-        self._good_blocks = 0
+    def suspect(self, probation: Probation, accuser: ShardId | None = None) -> None:
+        """A round of this shard has failed. `accuser`: this shard, if it accuses others."""
+        self._raise_weights(probation, accuser)
+        is_empty = accuser is None and not probation.tried
+        self._empty_failures = self._empty_failures + 1 if is_empty else 0
+        self._shared_failures += accuser is not None
+
+    def hear(self, accuser: ShardId, epoch_round: Round) -> None:
+        """A round has failed in another shard, which had heard from this one."""
+        for each, probation in self._recent:
+            if each == epoch_round:
+                self._raise_weights(probation, accuser)
 
     def clear(self, tried: Set[Hash32]) -> None:
         """A round's block is committed."""
-        self._empty_failures, self._good_blocks = 0, self._good_blocks + 1
+        self._empty_failures = self._shared_failures = 0
+        self._good_blocks += 1
+        self._recent.clear()
         kept = self._weights if self._good_blocks < SUSPICION_BLOCKS_MAX else {}
         self._weights = {each: weight for each, weight in kept.items() if each not in tried}
+        if not self._weights:
+            self._accusers = frozenset()
+
+    def _raise_weights(self, probation: Probation, accuser: ShardId | None) -> None:
+        """Double the weights that a round had. So it counts once, however many shards have failed in it."""
+        tried, had, now = frozenset(probation.tried), probation.weights, self._weights
+        doubled = {each: 2 * had.get(each, 1 / len(tried)) for each in tried}
+        self._weights = {**now, **{it: max(doubled[it], now.get(it, 0)) for it in tried}}
+        self._good_blocks = 0
+        if accuser is not None and tried:
+            self._accusers |= {accuser}

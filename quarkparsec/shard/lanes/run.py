@@ -188,6 +188,7 @@ class LaneRun:
         items, lane, time = self._inbox.copy(), self._lane, self._open_round.time
         self._inbox.clear()
         self._enlisted.update([source for source, _ in items])
+        self._open_round.sources.update([source for source, item in items if _is_work(item)])
 
         def step(watch: Stopwatch) -> list[Outgoing]:
             with time.job(watch):
@@ -195,6 +196,20 @@ class LaneRun:
 
         is_short = self._is_short(items, is_first=is_first)
         self._job_id = self._effects.run(guarded(self._open_round, step), is_short=is_short)
+
+
+def _is_work(item: LaneItem) -> bool:
+    """Whether a message says more than that this shard is to take part."""
+    return not isinstance(item, Credits) or bool(item.credits or item.row_credits)
+
+
+def accusations(open_round: OpenRound) -> list[LaneMessages]:
+    """What a shard whose round has failed tells those that it has heard from."""
+    here = open_round.lane_router.shard_id
+    return [
+        LaneMessages(here, each, open_round.round, Lane.IN_SHARD, (), is_accusation=True)
+        for each in sorted(open_round.sources - {here})
+    ]
 
 
 def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:

@@ -72,6 +72,7 @@ def opened(*deferred: Candidate) -> OpenRound:
         Hints(),
         no_slots,
         [],
+        set(),
     )
 
 

@@ -14,6 +14,8 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import Taker
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS
 from quarkparsec.state.missing import Missing
+from quarkparsec.state.readers.shard import ShardReader
+from quarkparsec.state.working_state import WorkingState
 from tests.plants import Symptom, expect
 from tests.serializability.violation import Violation
 from tests.settings import amount
@@ -233,3 +235,62 @@ def test_a_shard_that_can_seal_nothing_stops_and_drops_nothing(monkeypatch):
         producer.send(plays()["lane 1"])
     assert {type(each) for each in producer.stops} == {ZeroDivisionError}
     assert producer.of_kind(BlockCommitted) == []
+
+
+# --- a transaction that always raises in another shard
+
+VICTIM = b"\xbd" * 16 + (1).to_bytes(4, "big")
+"""An account in shard 1."""
+FOREIGN_POISONS = {
+    "a credit": (WorkingState, "credit", lambda it: it.pay(user(0), VICTIM)),
+    "a write set": (
+        WorkingState,
+        "take_back",
+        lambda it: it.call(user(0), ledger_of(0), words(VICTIM, 1)),
+    ),
+    "a loan": (ShardReader, "lend", lambda it: it.call(user(0), ledger_of(0), words(VICTIM, 1))),
+    "a write set of a turn": (
+        WorkingState,
+        "take_back",
+        lambda it: it.in_turn(user(0), ledger_of(0), words(VICTIM, 1)),
+    ),
+}
+
+
+def _fail_on_the_victim(monkeypatch, owner, name):
+    method = getattr(owner, name)
+
+    def failing(self, first, *rest, **named):
+        if first.recipient == VICTIM:
+            raise MemoryError
+        return method(self, first, *rest, **named)
+
+    monkeypatch.setattr(owner, name, failing)
+
+
+@pytest.mark.parametrize(
+    "others", [0, 1, 99], ids=["alone", "beside one of the failing shard", "in a crowd"]
+)
+@pytest.mark.parametrize("kind", FOREIGN_POISONS)
+def test_a_transaction_that_always_raises_in_another_shard_is_dropped_and_no_other(
+    monkeypatch, kind, others
+):
+    owner, name, write = FOREIGN_POISONS[kind]
+    producer, poison = new_cluster(), write(Clients())
+    crowd = [Clients().pay(user(1), user(1, 1).recipient), *_crowd(Clients())][:others]
+    _fail_on_the_victim(monkeypatch, owner, name)
+    producer.send([poison, *crowd])
+    assert producer.stops == []
+    assert dropped(producer) == {poison.transaction.hash: ALWAYS_FAILS}
+    check_chain(producer, crowd)
+
+
+def test_a_payment_to_a_shard_that_can_seal_nothing_is_not_dropped(monkeypatch):
+    producer, seal = new_cluster(), machine.seal_block
+    monkeypatch.setattr(
+        machine, "seal_block", lambda state, *rest: 1 / 0 if state.shard_id else seal(state, *rest)
+    )
+    with pytest.raises(Violation, match="no liveness"):
+        producer.send([Clients().pay(user(0), VICTIM)])
+    assert {type(each) for each in producer.stops} == {ZeroDivisionError}
+    assert dropped(producer) == {}

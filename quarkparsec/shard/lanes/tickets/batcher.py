@@ -128,7 +128,7 @@ class Batcher:
         tasks = [
             Task(*each, self._draft.context.chain_id) for each in enumerate(item.transactions)
         ]
-        self._decider.reroute(tasks)
+        self._decider.screen(tasks)
         deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
         submission = _Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)

@@ -102,12 +102,13 @@ class Decider:
             return Obstacle.OUT_OF_TIME
         return None
 
-    def reroute(self, tasks: Iterable[Task]) -> None:
-        """Refuse the transactions whose contracts have other keys, before a batch locks anything for them."""
+    def screen(self, tasks: Iterable[Task]) -> None:
+        """Refuse the transactions whose contracts have other keys, and suspects, before a batch locks anything."""
         # The journal is in the middle of a transaction while a turn fetches.
-        if LockType.WRITE not in self._locks.holders(WHOLE_SHARD_KEY).values():
-            for task in tasks:
-                self._reroute(task)
+        can_read = LockType.WRITE not in self._locks.holders(WHOLE_SHARD_KEY).values()
+        for task in tasks:
+            if not (can_read and self._reroute(task)):
+                self._quarantine(task)
 
     def decide(
         self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool = True
@@ -144,6 +145,15 @@ class Decider:
             task.refuse(Obstacle.ELSEWHERE, key=key)
         return key != task.submitted.frame_key
 
+    def _quarantine(self, task: Task) -> bool:
+        """Refuse a suspect that this block doesn't take. Returns whether it has."""
+        ruling = self._draft.rule(task.transaction)
+        if ruling is Ruling.REFUSE:
+            task.refuse(Obstacle.INVALID, ALWAYS_FAILS)
+        elif ruling is Ruling.WAIT:
+            task.refuse(Obstacle.NO_ROOM)
+        return ruling is not Ruling.TRY
+
     def _is_out_of_time(self, task: Task) -> bool:
         """Whether a transaction must wait for another block. If not, its time starts now."""
         if task.kind is Kind.IN_TURN and task.has_missed:  # its turn decides how often it runs
@@ -168,11 +178,7 @@ class Decider:
         self, task: Task, ticket: int, loan: Loan, wounds: list[Outgoing], *, is_first: bool
     ) -> Decision:
         """Run a transaction, and keep it or undo it."""
-        if (ruling := self._draft.probation.rule(task.transaction.hash)) is not Ruling.TRY:
-            if ruling is Ruling.REFUSE:
-                task.refuse(Obstacle.INVALID, ALWAYS_FAILS)
-            else:
-                task.refuse(Obstacle.NO_ROOM)
+        if self._quarantine(task):
             return Decision.REFUSED
         try:
             outcome = self._run(task, loan)
