@@ -185,3 +185,22 @@ def test_a_peer_that_may_not_send_lane_messages_is_disconnected(
             assert heard == []
 
     run_steadily(scene())
+
+
+def test_an_accusation_arrives_although_it_has_no_items(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    accusation = LaneMessages(ShardId(0), ShardId(1), ROUND, 1, (), is_accusation=True)
+
+    async def scene() -> None:
+        identity = make_identity(tmp_path)
+        async with (
+            listening_slave(identity, "slave-0", monkeypatch) as (zero, _),
+            listening_slave(identity, "slave-1", monkeypatch) as (_, heard),
+        ):
+            await say_until_heard(zero, message(0, 1, 1), heard)
+            zero.lanes.send(accusation)
+            await say_until_heard(zero, message(0, 1, 2), heard)
+            assert accusation in heard
+
+    run_steadily(scene())

@@ -54,7 +54,8 @@ def deploy_as_permitted(w3):
 
     delegation = STRANGER.sign_authorization({"chainId": 0, "address": counter, "nonce": 0})
     send(w3, PUPIL, to=STRANGER.address, authorizationList=[delegation], gas=200_000, **FREE)
-    assert int.from_bytes(w3.eth.get_storage_at(STRANGER.address, 0)) == 1
+    assert w3.eth.get_code(STRANGER.address) == b""
+    assert int.from_bytes(w3.eth.get_storage_at(STRANGER.address, 0)) == 0
     return counter, large["contractAddress"]
 
 
