@@ -92,6 +92,11 @@ def test_a_besu_network_becomes_a_permissioned_chain_and_leaves_again(tmp_path):
         )
         created = send(w3, STRANGER, to=CREATEX, data=call, **FREE)["logs"][0]["topics"][1]
         assert w3.eth.get_code(spelled(created[12:])) == COUNTER
+        delegation = STRANGER.sign_authorization({"chainId": 0, "address": counter, "nonce": 1})
+        send(
+            w3, OPERATOR, to=STRANGER.address, authorizationList=[delegation], gas=200_000, **FREE
+        )
+        assert int.from_bytes(w3.eth.get_storage_at(STRANGER.address, 0)) == 1
         assert "2 accounts may send" in " ".join(operator.run_script("status")[1].split())
         assert operator.run_script("audit", "--all")[0] == 0
         for name in ("quarkparsec", "geth"):
