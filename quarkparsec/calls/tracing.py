@@ -43,6 +43,7 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.call import prepare
 from quarkparsec.runners.evm.runner import run_again
 from quarkparsec.runners.evm.world import OutOfTime
+from quarkparsec.runners.named_targets import find_target
 from quarkparsec.runners.outcome import Done, Outcome
 from quarkparsec.runners.trial import OutOfTime as Clock
 from quarkparsec.runners.trial import Trial
@@ -193,6 +194,7 @@ class _Replay:
             self._parties.catch_up(working, transaction)
         working.journal.begin_transaction(frame_key, transaction.named)
         working.borrowed.begin_loan(self._borrowed(due))
+        find_target(working, transaction, context)
         terms = check(working, transaction, context, self._draft.gas_left)
         tracer = tracer_for(self._query.options)
         trial = trial._replace(out_of_time=self._out_of_time)

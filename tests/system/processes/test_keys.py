@@ -368,3 +368,17 @@ def test_the_command_prints_the_nodes_error(cluster: RunningCluster) -> None:
     assert (code, "insufficient funds" in said) == (2, True)
     code, said = run_send(cluster, "--to", CAROL.address, key=b"\x01")
     assert (code, "64 hexadecimal digits" in said) == (2, True)
+
+
+def test_a_payment_that_has_asked_its_payees_home_is_traced_on_the_account_under_its_key(
+    cluster: RunningCluster,
+) -> None:
+    who, whom = visitor(71), visitor(72)
+    pay(cluster, address(who, KEY))
+    pay(cluster, address(whom, KEY), 3)
+    send(cluster.web3(), ALICE, to=whom.address, value=500, **FEES)
+    receipt = send(network(cluster, KEY), who, to=whom.address, value=7, gas=50_000, **FEES)
+    assert balance(cluster, address(whom, KEY)) == 10
+    options = {"tracer": "prestateTracer"}
+    before = cluster.rpc("debug_traceTransaction", receipt["transactionHash"].to_0x_hex(), options)
+    assert int(before[whom.address.lower()]["balance"], 16) == 3

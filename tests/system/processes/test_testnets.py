@@ -52,11 +52,17 @@ def deploy_as_permitted(w3):
     assert len(w3.eth.get_code(large["contractAddress"])) == 90_000
     assert send(w3, PUPIL, to=large["contractAddress"], **FREE)["status"] == 1
 
-    delegation = STRANGER.sign_authorization({"chainId": 0, "address": counter, "nonce": 0})
-    send(w3, PUPIL, to=STRANGER.address, authorizationList=[delegation], gas=200_000, **FREE)
+    assert count_by_delegation(w3, PUPIL, counter) == 0
     assert w3.eth.get_code(STRANGER.address) == b""
-    assert int.from_bytes(w3.eth.get_storage_at(STRANGER.address, 0)) == 0
     return counter, large["contractAddress"]
+
+
+def count_by_delegation(w3, sender, counter):
+    """The stranger delegates to a counter, and is called. Returns its count."""
+    nonce = w3.eth.get_transaction_count(STRANGER.address)
+    delegation = STRANGER.sign_authorization({"chainId": 0, "address": counter, "nonce": nonce})
+    send(w3, sender, to=STRANGER.address, authorizationList=[delegation], gas=200_000, **FREE)
+    return int.from_bytes(w3.eth.get_storage_at(STRANGER.address, 0))
 
 
 def test_a_besu_network_becomes_a_permissioned_chain_and_leaves_again(tmp_path):
@@ -92,11 +98,7 @@ def test_a_besu_network_becomes_a_permissioned_chain_and_leaves_again(tmp_path):
         )
         created = send(w3, STRANGER, to=CREATEX, data=call, **FREE)["logs"][0]["topics"][1]
         assert w3.eth.get_code(spelled(created[12:])) == COUNTER
-        delegation = STRANGER.sign_authorization({"chainId": 0, "address": counter, "nonce": 1})
-        send(
-            w3, OPERATOR, to=STRANGER.address, authorizationList=[delegation], gas=200_000, **FREE
-        )
-        assert int.from_bytes(w3.eth.get_storage_at(STRANGER.address, 0)) == 1
+        assert count_by_delegation(w3, OPERATOR, counter) == 1
         assert "2 accounts may send" in " ".join(operator.run_script("status")[1].split())
         assert operator.run_script("audit", "--all")[0] == 0
         for name in ("quarkparsec", "geth"):
