@@ -5,6 +5,7 @@ and passes the audit.
 import json
 import re
 from collections import defaultdict
+from functools import partial
 
 import pytest
 
@@ -81,8 +82,15 @@ def check_histories(cluster):
         assert hashes <= {each["hash"] for each in page["txs"]}, account
 
 
+def shows_waiting(call):
+    """Whether the release has answered with a transaction that it had saved from its txpool."""
+    result = call["answer"].get("result")
+    return call["method"] == "eth_getTransactionByHash" and result and not result["blockHash"]
+
+
 def is_about_the_past(call):
-    return bool(PAST.match(call["method"])) and "latest" not in json.dumps(call["params"])
+    is_of_a_block = "latest" not in json.dumps(call["params"]) and not shows_waiting(call)
+    return bool(PAST.match(call["method"])) and is_of_a_block
 
 
 QUICK = {"b273210": pytest.mark.quick(promise="data of releases opens")}
@@ -103,6 +111,9 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
         assert holds(list(map(list, MUST_DIFFER.get(name, []))), found), found
         check_histories(cluster)
         pay(cluster, then["payment"])
+        for call in filter(shows_waiting, then["calls"]):  # it has waited for the payment's nonce
+            receipt_of = partial(cluster.rpc, "eth_getTransactionReceipt", *call["params"])
+            wait_for(receipt_of, "a saved transaction doesn't run")
         go_on(cluster)
         if "upcoming" in then:
             reach(cluster, then["upcoming"])
