@@ -114,3 +114,11 @@ def test_a_traced_call_shows_its_calls_and_what_the_coinbase_gets(capped):
     after = int(delta["+"] if "+" in delta else delta["*"]["to"], 16)
     assert after - before == 5 * (21_000 + int(only["result"]["gasUsed"], 16))
     assert list(traced["stateDiff"][CONTRACT]["storage"]) == [f"0x{0:064x}"]
+
+
+def test_a_call_is_accepted_at_the_quoted_price_while_the_base_fee_falls(capped):
+    call = calling(capped, GAS_LEFT)
+    capped.request("evm_mine")
+    latest = capped.request("eth_getBlockByNumber", "latest", False)["baseFeePerGas"]
+    assert int(capped.request("eth_baseFee"), 16) < int(latest, 16)
+    assert capped.request("eth_call", call | {"gasPrice": capped.request("eth_gasPrice")})

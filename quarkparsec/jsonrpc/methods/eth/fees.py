@@ -31,8 +31,10 @@ from quarkparsec.types import Epoch, Wei
 
 
 async def gas_price(node: Node) -> str:
-    """The sum of the next block's base fee and a suggested priority fee."""
-    return quantity((await node.next_plan()).base_fee + await _tip(node))
+    """A suggested priority fee, plus the base fee of the latest or the next block, whichever is higher."""
+    # A call runs in the latest block, but an estimate and a transaction in the next one.
+    tip = await _tip(node)
+    return quantity(max(node.head().header.base_fee, (await node.next_plan()).base_fee) + tip)
 
 
 async def max_priority_fee_per_gas(node: Node) -> str:

@@ -15,9 +15,21 @@ PERCENTILES = [0, 50, 100]
 
 def test_an_idle_cluster_suggests_next_to_nothing(door: Door) -> None:
     assert int(door.request("eth_maxPriorityFeePerGas"), 16) == TIP_MIN
-    base_fee = int(door.request("eth_baseFee"), 16)
-    assert int(door.request("eth_gasPrice"), 16) == base_fee + TIP_MIN
     assert door.request("eth_blobBaseFee") == "0x1"
+
+
+@pytest.mark.parametrize("is_rising", [False, True])
+def test_the_quoted_price_covers_the_latest_block_and_the_next(
+    door: Door, cluster: MemoryCluster, is_rising: bool
+) -> None:
+    full = {shard: [Did(sign(nonce=6), SHARD_GAS_LIMIT)] for shard in range(4)}
+    latest = cluster.seal(full if is_rising else {}).header.base_fee
+    following, tip, price = (
+        int(door.request(f"eth_{name}"), 16)
+        for name in ("baseFee", "maxPriorityFeePerGas", "gasPrice")
+    )
+    assert (following > latest) == is_rising
+    assert price == (following if is_rising else latest) + tip
 
 
 def test_a_crowded_cluster_suggests_more_than_others_paid(
