@@ -174,7 +174,14 @@ to correct or cancel it, and too few to keep a pool busy."""
 
 BLOCK_TIME_MS: Final = 250
 """Time in one shard's block for all payments together; light and heavy transactions each have the same. All other
-shards wait for it. A block full of transfers or token transfers takes less than half."""
+shards wait for it. A block full of transfers or token transfers takes less than half. A slower pace gives more."""
+
+PACED_TIME_MS_MAX: Final = 5_000
+"""The most time that a slow pace gives to a lane. No block has the gas for more."""
+
+POLLED_EPOCH_MS: Final = 500
+"""The quickest pace at which ethers 5 hears every event, with some margin: it polls every four seconds, and looks at
+most ten blocks back."""
 
 RESPONSE_TIMEOUT_MS: Final = 5_000
 """A shard that is silent for longer is excluded. A busy shard reports every second that it is working."""

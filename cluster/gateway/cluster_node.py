@@ -109,6 +109,7 @@ class ClusterNode:
         self._host_count: Final = len({each.host for each in (*config.masters, *config.slaves)})
         self._router: Final = router
         self.limits: Final = router.limits
+        self.min_epoch_ms: Final = router.genesis.min_epoch_ms
         self.start: Final = router.start
         self.until_led: Final = router.root.until_led
         self.block_hashes = router.root.hashes

@@ -45,6 +45,10 @@ libraries would ask again after four seconds."""
 SYNC_WAIT_MS: Final = 2_000
 """How long eth_sendRawTransactionSync waits unless the client says otherwise (EIP-7966)."""
 
+PACE_WAIT_MS_MAX: Final = 3_000
+"""The chain's `min_epoch_ms` is added to the waits for a receipt, if it is at most this. On a slower chain, a library
+loses little by asking again."""
+
 SYNC_WAIT_MS_MAX: Final = 20_000
 """The longest wait that a client can ask for: two thirds of the time for one answer."""
 

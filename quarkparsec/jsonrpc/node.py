@@ -277,6 +277,10 @@ class Node(Protocol):
         """The limits that the operator has set."""
 
     @property
+    def min_epoch_ms(self) -> int:
+        """The least time between two blocks."""
+
+    @property
     def is_development(self) -> bool:
         """Whether it is a development chain. Tests mine millions of empty blocks there, which cost nothing to
         search."""

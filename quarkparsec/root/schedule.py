@@ -4,7 +4,11 @@ An epoch opens when there is work: `min_epoch_ms` after the last one if a transa
 waiting transactions are priced below the base fee (empty blocks lower the base fee) or need a shard that is away.
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is away or the disk is
 nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations. A
-requested split or change of rules opens an epoch, too. None opens while a shard that is awake lags behind.
+requested split or change of rules opens an epoch, too. So does a new lowest or fixed base fee, because wallets take
+their price from the latest block. None opens while a shard that is awake lags behind.
+
+Some clients miss the events of a block if more than ten others follow before they poll again. So empty blocks only
+fill the chain up to two blocks a second, as a leaky bucket: after a burst of blocks with transactions, they wait.
 
 If no shard has work and nothing else is pending, none takes part: the root block is all that is stored. A new
 chain makes such blocks without a pause until it is at the start block of its genesis file; transactions wait.
@@ -42,6 +46,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import RUNS_ANYWHERE
 from quarkparsec.effects import Effects
+from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.membership import Member, Membership
@@ -49,6 +54,7 @@ from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.rule_changes import RuleChanges
 from quarkparsec.root.store import tickets_batch
 from quarkparsec.root.topology import Topology
+from quarkparsec.shard.lanes.block_time import paced_ms
 from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.epoch import LaneEnded, Round, Tickets, Work
 
@@ -63,7 +69,8 @@ TURN_PAUSES_MAX: Final = 8
 """The most such pauses after a turn. With these, turns still get a tenth of the time."""
 
 LONG_EPOCH_MS: Final = 500
-"""An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long."""
+"""An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long. At a slow
+pace, it is twice the time that they have in a block."""
 
 CALM_TRANSACTIONS_MAX: Final = 12
 """A block with more transactions is busy."""
@@ -92,9 +99,11 @@ SLOW_EPOCH_MS: Final = 1_000
 """The pace of empty blocks while no waiting transaction can run. They let the base fee fall, and find out whether a
 shard is back."""
 
-CONFIRMATION_MS: Final = 250
-"""The pace of the blocks that follow the last transaction. Twelve come before most libraries ask for the second time,
-after four seconds."""
+CONFIRMATION_MS: Final = POLLED_EPOCH_MS
+"""The pace of the blocks that follow the last transaction."""
+
+QUIET_MS_MAX: Final = 4_500
+"""The longest time for which empty blocks wait after a burst. By then, ethers 5 has polled."""
 
 TICKETS_PER_ROUND: Final = 4_096
 """Tickets that a broker gets for one epoch: more than the transactions that a full block's gas can pay for."""
@@ -119,7 +128,8 @@ class Pace:
         self.opened_ms = 0
         self._interval_ms = genesis.min_epoch_ms
         self.backlog_ms = 0
-        """By how much a backlog lengthens the next epoch."""
+        """By how much a backlog, or a slow pace, makes the next epoch longer than a busy one."""
+        self._long_ms: Final = 2 * paced_ms(LONG_EPOCH_MS // 2, genesis.min_epoch_ms)
         self._linger_ms = 0
         """The interval before the next epoch while nobody waits for it."""
         self._usual_share = 1.0
@@ -142,6 +152,8 @@ class Pace:
         """What the participants of the last attempt have said after its last lane."""
         self._confirmations = 0
         """Empty blocks that are still to come soon."""
+        self._quiet_until_ms = 0
+        """Until when an empty block would make more than two blocks a second."""
 
     def slow_work(self, now_ms: int, present: Collection[ShardId], topology: Topology) -> SlowWork:
         """The slow work of an epoch that opens now."""
@@ -201,18 +213,21 @@ class Pace:
         """An epoch with so many transactions has ended. `has_room`: whether its blocks were less than half full."""
         left = max(0, self._confirmations - 1)
         self._confirmations = self._genesis.confirmations if transactions else left
+        quiet_ms = max(0, self._quiet_until_ms - self.opened_ms) + POLLED_EPOCH_MS
+        self._quiet_until_ms = self.opened_ms + min(QUIET_MS_MAX, quiet_ms)
         # Lingering must not make a block busy, or a wallet beside a script would wait longer.
         transactions = int(transactions * self._usual_share)
         busy_ms = min(
             BUSY_EPOCH_MS, BUSY_MS_PER_TRANSACTION * (transactions - CALM_TRANSACTIONS_MAX)
         )
         took_ms = now_ms - self.opened_ms
-        self.backlog_ms = _backlog_ms(transactions, took_ms) if has_room else 0
-        self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms + self.backlog_ms)
+        backlog_ms = _backlog_ms(transactions, took_ms) if has_room else 0
+        self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms + backlog_ms)
+        self.backlog_ms = max(backlog_ms, self._genesis.min_epoch_ms - BUSY_EPOCH_MS)
         reports, self._reports = self._reports, ()
         had_turn = any(each.has_run_turn for each in reports)
-        was_heavy = sum(each.heavy_ms for each in reports) >= LONG_EPOCH_MS // 2
-        is_long = took_ms >= LONG_EPOCH_MS and (was_heavy or had_turn)
+        was_heavy = sum(each.heavy_ms for each in reports) >= self._long_ms // 2
+        is_long = took_ms >= self._long_ms and (was_heavy or had_turn)
         if is_long or had_turn:
             self._light_until_ms = now_ms + took_ms
         if had_turn:
@@ -249,13 +264,16 @@ class Pace:
         elif work == Work.HEAVY:
             times_ms.append(max(soon_ms, self._light_until_ms))
         elif work != Work.NONE:
-            times_ms.append(max(soon_ms, self.opened_ms + SLOW_EPOCH_MS))
+            quiet_ms = self._quiet_until_ms if work == Work.PATIENT else 0
+            times_ms.append(max(soon_ms, self.opened_ms + SLOW_EPOCH_MS, quiet_ms))
         if heartbeat_ms is None:
             heartbeat_ms = self._genesis.heartbeat_ms
             if self._confirmations:
                 heartbeat_ms = min(CONFIRMATION_MS, heartbeat_ms or CONFIRMATION_MS)
         if heartbeat_ms and has_shards:
-            times_ms.append(self.opened_ms + heartbeat_ms)
+            beat_ms = self.opened_ms + max(heartbeat_ms, self._genesis.min_epoch_ms)
+            is_chosen = heartbeat_ms < POLLED_EPOCH_MS  # only an operator asks for this
+            times_ms.append(beat_ms if is_chosen else max(beat_ms, self._quiet_until_ms))
         return min(times_ms, default=None)
 
 

@@ -118,7 +118,15 @@ class ShardChain:
         # Gas that was paid for, because gas limits alone would buy a place before the shuffle for nothing.
         last = self.blocks.head_header(self.state) if opening.order_seed else None
         is_crowded = last is not None and 2 * last.gas_used > last.gas_limit
-        return begin_round(event, opening, self.state, pool, self.hints, is_crowded=is_crowded)
+        return begin_round(
+            event,
+            opening,
+            self.state,
+            pool,
+            self.hints,
+            is_crowded=is_crowded,
+            min_epoch_ms=self._genesis.min_epoch_ms,
+        )
 
     def working_state(self) -> WorkingState:
         """The accounts as the next block finds them."""

@@ -286,6 +286,7 @@ class MemoryCluster:
     upstream = None
     is_development = False
     limits = DEFAULT_LIMITS
+    min_epoch_ms = 0
 
     def last_seen_head(self) -> RootBlock:
         return self.roots[-1]

@@ -45,6 +45,11 @@ def pace(min_epoch_ms: int = 50, heartbeat_ms: int = 0) -> Pace:
     return made
 
 
+def make_block(pace: Pace, now_ms: int, transactions: int = 0) -> None:
+    pace.opened(now_ms)
+    pace.committed(now_ms, transactions)
+
+
 def slow_work(pace: Pace, now_ms: int) -> SlowWork:
     """The slow work of an epoch, with four shards on two slaves."""
     return pace.slow_work(
@@ -112,10 +117,12 @@ def test_a_few_blocks_quickly_confirm_the_last_transaction() -> None:
     idle = [member(0)]
     quick = pace(heartbeat_ms=700)
     quick.committed(START_MS, 1)
+    now_ms = START_MS
     for _ in range(USUAL_CONFIRMATIONS):
-        assert quick.due_ms(idle, HEAD) == START_MS + CONFIRMATION_MS
-        quick.committed(START_MS, 0)
-    assert quick.due_ms(idle, HEAD) == START_MS + 700
+        now_ms += CONFIRMATION_MS
+        assert quick.due_ms(idle, HEAD) == now_ms
+        make_block(quick, now_ms)
+    assert quick.due_ms(idle, HEAD) == now_ms + 700
 
 
 def test_confirmations_never_come_more_slowly_than_heartbeats_nor_without_them() -> None:
@@ -281,8 +288,50 @@ def test_confirmations_also_come_without_a_heartbeat() -> None:
     made = Pace(parse_genesis(text(heartbeat_ms=0)))
     made.opened(START_MS)
     made.committed(START_MS, 1)
-    for _ in range(12):
-        assert made.due_ms([member(0)], HEAD) == START_MS + CONFIRMATION_MS
+    for count in range(1, 13):
+        assert made.due_ms([member(0)], HEAD) == START_MS + count * CONFIRMATION_MS
         assert made.due_ms([member(0)], HEAD, heartbeat_ms=0) is None, "the disk is nearly full"
-        made.committed(START_MS, 0)
+        make_block(made, START_MS + count * CONFIRMATION_MS)
     assert made.due_ms([member(0)], HEAD) is None
+
+
+@pytest.mark.parametrize("work", [Work.NONE, Work.PATIENT])
+@pytest.mark.parametrize("heartbeat_ms", [0, 500, 2_000])
+@pytest.mark.parametrize(
+    ("count", "apart_ms"), [(1, 0), (5, 20), (11, 20), (8, 260), (30, 510), (30, 760), (30, 1_010)]
+)
+def test_empty_blocks_never_push_an_event_out_of_the_range_of_ethers_5(
+    count: int, apart_ms: int, heartbeat_ms: int, work: Work
+) -> None:
+    """It polls every four seconds, and looks ten blocks back."""
+    made = Pace(parse_genesis(text(min_epoch_ms=20, heartbeat_ms=heartbeat_ms)))
+    events = [START_MS + number * apart_ms for number in range(count)]
+    blocks = []
+    for now_ms in range(START_MS, events[-1] + 15_000, 10):
+        due_ms = made.due_ms([member(0, work)], HEAD)
+        if now_ms in events or (due_ms is not None and due_ms <= now_ms):
+            make_block(made, now_ms, int(now_ms in events))
+            blocks.append(now_ms)
+    for event_ms in events:
+        assert sum(event_ms < each <= event_ms + 4_000 for each in blocks) <= 10
+    assert sum(each > events[-1] for each in blocks) >= USUAL_CONFIRMATIONS
+
+
+def test_empty_blocks_keep_to_the_pace_of_the_chain() -> None:
+    made = Pace(parse_genesis(text(min_epoch_ms=3_000, heartbeat_ms=1_000)))
+    make_block(made, START_MS, 1)
+    assert made.due_ms([member(0)], HEAD) == START_MS + 3_000
+
+
+def test_at_a_slow_pace_heavy_transactions_may_use_their_whole_time_in_every_block() -> None:
+    for heavy_ms, goes_on in ((1_100, True), (2_000, False)):
+        slow = pace(1_000)
+        slow.lanes_ended([report(heavy_ms=heavy_ms)])
+        slow.committed(START_MS + heavy_ms, 1)
+        assert bool(takes_heavy(slow, START_MS + heavy_ms)) == goes_on
+
+
+def test_gateways_are_told_that_a_slow_pace_makes_no_block_late() -> None:
+    slow = pace(1_000)
+    slow.committed(START_MS, 1)
+    assert BUSY_EPOCH_MS + slow.backlog_ms == 1_000

@@ -7,6 +7,9 @@ always begins, however slow the machine is. One that has begun runs to its end.
 
 All shards wait for the slowest one. So the master decides in which epochs a shard executes heavy transactions, and
 which epochs have a turn (`root.schedule`).
+
+No time is shorter than the chain's `min_epoch_ms`. Otherwise a shard would idle while transactions wait, and slower
+blocks would lower the rate.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ from contextlib import contextmanager
 from typing import Final
 
 from quarkparsec.effects import STOPPED, Stopwatch
-from quarkparsec.limits import BLOCK_TIME_MS
+from quarkparsec.limits import BLOCK_TIME_MS, PACED_TIME_MS_MAX
 from quarkparsec.shard.candidate import Kind
 from quarkparsec.types import Demand
 
@@ -28,10 +31,18 @@ UNPAID_TIME_MS: Final = LATER_LANE_TIME_MS // 2
 """The share of lane 2 for runs of transactions that miss again and again."""
 
 
+def paced_ms(usual_ms: int, min_epoch_ms: int) -> int:
+    """What becomes of one of a block's times on a chain with this pace."""
+    return max(usual_ms, min(min_epoch_ms, PACED_TIME_MS_MAX))
+
+
 class BlockTime:
     """The remaining time of one block, across all jobs that execute its transactions."""
 
-    def __init__(self, *, takes_heavy: bool = True) -> None:
+    def __init__(self, *, takes_heavy: bool = True, min_epoch_ms: int = 0) -> None:
+        self.min_epoch_ms: Final = min_epoch_ms
+        self._first_ms: Final = paced_ms(BLOCK_TIME_MS, min_epoch_ms)
+        self._later_ms: Final = paced_ms(LATER_LANE_TIME_MS, min_epoch_ms)
         self.demand = Demand.MET
         """Whether transactions have to wait because of the time limits."""
         self._takes_heavy: Final = takes_heavy
@@ -41,24 +52,24 @@ class BlockTime:
         """The kind of the current or last transaction."""
         self._since_ms = 0.0
         """The time on that watch up to which the budgets are charged."""
-        self._left_ms: Final = [float(BLOCK_TIME_MS)] * len(Kind)
+        self._left_ms: Final = [float(self._first_ms)] * len(Kind)
         self._begun: Final[set[Kind]] = set()
         self._unpaid_ms = 0.0
 
     @property
     def heavy_ms(self) -> int:
         """The time that heavy transactions have taken."""
-        return int(BLOCK_TIME_MS - self._left_ms[Kind.HEAVY])
+        return int(self._first_ms - self._left_ms[Kind.HEAVY])
 
     @property
     def has_unpaid_time(self) -> bool:
         """Whether a transaction may run that has missed again and again."""
-        return self._unpaid_ms < UNPAID_TIME_MS
+        return self._unpaid_ms < UNPAID_TIME_MS * self._later_ms / LATER_LANE_TIME_MS
 
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
         for kind in (Kind.PAYMENT, Kind.LIGHT):
-            self._left_ms[kind] = float(LATER_LANE_TIME_MS)
+            self._left_ms[kind] = float(self._later_ms)
             self._begun.discard(kind)
 
     @contextmanager

@@ -103,6 +103,7 @@ def begin_round(
     hints: Hints,
     *,
     is_crowded: bool = False,
+    min_epoch_ms: int = 0,
 ) -> OpenRound:
     """Begin the round of the master's `Open`, with the current state and pool.
 
@@ -112,7 +113,7 @@ def begin_round(
     # The block's gas can't pay for more transactions than this.
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
     is_ordinary = event.given is None and event.late is None
-    candidates = pool.candidates(context.base_fee, count_max) if is_ordinary else []
+    candidates = pool.candidates(context.base_fee, count_max, min_epoch_ms) if is_ordinary else []
     # A run on stale copies may go astray, and no transaction must wait for an absent shard because of that.
     stale = hints.stale if len(event.present) == event.shard_count else None
     working = context.working_state(state, state.place, stale)
@@ -124,7 +125,7 @@ def begin_round(
         LaneRouter(state.shard_id, event.shard_count, frozenset(event.present)),
         CandidateOrder(candidates, opening.order_seed, context.gas_limit * is_crowded),
         event.tickets,
-        BlockTime(takes_heavy=event.takes_heavy),
+        BlockTime(takes_heavy=event.takes_heavy, min_epoch_ms=min_epoch_ms),
         hints,
         state.slots_after,
         [],

@@ -20,6 +20,7 @@ from quarkparsec.effects import Effects, JobDone, Stopwatch
 from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.block_time import paced_ms
 from quarkparsec.shard.lanes.faults import guarded
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
@@ -71,11 +72,12 @@ def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | Tr
     draft, lane_router = open_round.draft, open_round.lane_router
     if number == Lane.TICKETS:
         open_round.time.renew()
+        usual_ms = paced_ms(TICKET_LANE_BUDGET_MS, open_round.time.min_epoch_ms)
         return TicketLane(
             draft,
             lane_router,
             open_round.tickets,
-            ticket_lane_ms(open_round.hints.round_trips.longest_ms(now_ms)),
+            ticket_lane_ms(open_round.hints.round_trips.longest_ms(now_ms), usual_ms),
             open_round.time,
             open_round.hints,
             open_round.slots_after,

@@ -53,6 +53,9 @@ from quarkparsec.wire.epoch import Work
 HEAVY_CANDIDATES_MAX: Final = 64
 """Heavy transactions that a block is offered. A few use up their time, unless they do little."""
 
+HEAVY_CANDIDATES_PER_MS: Final = 3
+"""A slower block is offered this many for each millisecond of the chain's pace, so as many a second as quick ones."""
+
 TURN_CANDIDATES_MAX: Final = 256
 """Transactions that a block is offered of those that are ranked, or wait behind one that needs a turn. No block has
 time for more."""
@@ -155,7 +158,7 @@ class Pool:
         queue = self._accounts.get(sender)
         return self._work(queue, base_fee) if queue else Work.NONE
 
-    def candidates(self, base_fee: Wei, count_max: int) -> list[Pooled]:
+    def candidates(self, base_fee: Wei, count_max: int, min_epoch_ms: int = 0) -> list[Pooled]:
         """At most `count_max` pending transactions, in the order in which a block should try them.
 
         The highest effective tip comes first, then the earliest arrival; each sender's transactions are in nonce
@@ -168,12 +171,8 @@ class Pool:
         heads = [head for queue in self._accounts.values() if (head := _head(queue, 0, base_fee))]
         heapify(heads)
         chosen: list[Pooled] = []
-        left = [
-            count_max,
-            count_max // 2,
-            min(count_max, HEAVY_CANDIDATES_MAX),
-            TURN_CANDIDATES_MAX,
-        ]
+        heavy_max = max(HEAVY_CANDIDATES_MAX, HEAVY_CANDIDATES_PER_MS * min_epoch_ms)
+        left = [count_max, count_max // 2, min(count_max, heavy_max), TURN_CANDIDATES_MAX]
         share, gas_by_target = count_max * TRANSACTION_GAS // 2, dict[Recipient | None, int]()
         payment = Kind.PAYMENT
         while heads and left[payment]:

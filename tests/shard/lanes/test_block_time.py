@@ -113,3 +113,15 @@ def test_only_the_time_of_heavy_transactions_is_reported_as_heavy() -> None:
             assert not time.is_up_for(kind)
             clock.pass_ms(took_ms)
     assert time.heavy_ms == 700
+
+
+@pytest.mark.parametrize("is_later_lane", [False, True])
+def test_at_a_slow_pace_a_lane_has_all_the_time_between_two_blocks(is_later_lane: bool) -> None:
+    clock, time = Clock(), BlockTime(min_epoch_ms=1_000)
+    if is_later_lane:
+        time.renew()
+    with time.job(clock.watch()):
+        for _ in range(10):
+            assert not time.is_up_for(LIGHT)
+            clock.pass_ms(100)
+        assert time.is_up_for(LIGHT)

@@ -17,7 +17,12 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_hash,
     parse_uint64,
 )
-from quarkparsec.jsonrpc.limits import RECEIPT_WAIT_MS, SYNC_WAIT_MS, SYNC_WAIT_MS_MAX
+from quarkparsec.jsonrpc.limits import (
+    PACE_WAIT_MS_MAX,
+    RECEIPT_WAIT_MS,
+    SYNC_WAIT_MS,
+    SYNC_WAIT_MS_MAX,
+)
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.revert_reasons import revert_reasons
 from quarkparsec.jsonrpc.node import Node, TransactionStatus
@@ -72,7 +77,7 @@ async def get_transaction_receipt(
     if isinstance(found, BodyEntry):
         if not client.may_wait:
             return None
-        found = await node.committed(wanted, client.network_address, RECEIPT_WAIT_MS)
+        found = await node.committed(wanted, client.network_address, _paced(node, RECEIPT_WAIT_MS))
     return await _receipt(node, client, found)
 
 
@@ -84,11 +89,16 @@ async def send_raw_transaction_sync(
     if isinstance(outcome, QuarkparsecError):
         raise outcome
     wanted = outcome.transaction_hash
-    limit_ms = min(limit_ms or SYNC_WAIT_MS, SYNC_WAIT_MS_MAX)
+    limit_ms = min(limit_ms or _paced(node, SYNC_WAIT_MS), SYNC_WAIT_MS_MAX)
     found = await node.committed(wanted, client.network_address, limit_ms)
     if found is None:
         raise _not_committed(wanted, await node.transaction_status(wanted), limit_ms)
     return await _receipt(node, client, found)
+
+
+def _paced(node: Node, wait_ms: int) -> int:
+    """A wait for a block, lengthened by the time that may pass before its epoch opens."""
+    return wait_ms + (node.min_epoch_ms if node.min_epoch_ms <= PACE_WAIT_MS_MAX else 0)
 
 
 async def get_transaction_by_index(

@@ -183,3 +183,12 @@ def test_a_raw_transaction_is_what_was_sent(door, cluster) -> None:
     assert door.request("eth_getRawTransactionByHash", UNKNOWN) is None
     assert door.request("eth_getRawTransactionByBlockHashAndIndex", UNKNOWN, "0x0") is None
     assert door.request("eth_getRawTransactionByBlockNumberAndIndex", "0x3", "0x2") is None
+
+
+@pytest.mark.parametrize(("pace_ms", "longer_ms"), [(500, 500), (60_000, 0)])
+def test_the_wait_for_a_receipt_outlasts_the_time_between_two_blocks(
+    door: Door, cluster: MemoryCluster, pace_ms: int, longer_ms: int
+) -> None:
+    cluster.min_epoch_ms = pace_ms
+    assert door.request("eth_getTransactionReceipt", send(door, sign(nonce=6))) is None
+    assert [limit_ms for _, _, limit_ms in cluster.waits] == [RECEIPT_WAIT_MS + longer_ms]
