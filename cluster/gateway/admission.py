@@ -221,6 +221,7 @@ class Admission:
 
     def _resubmit(self, shards: Sequence[ShardId]) -> None:
         """The pools of these shards may lack the transactions that were waiting."""
+        self._local.forget_expired(now_ms(), self._router.limits.pool_lifetime_ms)
         self._offer(self._local.of(shards))
 
     def _take_new_role(self) -> None:

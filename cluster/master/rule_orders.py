@@ -7,6 +7,7 @@ that is away may be old, and would be locked out. From the switch on, the handsh
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 from typing import Any, Final
 
@@ -14,6 +15,7 @@ from cluster.bus.connection import Connection, Credentials
 from cluster.config import ClusterConfig
 from cluster.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.fees import is_outdated
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
@@ -25,6 +27,9 @@ from quarkparsec.versions import ONLY_UPGRADED, RELEASE, REVISION_PROTOCOLS, UPG
 from quarkparsec.wire.operations import ChangeRules, RulesChanged
 
 log = logging.getLogger("master")
+
+NEW_FEE_WAIT_MS: Final = 3_000
+"""How long the answer to a change waits for the first block with its base fee. The request mustn't time out."""
 
 
 class RuleOrders:
@@ -43,7 +48,7 @@ class RuleOrders:
         self.last = machine.head
         """The root block that the next one is compared with."""
         self._recording: Final[dict[Epoch, asyncio.Future[None]]] = {}
-        """What requests wait for, by the root block that will record them."""
+        """What requests wait for, by the number of a root block that is still to come."""
 
     # --- the upgrade
 
@@ -105,10 +110,19 @@ class RuleOrders:
         block, before, after, recorded_by = self._machine.check_change(change)
         if not is_dry_run:
             self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
-            recorded = asyncio.get_running_loop().create_future()
-            self._recording[recorded_by] = recorded
-            await asyncio.shield(recorded)
+            await self._until(recorded_by)
+            # Wallets take their price from the latest block, so they can only pay once that has the new fee.
+            if is_outdated(self.last.header.base_fee, self.last.next_rules):
+                with contextlib.suppress(TimeoutError):
+                    await asyncio.wait_for(
+                        self._until(Epoch(self.last.number + 1)), NEW_FEE_WAIT_MS / 1000
+                    )
         return RulesChanged(block, before.encode(), after.encode())
+
+    async def _until(self, block: Epoch) -> None:
+        """Wait until a root block is committed."""
+        future = asyncio.get_running_loop().create_future()
+        await asyncio.shield(self._recording.setdefault(block, future))
 
     def committed(self, block: RootBlock) -> None:
         """Answer the request that a new root block has recorded, and log what it changes."""

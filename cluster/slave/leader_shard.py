@@ -18,6 +18,7 @@ from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.effects import Tick
 from quarkparsec.errors import Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.queries.shard import Shard
@@ -126,12 +127,14 @@ class LeaderShard(OpenShard):
 
     def report(self) -> ReplicaReport:
         """What the master hears of this shard once a second."""
-        # Only a commit expires transactions, and lets old blocks be pruned.
+        # Only a commit brings new rules to the pool, and lets old blocks be pruned.
         if (
             self.machine.pool
             or self._siblings.head_log.first_kept > self.machine.root_head.first_kept
         ):
             self.catch_up()
+        if self.machine.pool.first_expired(now_ms()) is not None:
+            self.driver.step(Tick())  # an idle chain may have no commits
         head = self.machine.root_head
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
         starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
@@ -257,8 +260,8 @@ class LeaderShard(OpenShard):
         if is_superseded(stranded, pool):
             return "replaced by another transaction with the same nonce"
         (refusal,) = self.admit([stranded.candidate])
-        if stranded.replaced and not refusal:
-            pool.note_replaced(stranded.hash, stranded.replaced)
+        if not refusal:
+            pool.note_past(stranded.hash, stranded.arrived_ms, stranded.replaced)
         return "" if refusal.startswith("nonce too low") else refusal
 
     # --- a split

@@ -25,7 +25,6 @@ from cluster.disk.durable import make_folder
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
-from cluster.driver import now_ms
 from cluster.identity import Identity
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.down_shards import DownShards
@@ -322,7 +321,7 @@ class ShardRegistry:
             shard.driver.step(ReplicaSaid(slave, report))
 
     def hand_over(self, effect: HandOver) -> None:
-        self.pools.take(Stranded(each, now_ms()) for each in effect.candidates)
+        self.pools.take(map(Stranded, effect.candidates, effect.arrived_ms))
 
     # --- within
 

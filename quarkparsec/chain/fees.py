@@ -137,6 +137,17 @@ def within_rules(base_fee: Wei, rules: ChainRules | None) -> Wei:
     return Wei(rules.fixed_base_fee or max(base_fee, rules.min_base_fee))
 
 
+def is_outdated(base_fee: Wei, rules: ChainRules | None) -> bool:
+    """Whether the next block's rules no longer allow the latest block's base fee, from which wallets take their
+    price."""
+    return bool(base_fee) and within_rules(base_fee, rules) != base_fee
+
+
+def lowest_base_fee(base_fee: Wei, rules: ChainRules | None) -> Wei:
+    """How far the base fee can fall from this one under some rules, however long the chain is idle."""
+    return _bounded(Wei(0), base_fee, rules)
+
+
 def _bounded(moved: Wei, before: Wei, rules: ChainRules | None) -> Wei:
     if not before:
         return Wei(0)

@@ -16,11 +16,10 @@ from typing import Final, Protocol
 from msgspec.structs import replace
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.fees import effective_gas_price
+from quarkparsec.chain.fees import is_outdated
 from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
-from quarkparsec.chain.transaction import Transaction
 from quarkparsec.development.amendments import (
     Amendment,
     amended,
@@ -119,7 +118,9 @@ class DevChain:
             self._add(candidate)
             return transaction.hash
         plan = self._plan(clock_ms)
-        self._check_price(transaction, plan)
+        self.pools.check_price(
+            transaction, plan.base_fee, from_amount(self.settings.gas_price_min)
+        )
         self._add(candidate)
         required = required if required == transaction.hash else None
         while (
@@ -179,20 +180,6 @@ class DevChain:
         return self.pools.wait_for_less_than(
             plan.base_fee, from_amount(self.settings.gas_price_min)
         )
-
-    def _check_price(self, transaction: Transaction, plan: EpochPlan) -> None:
-        """Refuse a transaction that offers too little. With automine, no block would come that lowers the base
-        fee."""
-        check_admissible(transaction, self.pools.of_shard[0].rules)
-        cap, least = transaction.max_fee_per_gas, from_amount(self.settings.gas_price_min)
-        if cap < plan.base_fee:
-            raise Rejected(
-                f"max fee per gas less than block base fee: maxFeePerGas: {cap}, baseFee: {plan.base_fee}"
-            )
-        if (price := effective_gas_price(transaction, plan.base_fee)) < least:
-            raise Rejected(
-                f"transaction underpriced: its gas price is {price}, and the minimum is {least}"
-            )
 
     # --- orders
 
@@ -265,6 +252,8 @@ class DevChain:
                 rules, still_upcoming(self.head), wanted._replace(block=outlook.block)
             )
             self._commit(self._timeless().seal(upcoming=upcoming))
+            if is_outdated(self.head.header.base_fee, self._rules):
+                self._commit(self._timeless().seal())
         return outlook
 
     def commit_amendments(self) -> None:

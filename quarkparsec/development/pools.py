@@ -7,13 +7,15 @@ from heapq import heapify, heappop, heapreplace
 from typing import Final
 
 from quarkparsec.chain.fees import BASE_FEE_MIN, effective_gas_price
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.errors import Rejected
 from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.outcome import Failed
 from quarkparsec.shard.blocks.building import BuiltBlock, may_have_run
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
-from quarkparsec.shard.txpool.rules import AdmissionRules
+from quarkparsec.shard.txpool.rules import AdmissionRules, check_admissible
 from quarkparsec.state.account import Account
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, Wei, shard_of
 
@@ -40,6 +42,19 @@ class Pools:
         """Put a transaction into the pool of its sender's shard. Raises Rejected."""
         self._arrivals += 1
         self.of_shard[self.shard_of(candidate)].add(candidate, sender, self._arrivals, epoch)
+
+    def check_price(self, transaction: Transaction, base_fee: Wei, price_min: int) -> None:
+        """Refuse a transaction that offers too little. With automine, no block would come that lowers the base
+        fee."""
+        check_admissible(transaction, self.of_shard[0].rules)
+        if (cap := transaction.max_fee_per_gas) < base_fee:
+            raise Rejected(
+                f"max fee per gas less than block base fee: maxFeePerGas: {cap}, baseFee: {base_fee}"
+            )
+        if (price := effective_gas_price(transaction, base_fee)) < price_min:
+            raise Rejected(
+                f"transaction underpriced: its gas price is {price}, and the minimum is {price_min}"
+            )
 
     def wait_for_less_than(self, base_fee: Wei, price_min: int) -> bool:
         """Whether empty blocks would lower the base fee to what an executable transaction offers."""

@@ -75,6 +75,12 @@ class LocalTransactions:
             ):
                 del self._local[transaction_hash]
 
+    def forget_expired(self, now_ms: int, lifetime_ms: int) -> None:
+        """Forget what the pools have dropped by now. Offered again, it would get a second lifetime."""
+        for transaction_hash, local in list(self._local.items()):
+            if now_ms - local.first_ms >= lifetime_ms:
+                del self._local[transaction_hash]
+
     def of(self, shards: Collection[ShardId]) -> list[bytes]:
         """The transactions to offer to these shards again. A split may have moved some of them to a new half."""
         counts = {local.shard_count for local in self._local.values()}

@@ -43,6 +43,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.broker.ticket_machine import TicketMachine
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.fees import is_outdated
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import RUNS_ANYWHERE
 from quarkparsec.effects import Effects
@@ -353,11 +354,13 @@ class Schedule:
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
         awake = self._members.awake
+        rules = head.next_rules if head.number else self._genesis.rules
+        misleads = is_outdated(head.header.base_fee, rules) and bool(self._members.present)
         return self.pace.due_ms(
             awake,
             head.number,
             heartbeat_ms=None if self.has_room else 0,
-            is_awaited=self._is_awaited,
+            is_awaited=self._is_awaited or misleads,
             has_dormant=len(awake) < len(self._members),
         )
 

@@ -68,6 +68,8 @@ class HandOver(NamedTuple):
     shard_id: ShardId
     """The id of the new half."""
     candidates: tuple[Candidate, ...]
+    arrived_ms: tuple[int, ...]
+    """When each of them has arrived, because a split doesn't renew its lifetime."""
 
 
 Event = Union[

@@ -24,7 +24,7 @@ from quarkparsec.shard.states import (
     State,
     Storing,
 )
-from quarkparsec.wire.epoch import Commit, Sealed, Welcome
+from quarkparsec.wire.epoch import Commit, Open, Sealed, Welcome
 
 
 def check_place(state: State, chain: ShardChain, term: int) -> None:
@@ -70,6 +70,7 @@ def check_pool(before: State, event: Event, removed: int) -> None:
     invariant(
         removed <= 0
         or isinstance(before, Committing | Settling)
-        or (isinstance(before, Idle) and isinstance(event, Tick)),
+        or (isinstance(before, Idle) and isinstance(event, Tick))
+        or isinstance(event, Open),
         "shard rule 4: transactions leave the pool when a block commits",
     )

@@ -14,7 +14,7 @@ Rules that hold everywhere, and that `invariants` checks:
    answers the shard's latest join attempt and names its last committed block. If that block is neither our last one
    nor the sealed one, this disk has lost acknowledged data: Corrupt.
 4. Transactions leave the pool when a block commits, not earlier. Then those leave, too, that the next block's rules
-   don't admit, and after a split those of the other half.
+   don't admit, and after a split those of the other half. Expired ones leave whenever no round has them.
 5. A shard that has been split takes part in nothing until its other half exists and is durable. From then on, each
    half ignores the other's entries.
 6. If the master repeats a message while a job or a write is under way, or while tickets make progress, the answer is
@@ -197,6 +197,8 @@ class ShardMachine:
         """Add transactions to the pool. Returns for each why it is refused, in geth's words, or else ""."""
         self._now_ms = now_ms
         pool, state, epoch = self.pool, self.shard_state, self.coming_head.next_epoch
+        if isinstance(self._state, Idle):  # otherwise, a block may have them
+            pool.expire(now_ms)
         refusals, senders = [], []
         for candidate in candidates:
             transaction = candidate.transaction
@@ -294,6 +296,7 @@ class ShardMachine:
 
     def _begin_round(self, event: wire.Open) -> State:
         self._round = event.round
+        self.pool.expire(self._now_ms)
         open_round = self._chain.begin(event, self.pool)
         open_round.early.extend([each for each in self._early if each.round == event.round])
         self._early.clear()
@@ -495,7 +498,8 @@ class ShardMachine:
         return self._split() if self._chain.must_split else self._be_at_the_head()
 
     def _be_at_the_head(self) -> State:
-        self.pool.change_rules(rules_of(self._genesis, self.root_head.rules))
+        head = self.root_head
+        self.pool.change_rules(rules_of(self._genesis, head.rules, head.base_fee))
         self.pool.expire(self._now_ms)
         order, self._next_open = self._next_open, None
         after = Idle() if order is None else self._open(Idle(), order)
@@ -523,8 +527,10 @@ class ShardMachine:
         if event.token != settling.token:
             return settling
         self._chain.divide()
+        arrivals = {item.hash: item.arrived_ms for item in self.pool}
         candidates = self.pool.take_other_half(self.shard_id, self.shard_state.shard_count)
-        self._effects.announce(HandOver(settling.child, candidates))
+        arrived_ms = tuple([arrivals[each.transaction.hash] for each in candidates])
+        self._effects.announce(HandOver(settling.child, candidates, arrived_ms))
         return self._be_at_the_head()
 
     def _repeat_work(self, idle: Idle, _: Tick) -> State:

@@ -69,3 +69,11 @@ def test_a_gateway_that_was_away_forgets_only_what_was_cleared() -> None:
         local.forget_cleared(5_000, missed)
     assert local.of([ShardId(0)]) == [b"after"]
     assert clearings.missed(54_001 + RESUBMISSION_MS) == []
+
+
+def test_what_has_expired_is_not_offered_again() -> None:
+    local = LocalTransactions()
+    local.note(0, accepted(1, b"old", 0), 1)
+    local.note(3_000, accepted(2, b"new", 0) | accepted(1, b"old", 0), 1)
+    local.forget_expired(5_000, 5_000)
+    assert local.of([ShardId(0)]) == [b"new"]

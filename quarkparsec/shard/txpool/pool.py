@@ -85,6 +85,8 @@ class Pool:
         self.limits: Final = limits
         self._accounts: dict[Recipient, AccountQueue] = {}
         self._by_hash: dict[Hash32, Pooled] = {}
+        self._is_by_arrival = True
+        """Whether `_by_hash` is in that order. Transactions from an earlier pool come late."""
         self._order: Final = EvictionOrder(self._accounts, limits.account_guaranteed)
         self.refusals: Final = Refusals()
         self._crowded: Final = f"account limit exceeded; {limits.cite('txpool.accountqueue')}"
@@ -288,9 +290,13 @@ class Pool:
 
     def change_rules(self, rules: AdmissionRules) -> None:
         """Follow the rules of the next block: drop what they don't admit, and label the rest again."""
-        if rules == self.rules:
+        before, self.rules = self.rules, rules
+        # While the base fee is below the usual lowest one, each rise raises its bound.
+        if rules._replace(least_base_fee=before.least_base_fee) == before and (
+            rules.least_base_fee <= before.least_base_fee
+            or all(item.transaction.max_fee_per_gas >= rules.least_base_fee for item in self)
+        ):
             return
-        self.rules = rules
         for transaction_hash in reversed(list(self._by_hash)):
             item = self._by_hash.get(transaction_hash)
             if item is None:  # it left with another one of its sender
@@ -303,10 +309,13 @@ class Pool:
             else:
                 self._learn(item.candidate)
 
-    def note_replaced(self, transaction_hash: Hash32, replaced: tuple[Hash32, ...]) -> None:
-        """Remember what a waiting transaction has replaced in an earlier pool."""
+    def note_past(
+        self, transaction_hash: Hash32, arrived_ms: int, replaced: tuple[Hash32, ...]
+    ) -> None:
+        """Remember when a waiting transaction has entered an earlier pool, and what it has replaced there."""
         item = self._by_hash[transaction_hash]
-        self._by_hash[transaction_hash] = newer = replace(item, replaced=replaced)
+        newer = replace(item, arrived_ms=arrived_ms, replaced=replaced or item.replaced)
+        self._by_hash[transaction_hash], self._is_by_arrival = newer, False
         self._accounts[item.transaction.sender].replace(item, newer)
 
     def drop(self, transaction_hash: Hash32) -> None:
@@ -325,13 +334,17 @@ class Pool:
         self._forget(dropped)
         return len(dropped)
 
+    def first_expired(self, now_ms: int) -> Pooled | None:
+        """The oldest transaction, if it has waited too long."""
+        if not self._is_by_arrival:
+            by_arrival = sorted(self, key=lambda item: item.arrived_ms)
+            self._by_hash, self._is_by_arrival = {item.hash: item for item in by_arrival}, True
+        oldest, deadline_ms = next(iter(self), None), now_ms - self.limits.pool_lifetime_ms
+        return None if oldest is None or oldest.arrived_ms > deadline_ms else oldest
+
     def expire(self, now_ms: int) -> None:
         """Drop transactions that have waited too long."""
-        deadline_ms = now_ms - self.limits.pool_lifetime_ms
-        while self._by_hash:
-            oldest = next(iter(self._by_hash.values()))
-            if oldest.arrived_ms > deadline_ms:
-                break
+        while (oldest := self.first_expired(now_ms)) is not None:
             reason = f"no block included it in time; {self.limits.cite('txpool.lifetime')}"
             self.refusals.note(oldest, reason)
             self._remove(oldest)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.chain_ids import split_chain_id
-from quarkparsec.chain.fees import intrinsic_and_floor_gas
+from quarkparsec.chain.fees import intrinsic_and_floor_gas, lowest_base_fee
 from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions, rules_in_force
@@ -26,7 +26,7 @@ from quarkparsec.limits import FREE_REPLACEMENTS_MAX
 from quarkparsec.operator_limits import Limits
 from quarkparsec.state.account import Account
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_OFF, SWITCH_ON
-from quarkparsec.types import Gas, Hash32, Recipient
+from quarkparsec.types import Gas, Hash32, Recipient, Wei
 
 _UNDERPRICED: Final = "replacement transaction underpriced"
 
@@ -50,11 +50,13 @@ class AdmissionRules(NamedTuple):
     spread_contracts: bool = False
     has_free_gas: bool = False
     least_base_fee: int = 0
-    """The fixed or the lowest base fee, if the rules have one. No block could take a lower fee cap."""
+    """How far the base fee can fall under these rules. No block could take a lower fee cap."""
 
 
-def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRules:
-    """The rules for a block that names these, or none."""
+def rules_of(
+    genesis: Genesis, named: ChainRules | None = None, base_fee: int = 0
+) -> AdmissionRules:
+    """The rules for a block that names these, or none. With its `base_fee`, they also know the usual lowest one."""
     rules = rules_in_force(named, genesis.rules)
     return AdmissionRules(
         genesis.chain_id,
@@ -66,7 +68,7 @@ def rules_of(genesis: Genesis, named: ChainRules | None = None) -> AdmissionRule
         named is not None,
         rules.spread_contracts,
         not genesis.base_fee,
-        rules.least_base_fee,
+        rules.least_base_fee or lowest_base_fee(Wei(base_fee), rules),
     )
 
 

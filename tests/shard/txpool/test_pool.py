@@ -522,3 +522,36 @@ def test_a_split_takes_out_the_other_halfs_transactions_in_nonce_order() -> None
     assert given[0].transaction == raised
     assert [item.transaction.sender for item in pool] == [BOB]
     assert pool.size_bytes == len(signed(BOB).raw)
+
+
+def test_a_slow_block_is_offered_as_many_heavy_transactions_as_the_quick_ones_in_its_time() -> (
+    None
+):
+    pool = Pool(RULES)
+    for nonce in range(400):
+        add(pool, signed(nonce=nonce, gas_limit=500_000))
+    offered = [len(pool.candidates(Wei(1), 1_000, pace_ms)) for pace_ms in (20, 100)]
+    assert offered == [64, 300]
+
+
+def test_a_transaction_from_an_earlier_pool_keeps_its_age() -> None:
+    pool, older = Pool(RULES), signed(BOB)
+    add(pool, signed(ALICE), now_ms=10)
+    add(pool, older, now_ms=11)
+    pool.note_past(older.hash, 1, ())
+    pool.expire(1 + DEFAULT_LIMITS.pool_lifetime_ms)
+    assert chosen(pool) == [(ALICE, 0)]
+
+
+@pytest.mark.parametrize(
+    ("first", "base_fee", "lowest"),
+    [("0x3b9aca00", 10**9, 10**6), ("0x3b9aca00", 10**6, 10**6), ("0x7", 7, 7), ("0x7", 9, 9)],
+)
+def test_a_price_to_which_the_base_fee_can_never_fall_is_refused(first, base_fee, lowest) -> None:
+    rules = rules_of(parse_genesis(text(base_fee=first)), None, base_fee)
+    pool = Pool(RULES._replace(least_base_fee=rules.least_base_fee))
+    with pytest.raises(Rejected, match=f"underpriced.* lowest base fee, {lowest}$"):
+        add(pool, signed(price=lowest - 1))
+    add(pool, signed(price=lowest))
+    pool.change_rules(pool.rules._replace(least_base_fee=lowest + 1))
+    assert not pool
