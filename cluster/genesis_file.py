@@ -97,6 +97,11 @@ def read_genesis(path: Path) -> bytes:
 # --- the files that users name
 
 
+def usual_template() -> dict[str, Any]:
+    """The fields that a new chain has where another node's file says nothing: the devnet's."""
+    return plain_fields(without_producer(read_genesis(DEVNET)))
+
+
 def import_file(
     path: Path,
     shards: int | None = None,
@@ -116,7 +121,7 @@ def import_file(
         places = (path.parent / name, Path(name))  # pyquarkchain itself looks in the latter
         return next((read_genesis(each) for each in places if each.is_file()), None)
 
-    template = template or plain_fields(without_producer(read_genesis(DEVNET)))
+    template = template or usual_template()
     funded = parse_accounts(read_genesis(DEVNET)) if dev and not as_before_0_4 else None
     return import_genesis(
         read_genesis(path),

@@ -23,13 +23,20 @@ from cluster.commands.operating.fee_options import fee_options, shown_fee_rule
 from cluster.disk.durable import write_file
 from cluster.following.keys import add_key, key_beside
 from cluster.gateway.page.faucet_key import faucet_key_beside
-from cluster.genesis_file import check_timestamp, import_file, is_included, start_warnings
+from cluster.genesis_file import (
+    check_timestamp,
+    import_file,
+    is_included,
+    start_warnings,
+    usual_template,
+)
 from cluster.local.rollback import Rollback
 from cluster.options import Account, GenesisPath, UserPath, ValueType, check_shards_max
-from quarkparsec.chain.fees import BASE_FEE_MIN
+from quarkparsec.chain.fees import TRANSACTION_GAS, lowest_base_fee
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
+from quarkparsec.chain.genesis.translation import gas_limit_max
 from quarkparsec.chain.genesis.values import (
     COMMENT,
     load_object,
@@ -42,11 +49,14 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput
+from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.types import Address, Recipient, home_key
 
 WEI_PER_ETHER: Final = 10**18
 FAUCET_ETHER: Final = 10**9
 SHARDS: Final = 4
+GAS_PER_MS: Final = 120_000
+"""A shard's gas limit for each millisecond between blocks: 5,700 payments a second, about what one core executes."""
 
 _PLACEHOLDERS: Final = (0, 0xFEE00)
 """Coinbases whose key nobody has: that of most other files, and that of the included ones."""
@@ -118,6 +128,18 @@ class _Gift(ValueType[Gift]):
     "--owner",
     type=Account(),
     help="Account whose key, kept offline, can appoint another producer.",
+)
+@click.option(
+    "--min-epoch-ms",
+    type=click.IntRange(0, 2**63 - 1),
+    help="Minimum time between two blocks. Below 500, receipts come sooner, but ethers 5 can miss events.",
+    show_default=f"{POLLED_EPOCH_MS}, or that of a base file of yours",
+)
+@click.option(
+    "--gas-limit",
+    type=int,
+    help="Gas limit of each shard's block.",
+    show_default="that of a base file of yours, or 120,000 for each millisecond between blocks",
 )
 @click.option("--code-size-limit", type=int, help="Bytes of code that a new contract may have.")
 @click.option(
@@ -202,11 +224,14 @@ def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dic
     """The fields that the new file begins with. Raises InvalidInput."""
     if is_included(base) and options["chain_id"] is None:
         raise click.UsageError("Missing option '--chain-id'.")
-    text, report, is_foreign = import_file(base, shards)
+    wanted_ms = options["min_epoch_ms"]
+    pace_ms = POLLED_EPOCH_MS if wanted_ms is None else wanted_ms
+    template = _with_pace(usual_template(), pace_ms)
+    text, report, is_foreign = import_file(base, shards, template)
     for line in report:
         click.echo(line)
     count = len(parse_genesis(text).alloc.entries)
-    fields = plain_fields(text)
+    fields = _with_pace(plain_fields(text), pace_ms) if is_included(base) else plain_fields(text)
     if not is_foreign and shards is None:
         fields["shard_count"] = SHARDS
     keeps = options["keep_accounts"]
@@ -219,6 +244,13 @@ def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dic
             f"Note: the {count:,} accounts of {base} are left out; --keep-accounts keeps them"
         )
     return fields
+
+
+def _with_pace(fields: dict[str, Any], min_epoch_ms: int) -> dict[str, Any]:
+    """The fields of an included file at another pace. Slower blocks get more gas, so that the rate stays."""
+    gas_limit = max(read_number(fields["gas_limit"]), GAS_PER_MS * min_epoch_ms)
+    gas_limit = min(gas_limit, gas_limit_max(fields["fork"]))
+    return fields | {"min_epoch_ms": min_epoch_ms, "gas_limit": hex(gas_limit)}
 
 
 def _fund(alloc: dict[str, Any], gifts: list[Gift]) -> None:
@@ -235,9 +267,12 @@ def _fund(alloc: dict[str, Any], gifts: list[Gift]) -> None:
 
 
 def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
-    for name in ("chain_id", "code_size_limit", "timestamp"):
+    for name in ("chain_id", "code_size_limit", "timestamp", "min_epoch_ms"):
         if options[name] is not None:
             fields[name] = options[name]
+    if (gas_limit := options["gas_limit"]) is not None:
+        for_one = min(gas_limit, read_number(fields["transaction_gas_limit"]))
+        fields |= {"gas_limit": hex(gas_limit), "transaction_gas_limit": hex(for_one)}
     _set_fees(fields, options)
     if denied := options["deny_sender"]:
         listed = [data(read_address(each)) for each in fields.get("denied_senders") or ()]
@@ -337,10 +372,32 @@ def _choices(genesis: Genesis) -> list[str]:
     return [
         f"Base fee: {_base_fee(genesis)}",
         f"Pace: a block at most every {_duration(genesis.min_epoch_ms)} (min_epoch_ms), "
-        f"{genesis.confirmations} quick ones after a transaction (confirmations), and then {idle} (heartbeat_ms)",
+        f"{genesis.confirmations} empty ones after a transaction (confirmations), and then {idle} (heartbeat_ms)",
+        *_costs_of_pace(genesis),
         f"Order within a block: {order} (shuffle)",
         f"History: all blocks, and the state of {kept} (archive, history_ms)",
     ]
+
+
+def _costs_of_pace(genesis: Genesis) -> list[str]:
+    """What clients pay for the pace: a slow one delays receipts, and a quick one hides events from some."""
+    pace_ms = genesis.min_epoch_ms
+    if pace_ms < POLLED_EPOCH_MS:
+        cost = (
+            "  With more than two blocks a second, ethers 5 misses events without an error, unless it polls more "
+            f"often; --min-epoch-ms {POLLED_EPOCH_MS} prevents that, but receipts take longer"
+        )
+    else:
+        cost = (
+            f"  A transaction waits up to {_duration(pace_ms)} for its block. With a lower --min-epoch-ms, receipts "
+            f"come sooner, but below {POLLED_EPOCH_MS}, ethers 5 misses events"
+        )
+    payments = genesis.gas_limit // TRANSACTION_GAS * 1_000 // max(1, pace_ms)
+    rate = f", enough for {payments:,} payments a second" if pace_ms else ""
+    lines = [cost, f"Gas: {genesis.gas_limit:,} in each shard's block (gas_limit){rate}"]
+    if pace_ms < POLLED_EPOCH_MS and 0 < genesis.heartbeat_ms < POLLED_EPOCH_MS:
+        lines.insert(1, "  With this heartbeat, it even misses them while the chain is idle")
+    return lines
 
 
 def _base_fee(genesis: Genesis) -> str:
@@ -348,7 +405,7 @@ def _base_fee(genesis: Genesis) -> str:
         return "none, gas is free"
     if genesis.fixed_base_fee:
         return f"fixed at {shown_fee_rule('fixedBaseFee', genesis.fixed_base_fee)}"
-    least = genesis.min_base_fee or min(genesis.base_fee, BASE_FEE_MIN)
+    least = lowest_base_fee(genesis.base_fee, genesis.rules)
     pace = shown_fee_rule("baseFeeDoublingSeconds", genesis.rules.base_fee_doubling_s)
     return f"at least {shown_fee_rule('minBaseFee', least)}; it {pace}"
 

@@ -27,9 +27,10 @@ FIELDS: Final[Mapping[str, str]] = {
         contract.""",
     "min_epoch_ms": """The minimum time between the beginnings of two epochs. After a busy block, or while no client
         asks for a receipt, the next one collects transactions for up to 150 ms. After one with more than 750, for up
-        to 250 ms, if blocks are less than half full and quickly made.""",
+        to 250 ms, if blocks are less than half full and quickly made. Each lane gets at least this much time. Below
+        500, ethers 5 can miss events.""",
     "heartbeat_ms": """How often an idle chain makes a block; 0 means never.""",
-    "confirmations": """How many blocks follow the last transaction, one every 250 ms, for clients that wait for
+    "confirmations": """How many blocks follow the last transaction, at most two a second, for clients that wait for
         confirmations. They also come without a heartbeat. If it is left out, that is 12.""",
     "history_ms": """For how long the state of a past epoch can be read, at least. An idle chain makes fewer epochs,
         and keeps them for longer.""",

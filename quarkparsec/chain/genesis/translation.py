@@ -15,6 +15,7 @@ from quarkparsec.chain.genesis.values import (
     number_of,
     read_address,
     read_data,
+    read_number,
 )
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, PRICE_MAX, TRANSACTION_GAS_MIN
 from quarkparsec.codec.quantities import data
@@ -31,8 +32,8 @@ _NAMES_MAX: Final = 20
 _LOWERED_SUPPLY_MAX: Final = 1 << 255
 """The sum of balances that had to be lowered. The other half is room for a faucet, and for hardhat_setBalance."""
 
-_USUAL_GAS_LIMIT: Final = 30_000_000
-"""The gas limit for a file that has no usable one."""
+_USUAL_TRANSACTION_GAS: Final = 30_000_000
+"""The most gas of a transaction if a file has no usable gas limit. A block gets the template's."""
 
 
 class Translation:
@@ -94,11 +95,12 @@ class Translation:
         """Give each shard the gas limit of the other node's blocks. The fork must have been set."""
         fork = self.fields["fork"]
         limit = min(wanted, gas_limit_max(fork))
+        usual = min(read_number(self.fields["gas_limit"]), gas_limit_max(fork))
         if not wanted:
-            limit = _USUAL_GAS_LIMIT
+            limit = usual
             self.chosen.append(f"a gas limit of {limit:,} for each shard")
         elif wanted < TRANSACTION_GAS_MIN:
-            limit = _USUAL_GAS_LIMIT
+            limit = usual
             self.changed.append(
                 f"the gas limit is raised from {wanted:,}, which is too low for a payment, to {limit:,}"
             )
@@ -108,6 +110,8 @@ class Translation:
             self.taken.append(f"a gas limit of {limit:,} for each shard")
         self.fields["gas_limit"] = hex(limit)
         for_one = min(limit, FEATURES[fork].transaction_gas_max)
+        if wanted < TRANSACTION_GAS_MIN:
+            for_one = min(for_one, _USUAL_TRANSACTION_GAS)
         self.choose(
             "transaction_gas_limit", hex(for_one), f"a gas limit of {for_one:,} for a transaction"
         )

@@ -180,12 +180,43 @@ def test_a_new_chain_has_steady_fees_and_ethereums_pace_and_says_so(tmp_path):
     assert (genesis.base_fee_doubling_s, 0 < genesis.heartbeat_ms <= 12_000) == (72, True)
     for words in (
         "at least 0.001 gwei; it doubles in 72 s",
-        "every 250 ms (min_epoch_ms), 12 quick ones",
+        "every 500 ms (min_epoch_ms), 12 empty ones",
         "and then every 10 s",
         "Order within a block: random",
         "the state of the last 24 h",
     ):
         assert words in said
+
+
+@pytest.mark.parametrize("base", ["testnet", "devnet", "geth.json"])
+@pytest.mark.parametrize(
+    ("flags", "pace_ms", "gas_limit", "words"),
+    [
+        ((), 500, 60_000_000, "waits up to 500 ms for its block"),
+        (("--min-epoch-ms", "20"), 20, 30_000_000, "ethers 5 misses events without an error"),
+        (("--min-epoch-ms", "550"), 550, 66_000_000, "enough for 5,712 payments a second"),
+        (("--gas-limit", "8000000"), 500, 8_000_000, "enough for 760 payments a second"),
+    ],
+)
+def test_the_gas_limit_follows_the_pace_whose_costs_are_told(
+    tmp_path, monkeypatch, base, flags, pace_ms, gas_limit, words
+):
+    monkeypatch.chdir(tmp_path)
+    Path("geth.json").write_text('{"config": {"chainId": 7}, "alloc": {}}')
+    _, said, genesis = run(tmp_path, *FUNDED, "--base", base, *flags)
+    assert (genesis.min_epoch_ms, genesis.gas_limit) == (pace_ms, gas_limit)
+    assert words in said
+
+
+def test_no_pace_asks_for_more_gas_than_a_block_can_have(tmp_path):
+    assert run(tmp_path, *FUNDED, "--min-epoch-ms", "12000")[2].gas_limit == 2**26
+
+
+def test_a_base_file_of_the_operator_keeps_its_pace_and_its_gas(tmp_path):
+    (tmp_path / "base.json").write_bytes(text(min_epoch_ms=100))
+    _, said, genesis = run(tmp_path, "--base", str(tmp_path / "base.json"))
+    assert (genesis.min_epoch_ms, genesis.gas_limit) == (100, parse_genesis(text()).gas_limit)
+    assert "ethers 5 misses events without an error" in said
 
 
 def test_a_base_file_of_an_earlier_release_gets_steady_fees(tmp_path):

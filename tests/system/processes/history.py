@@ -32,5 +32,6 @@ def archive_without_heartbeats(folder: Path) -> Path:
 
 def new_genesis(path, *flags):
     command = [sys.executable, ROOT / "scripts" / "new_genesis.py", "--output", path, *flags]
+    command += ["--min-epoch-ms", "20"]  # tests wait for many receipts in turn
     subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE_S)
     return str(path)
