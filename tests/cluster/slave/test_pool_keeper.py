@@ -267,7 +267,7 @@ async def test_a_slave_that_returns_late_brings_nothing_that_would_have_expired(
     later_ms = driver.clock_ahead_ms() + DEFAULT_LIMITS.pool_lifetime_ms + 1_000
     scene.patch.setattr(journal_file, "clock_ahead_ms", lambda: later_ms)
     await scene.start()
-    assert scene.pool() == {LATER}  # as far as it knows, the chain has stood still
+    assert scene.pool() == {LATER}  # until the shard joins, a sealed block may have it
     await scene.start("slave-1")
     scene.follow(scene.moved())
     await until(lambda: not scene.journal.exists() and scene.shard("slave-1"))
