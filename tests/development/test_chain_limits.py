@@ -122,3 +122,17 @@ def test_a_call_is_accepted_at_the_quoted_price_while_the_base_fee_falls(capped)
     latest = capped.request("eth_getBlockByNumber", "latest", False)["baseFeePerGas"]
     assert int(capped.request("eth_baseFee"), 16) < int(latest, 16)
     assert capped.request("eth_call", call | {"gasPrice": capped.request("eth_gasPrice")})
+
+
+def test_a_filled_transaction_comes_after_the_pending_ones_and_pays_the_minimum():
+    with start_chain() as chain:
+        call = calling(chain, GAS_LEFT)
+        chain.request("evm_setAutomine", False)
+        chain.request("hardhat_setMinGasPrice", hex(10**11))
+        first = chain.request("eth_fillTransaction", call)["tx"]
+        del first["gasPrice"]
+        sent = chain.request("eth_sendTransaction", first)
+        second = chain.request("eth_fillTransaction", call)["tx"]
+        assert int(second["nonce"], 16) == int(first["nonce"], 16) + 1
+        chain.request("evm_mine")
+        assert chain.request("eth_getTransactionReceipt", sent)["status"] == "0x1"

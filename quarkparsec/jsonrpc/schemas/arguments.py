@@ -40,6 +40,7 @@ from quarkparsec.jsonrpc.arguments.scalars import (
     parse_text,
     parse_uint64,
 )
+from quarkparsec.jsonrpc.arguments.sending import parse_sending
 from quarkparsec.jsonrpc.arguments.simulation import parse_simulation
 from quarkparsec.jsonrpc.arguments.trace_filter import parse_trace_filter
 from quarkparsec.jsonrpc.arguments.trace_options import (
@@ -193,6 +194,7 @@ ARGUMENTS: Final[Mapping[Callable[[object], Any], Schema]] = MappingProxyType(
         parse_height: _HEIGHT,
         parse_block: component("BlockReference"),
         parse_call: component("Call"),
+        parse_sending: component("Call"),
         parse_state_overrides: component("StateOverrides"),
         parse_block_overrides: component("BlockOverrides"),
         parse_simulation: _SIMULATION,

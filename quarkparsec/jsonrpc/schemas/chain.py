@@ -68,6 +68,34 @@ BLOCK_MEMBERS: Final[Mapping[str, Schema]] = MappingProxyType(
 
 ACCESS_LIST: Final = list_of(record({"address": RECIPIENT, "storageKeys": list_of(HASH)}))
 
+_AUTHORIZATIONS: Final = list_of(
+    record(
+        {
+            "chainId": QUANTITY,
+            "address": RECIPIENT,
+            "nonce": QUANTITY,
+            "yParity": QUANTITY,
+            "r": QUANTITY,
+            "s": QUANTITY,
+        }
+    )
+)
+
+UNSIGNED_TRANSACTION: Final = record(
+    {
+        **dict.fromkeys(("type", "chainId", "nonce", "gas", "gasPrice", "value"), QUANTITY),
+        "to": or_null(RECIPIENT),
+        "input": DATA,
+    },
+    {
+        "from": RECIPIENT,
+        "accessList": ACCESS_LIST,
+        "maxFeePerGas": QUANTITY,
+        "maxPriorityFeePerGas": QUANTITY,
+        "authorizationList": _AUTHORIZATIONS,
+    },
+)
+
 _TRANSACTION: Final = record(
     {
         "type": QUANTITY,
@@ -93,18 +121,7 @@ _TRANSACTION: Final = record(
         "accessList": ACCESS_LIST,
         "maxFeePerGas": QUANTITY,
         "maxPriorityFeePerGas": QUANTITY,
-        "authorizationList": list_of(
-            record(
-                {
-                    "chainId": QUANTITY,
-                    "address": RECIPIENT,
-                    "nonce": QUANTITY,
-                    "yParity": QUANTITY,
-                    "r": QUANTITY,
-                    "s": QUANTITY,
-                }
-            )
-        ),
+        "authorizationList": _AUTHORIZATIONS,
         "fromKey": or_null(QUANTITY),
         "toKey": or_null(QUANTITY),
     },

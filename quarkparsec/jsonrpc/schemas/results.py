@@ -16,6 +16,7 @@ from quarkparsec.jsonrpc.schemas.chain import (
     RECEIPT,
     RECEIPT_MEMBERS,
     TRANSACTION,
+    UNSIGNED_TRANSACTION,
 )
 from quarkparsec.jsonrpc.schemas.cluster import (
     ACKNOWLEDGEMENT,
@@ -168,6 +169,7 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "eth_call": DATA,
         "eth_estimateGas": QUANTITY,
         "eth_createAccessList": ACCESSES,
+        "eth_fillTransaction": record({"raw": DATA, "tx": UNSIGNED_TRANSACTION}),
         "eth_simulateV1": list_of(SIMULATED_BLOCK),
         "eth_config": CONFIG,
         "eth_capabilities": CAPABILITIES,

@@ -6,9 +6,11 @@ paid, or the maximum price while the transaction is in the pool. Then all member
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from quarkparsec.chain.fees import effective_gas_price
+from quarkparsec.chain.signer import Unsigned
 from quarkparsec.chain.transaction import (
     ACCESS_LIST,
     LEGACY,
@@ -39,6 +41,30 @@ def pending_transaction_view(transaction: Transaction) -> dict[str, Any]:
     view = _members(transaction, transaction.max_fee_per_gas)
     in_no_block = ("blockHash", "blockNumber", "blockTimestamp", "transactionIndex")
     return view | dict.fromkeys(in_no_block)
+
+
+def unsigned_view(
+    kind: int, unsigned: Unsigned, authorizations: Sequence[Authorization]
+) -> dict[str, Any]:
+    """A transaction that is still to be signed: the FilledTransaction of execution-apis."""
+    view: dict[str, Any] = {
+        "type": quantity(kind),
+        "chainId": quantity(unsigned.chain_id),
+        "to": optional_recipient(unsigned.to),
+        "nonce": quantity(unsigned.nonce),
+        "gas": quantity(unsigned.gas_limit),
+        "gasPrice": quantity(unsigned.max_fee_per_gas),
+        "value": quantity(unsigned.value),
+        "input": data(unsigned.data),
+    }
+    if kind != LEGACY:
+        view["accessList"] = access_list_view(unsigned.access_list)
+    if kind > ACCESS_LIST:
+        view["maxFeePerGas"] = quantity(unsigned.max_fee_per_gas)
+        view["maxPriorityFeePerGas"] = quantity(unsigned.max_priority_fee_per_gas)
+    if kind == SET_CODE:
+        view["authorizationList"] = list(map(_authorization_view, authorizations))
+    return view
 
 
 def optional_recipient(recipient: Recipient | None) -> str | None:

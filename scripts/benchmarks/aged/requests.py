@@ -165,6 +165,7 @@ def _of_state(sample: Sample) -> Requests:
         "eth_call, latest": [call, "latest"],
         "eth_estimateGas": [call, block],
         "eth_createAccessList": [call, block],
+        "eth_fillTransaction": [call],
         "eth_simulateV1": [{"blockStateCalls": [{"calls": [call]}]}, block],
         "qp_getBalance": [sender + sender[-8:], block],
         "qp_getTransactionCount": [sender + sender[-8:], block],

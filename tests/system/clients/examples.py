@@ -145,6 +145,7 @@ def _execution(scene: Scene) -> list[Example]:
         *_all("eth_call", (data,), (also, "latest"), ({**data, **also}, "pending"), (data, at)),
         *_all("eth_call", (data, "latest", rich), (data, "latest", {}, later)),
         *_all("eth_estimateGas", (data,), (payment, "latest"), (data, "latest", rich)),
+        *_all("eth_fillTransaction", (payment,), ({**payment, "type": "0x0"},)),
         *_all("eth_createAccessList", (data,), (payment, "latest")),
         *_all(
             "eth_simulateV1", ({"blockStateCalls": [{"calls": [data]}]}, "latest"), (simulation,)

@@ -2,43 +2,24 @@
 
 from __future__ import annotations
 
-import re
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, LEGACY, SET_CODE
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.call import CALL_MEMBERS, CallObject, parse_call
-from quarkparsec.jsonrpc.arguments.members import Members, optional
 from quarkparsec.jsonrpc.arguments.scalars import (
-    parse_count,
     parse_hash,
     parse_recipient,
     parse_uint64,
     parse_uint256,
 )
+from quarkparsec.jsonrpc.arguments.sending import parse_loose_count, unpadded
 from quarkparsec.jsonrpc.methods.development.typed_data import hash_typed_data
-from quarkparsec.limits import CHOSEN_TIME_S_MAX, NONCE_MAX
+from quarkparsec.limits import CHOSEN_TIME_S_MAX
 from quarkparsec.types import Hash32
-
-_PADDING: Final = re.compile("^0x0+(?=[0-9a-fA-F])")
-_DECIMAL: Final = re.compile("[0-9]{1,20}")
-_TYPE: Final = Members("type")
 
 _SECONDS_MAX: Final = 10**12
 """A greater time is in milliseconds. As those, it is in 2001; as seconds, in 30,000 years."""
-
-
-class Sending(NamedTuple):
-    """The transaction object of eth_sendTransaction. What is None is chosen here."""
-
-    call: CallObject
-    type: int
-    has_sender: bool
-    tip: int | None
-    fee_cap: int | None
-    """A gas price is both this and the tip."""
 
 
 class Mining(NamedTuple):
@@ -50,8 +31,7 @@ class Mining(NamedTuple):
 
 def parse_number(value: object) -> int:
     """Read a number of blocks, or a time in seconds or milliseconds."""
-    is_decimal = type(value) is str and _DECIMAL.fullmatch(value)
-    number = parse_count(int(str(value)) if is_decimal else _unpadded(value))
+    number = parse_loose_count(value)
     if number >= CHOSEN_TIME_S_MAX:
         raise InvalidInput("the number is too large")
     return number
@@ -71,35 +51,6 @@ def parse_interval(value: object) -> int:
     if len(bounds) != 2 or bounds[0] > bounds[1]:
         raise InvalidInput("expected the shortest and the longest interval")
     return (sum(bounds) + 1) // 2
-
-
-def parse_sending(value: object) -> Sending:
-    """Read the transaction object. Raises InvalidInput."""
-    call, members = parse_call(value), CALL_MEMBERS.of(value)
-    price = optional(members, "gasPrice", parse_uint256)
-    tip = optional(members, "maxPriorityFeePerGas", parse_uint256, price)
-    fee_cap = optional(members, "maxFeePerGas", parse_uint256, price)
-    uses = {
-        "accessList": (ACCESS_LIST, call.request.access_list),
-        "maxFeePerGas": (DYNAMIC_FEE, price is None and fee_cap is not None),
-        "maxPriorityFeePerGas": (DYNAMIC_FEE, price is None and tip is not None),
-        "authorizationList": (SET_CODE, call.request.authorizations),
-    }
-    needs = {name: least for name, (least, is_used) in uses.items() if is_used}
-    priced = LEGACY if members.get("accessList") is None else ACCESS_LIST
-    usual = max([DYNAMIC_FEE if price is None else priced, *needs.values()])
-    kind = optional(_TYPE.of(value), "type", parse_number, usual)
-    if kind not in (LEGACY, ACCESS_LIST, DYNAMIC_FEE, SET_CODE) or call.max_fee_per_blob_gas:
-        raise InvalidInput(
-            "transaction type not supported: the node signs types 0, 1, 2 and 4, without blobs"
-        )
-    if lost := [name for name, least in needs.items() if least > kind]:
-        raise InvalidInput(f"a transaction of type {kind} has no {lost[0]}")
-    if kind == SET_CODE and not call.request.authorizations:
-        raise InvalidInput("a transaction of type 4 needs an authorizationList")
-    if call.nonce is not None and call.nonce > NONCE_MAX:
-        raise InvalidInput(f"nonce has max value: {call.nonce}")
-    return Sending(call, kind, members.get("from") is not None, tip, fee_cap)
 
 
 def parse_mining(value: object) -> Mining:
@@ -131,7 +82,7 @@ def parse_typed_data(value: object) -> Hash32:
 
 def parse_wei(value: object) -> int:
     """Read an amount of wei, or another word."""
-    return parse_uint256(_unpadded(hex(value) if type(value) is int else value))
+    return parse_uint256(unpadded(hex(value) if type(value) is int else value))
 
 
 def parse_reset(value: object) -> None:
@@ -143,11 +94,6 @@ def parse_reset(value: object) -> None:
 def parse_nonce(value: object) -> int:
     """Read a nonce."""
     return parse_uint64(hex(parse_wei(value)))
-
-
-def _unpadded(value: object) -> object:
-    """ethers writes numbers as whole bytes."""
-    return _PADDING.sub("0x", value) if type(value) is str else value
 
 
 def _object(value: object) -> dict[str, Any]:

@@ -12,9 +12,10 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes
+from quarkparsec.jsonrpc.arguments.sending import Sending, parse_sending
 from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
-from quarkparsec.jsonrpc.methods.development.arguments import Sending, parse_number, parse_sending
+from quarkparsec.jsonrpc.methods.development.arguments import parse_number
 from quarkparsec.jsonrpc.methods.development.sending import (
     estimate_after,
     fees_of,

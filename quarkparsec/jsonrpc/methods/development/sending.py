@@ -11,23 +11,23 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, Final
 
+from quarkparsec.chain.envelopes import Sign, seal
 from quarkparsec.chain.impersonation import impersonated_in, stand_in_for
 from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.signer import Unsigned
-from quarkparsec.chain.transaction import ACCESS_LIST, decode_transaction
+from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import sign
 from quarkparsec.errors import NeedsMoreGas, Rejected, WouldFail
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_state
+from quarkparsec.jsonrpc.arguments.sending import Sending, parse_sending
 from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.method import Client, Cost, Method
-from quarkparsec.jsonrpc.methods.development.arguments import Sending, parse_sending
-from quarkparsec.jsonrpc.methods.development.envelopes import Sign, seal
 from quarkparsec.jsonrpc.methods.development.next_block import usual_tip
 from quarkparsec.jsonrpc.methods.development.signing import keys
-from quarkparsec.jsonrpc.methods.eth import call, state, transactions
+from quarkparsec.jsonrpc.methods.eth import call, fill, state, transactions
 from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce
@@ -59,6 +59,14 @@ async def estimate_gas(dev_api: DevApi, client: Client, *arguments: Any) -> str:
     """The lowest gas limit with which a transaction would succeed in the next block."""
     with _out_of_gas_with_data():
         return await call.estimate_gas(dev_api, client, *arguments)
+
+
+async def fill_transaction(dev_api: DevApi, client: Client, sending: Sending) -> dict[str, Any]:
+    """Choose the nonce, the gas and the fees that a transaction lacks, after the pending block."""
+    nonce = await get_transaction_count(dev_api, sending.call.request.sender, Tag.PENDING)
+    tip = await usual_tip(dev_api, (await dev_api.next_plan()).base_fee)
+    with _out_of_gas_with_data():
+        return await fill.filled(dev_api, client, sending, int(nonce, 16), tip)
 
 
 async def get_transaction_count(
@@ -152,13 +160,7 @@ def _out_of_gas_with_data() -> Iterator[None]:
 
 async def fees_of(dev_api: DevApi, sending: Sending, base_fee: Wei) -> tuple[int, int]:
     """The priority fee and the fee cap."""
-    tip, fee_cap = sending.tip, sending.fee_cap
-    if tip is None:
-        usual = await usual_tip(dev_api, base_fee)
-        tip = usual if fee_cap is None else min(usual, fee_cap)
-    if fee_cap is None:
-        fee_cap = tip + (base_fee if sending.type <= ACCESS_LIST else 2 * base_fee)
-    return tip, fee_cap
+    return sending.fees(base_fee, await usual_tip(dev_api, base_fee) if sending.tip is None else 0)
 
 
 async def _signer(dev_api: DevApi, sender: Recipient, account: Account | None) -> Sign:
@@ -189,5 +191,6 @@ METHODS: Final = (
     Method("eth_sendTransaction", send_transaction, _SENDING, Cost.EXECUTION),
     Method("eth_signTransaction", sign_transaction, _SENDING, Cost.EXECUTION),
     Method("eth_estimateGas", estimate_gas, _AT_PENDING, Cost.EXECUTION, sees_client=True),
+    Method("eth_fillTransaction", fill_transaction, _SENDING, Cost.EXECUTION, sees_client=True),
     _NONCE._replace(run=get_transaction_count),
 )

@@ -32,14 +32,12 @@ from quarkparsec.types import Epoch, Wei
 
 async def gas_price(node: Node) -> str:
     """A suggested priority fee, plus the base fee of the latest or the next block, whichever is higher."""
-    # A call runs in the latest block, but an estimate and a transaction in the next one.
-    tip = await _tip(node)
-    return quantity(max(node.head().header.base_fee, (await node.next_plan()).base_fee) + tip)
+    return quantity(await quoted_tip(node) + await quoted_base_fee(node))
 
 
 async def max_priority_fee_per_gas(node: Node) -> str:
     """A priority fee that gets a transaction into one of the next blocks."""
-    return quantity(await _tip(node))
+    return quantity(await quoted_tip(node))
 
 
 async def base_fee(node: Node) -> str:
@@ -83,7 +81,14 @@ async def _history(
     return fee_history_view(blocks, rewards, following.base_fee)
 
 
-async def _tip(node: Node) -> Wei:
+async def quoted_base_fee(node: Node) -> Wei:
+    """The base fee in a quoted price. A call runs in the latest block, but a transaction in the next one."""
+    following = (await node.next_plan()).base_fee
+    return following and max(following, node.head().header.base_fee)  # a call may always be free
+
+
+async def quoted_tip(node: Node) -> Wei:
+    """The priority fee in a quoted price."""
     head = node.head().header.number
     oldest = max(min(node.first_kept, head), head + 1 - SUGGESTION_BLOCKS_MAX)
     blocks: Sequence[RootBlock] = ()

@@ -32,5 +32,15 @@ def seal(
     return bytes((kind,)) + rlp.encode([*fields, *_items(*signature)])
 
 
+def without_signature(
+    kind: int, unsigned: Unsigned, authorizations: Sequence[Authorization]
+) -> bytes:
+    """The raw transaction with zeros in place of its signature, as geth encodes one that is still to be signed."""
+    if kind != LEGACY:
+        return seal(kind, unsigned, authorizations, lambda _: (0, 0, 0))
+    _, nonce, _, fee_cap, gas_limit, to, value, data, _ = unsigned
+    return rlp.encode(_items(nonce, fee_cap, gas_limit, to or b"", value, data, 0, 0, 0))
+
+
 def _items(*values: int | bytes) -> list[rlp.Item]:
     return [each if isinstance(each, bytes) else rlp.scalar_bytes(each) for each in values]

@@ -1,0 +1,104 @@
+"""eth_fillTransaction."""
+
+from __future__ import annotations
+
+import pytest
+import rlp
+
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.jsonrpc.call_errors import ExecutionReverted
+from quarkparsec.jsonrpc.fees import TIP_MIN
+from tests.jsonrpc import execution_apis
+from tests.jsonrpc.cluster import ALICE, TOKEN, Door, MemoryCluster, sign
+
+CALL = {"from": ALICE.address, "to": "0x" + TOKEN.hex(), "data": "0x1234"}
+LISTED = [{"address": CALL["to"], "storageKeys": ["0x" + "00" * 32]}]
+SIGNED = {
+    "chainId": "0x0",
+    "address": CALL["to"],
+    "nonce": "0x0",
+    "yParity": "0x1",
+    "r": "0x1",
+    "s": "0x1",
+}
+KINDS = [
+    ({"gasPrice": "0xffffffffff"}, 0),
+    ({"type": "0x0"}, 0),
+    ({"gasPrice": "0xffffffffff", "accessList": LISTED}, 1),
+    ({}, 2),
+    ({"to": None, "accessList": LISTED}, 2),
+    ({"authorizationList": [SIGNED]}, 4),
+]
+
+
+def fill(door: Door, **members: object) -> dict[str, str]:
+    return door.request("eth_fillTransaction", CALL | members)["tx"]
+
+
+def test_what_is_missing_is_what_the_other_methods_quote(
+    door: Door, cluster: MemoryCluster
+) -> None:
+    door.request("eth_sendRawTransaction", "0x" + sign(nonce=6).hex())
+    filled, price = fill(door), int(door.request("eth_gasPrice"), 16)
+    assert filled["nonce"] == door.request("eth_getTransactionCount", ALICE.address, "pending")
+    assert (filled["gas"], filled["chainId"]) == ("0x5208", door.request("eth_chainId"))
+    assert int(filled["maxPriorityFeePerGas"], 16) == TIP_MIN
+    assert int(filled["maxFeePerGas"], 16) == 2 * price - TIP_MIN
+    assert cluster.calls[-1][0].max_fee_per_gas == int(filled["maxFeePerGas"], 16)
+    assert int(fill(door, type="0x0")["gasPrice"], 16) == price
+
+
+def test_what_is_given_stays_and_needs_no_estimate(door: Door, cluster: MemoryCluster) -> None:
+    given = {"nonce": "0x0", "gas": "0x9999", "maxFeePerGas": "0x7", "value": "0x3"}
+    assert fill(door, **given).items() >= {**given, "maxPriorityFeePerGas": "0x7"}.items()
+    assert not cluster.calls
+
+
+@pytest.mark.parametrize(("members", "kind"), KINDS[:-1])
+def test_a_wallet_signs_what_raw_encodes(door: Door, members: dict, kind: int) -> None:
+    answer = door.request("eth_fillTransaction", CALL | members)
+    wanted = {
+        name: value
+        for name, value in answer["tx"].items()
+        if name not in ("from", "input", "type")
+    }
+    if kind == 2:
+        del wanted["gasPrice"]
+    wanted = {
+        name: int(value, 16) if isinstance(value, str) and name != "to" else value
+        for name, value in wanted.items()
+    }
+    wanted["to"] = TOKEN if wanted["to"] else b""
+    raw = bytes(ALICE.sign_transaction(wanted | {"data": answer["tx"]["input"]}).raw_transaction)
+    assert decode_transaction(raw).type == int(answer["tx"]["type"], 16) == kind
+    unsigned = bytes.fromhex(answer["raw"][2:])
+    start = int(kind > 0)
+    assert unsigned[:start] == raw[:start]
+    assert rlp.decode(unsigned[start:]) == [*rlp.decode(raw[start:])[:-3], b"", b"", b""]
+
+
+@execution_apis.needed
+@pytest.mark.parametrize(("members", "kind"), KINDS)
+def test_each_type_has_the_published_shape(door: Door, members: dict, kind: int) -> None:
+    answer = door.request("eth_fillTransaction", CALL | members)
+    assert answer["tx"]["type"] == hex(kind)
+    assert execution_apis.complaint("eth_fillTransaction", answer) is None
+
+
+def test_a_revert_is_told_as_by_an_estimate(door: Door, cluster: MemoryCluster) -> None:
+    cluster.outcome = ExecutionReverted(b"\x01")
+    assert door.refusal("eth_fillTransaction", CALL) == door.refusal("eth_estimateGas", CALL)
+
+
+@pytest.mark.parametrize(
+    ("members", "words"),
+    [
+        ({"chainId": "0x1"}, "chainId does not match"),
+        ({"to": None, "data": None}, "contract creation without any data"),
+        ({"to": None, "authorizationList": [SIGNED]}, "cannot be used to create"),
+        ({"maxPriorityFeePerGas": hex(2**256 - 1)}, "higher than 2^256-1"),
+        ({"type": "0x3"}, "type not supported"),
+    ],
+)
+def test_what_nobody_could_send_is_refused(door: Door, members: dict, words: str) -> None:
+    assert words in door.refusal("eth_fillTransaction", CALL | members)["message"]
