@@ -7,6 +7,7 @@ tried: wrong usage, no cluster, no disk. Anything else that is raised is a bug, 
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any, Final
 
 import click
@@ -34,11 +35,31 @@ class WrongRelease(click.ClickException):
     exit_code = INCOMPATIBLE
 
 
+class Switch(click.Option):
+    """An option that means true if it stands alone, as in Go. Only a truth value after it belongs to it."""
+
+    def __init__(self, names: Sequence[str], **options: Any) -> None:
+        super().__init__(names, is_flag=False, flag_value="true", **options)
+
+    def with_values(self, words: list[str]) -> list[str]:
+        """A command line in which this option can't take an argument of the command for its value."""
+        truths = ("true", "false", "t", "f", "yes", "no", "y", "n", "on", "off", "1", "0")
+        return [
+            f"{word}=true" if word in self.opts and after.lower() not in truths else word
+            for word, after in zip(words, [*words[1:], ""], strict=False)
+        ]
+
+
 class Command(click.Command):
     """A command whose expected errors are told in one line."""
 
     def __init__(self, name: str | None, **options: Any) -> None:
         super().__init__(name, context_settings=CONTEXT_SETTINGS, **options)
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        for option in self.params:
+            args = option.with_values(args) if isinstance(option, Switch) else args
+        return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:
         try:

@@ -83,23 +83,35 @@ class SlaveConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     """One slave."""
 
 
+def _list_in_force(
+    of_http: tuple[str, ...] | None,
+    of_sockets: tuple[str, ...] | msgspec.UnsetType,
+    *,
+    is_socket: bool,
+) -> tuple[str, ...] | None:
+    """The list for HTTP or for WebSockets. If only one of them has a list, that holds for both."""
+    if of_sockets is msgspec.UNSET:
+        return of_http
+    return of_sockets if is_socket or of_http is None else of_http
+
+
 class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     """One gateway. It serves JSON-RPC at its own address, and the admin methods at another one."""
 
     admin: Endpoint
     """The `host` and the `port` of its admin port."""
-    origins: tuple[str, ...] = ()
+    origins: tuple[str, ...] | None = ()
     """The web pages that may use it, such as `"https://app.example"`. `"*"` is all, and `"localhost"` all that this
-    machine serves."""
+    machine serves. `null` is those of `ws_origins`."""
     hosts: tuple[str, ...] = (LOCALHOST,)
     """The names by which clients may call it, beside IP addresses. `"*"` is all."""
     apis: tuple[str, ...] | None = None
-    """The namespaces that it serves, such as `["eth", "net"]`. `null` is all."""
+    """The namespaces that it serves, such as `["eth", "net"]`. `null` is those of `ws_apis`, or else all."""
     budget: int | None = None
     """What a client may spend each second; 0 is no limit. `null` is the usual budget, or no limit if `host` is a
     loopback address and no proxy is trusted."""
     page: bool = True
-    """Whether browsers get the live page. That needs `qp` among the `apis`."""
+    """Whether browsers get the live page. That needs `qp` among the `apis` and the `ws_apis`."""
     metrics: bool = True
     """Whether it answers `GET /metrics`."""
     own_process: bool | msgspec.UnsetType = msgspec.UNSET
@@ -111,6 +123,14 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     """Whether it accepts transactions without a chain id."""
     processes: int | msgspec.UnsetType = msgspec.UNSET
     """How many processes serve its port, at most 32. If there are several, none of them is the master's."""
+    ws_origins: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The web pages that may open a WebSocket. If it is left out, they are the `origins`."""
+    ws_apis: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The namespaces that it serves over WebSockets. If it is left out, they are the `apis`."""
+
+    def namespaces(self, *, is_socket: bool) -> tuple[str, ...] | None:
+        """What it serves over WebSockets, or over HTTP. None is all."""
+        return _list_in_force(self.apis, self.ws_apis, is_socket=is_socket)
 
     @property
     def process_names(self) -> list[str]:
@@ -130,15 +150,23 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     @property
     def has_page(self) -> bool:
         """Whether it serves the live page."""
-        return self.page and (self.apis is None or "qp" in self.apis)
+        lists = self.namespaces(is_socket=False), self.namespaces(is_socket=True)
+        return self.page and all(each is None or "qp" in each for each in lists)
 
     @property
     def policy(self) -> AccessPolicy:
         """Who may use the JSON-RPC server. Raises InvalidInput."""
+        pages, of_sockets = (
+            frozenset(
+                map(str.lower, _list_in_force(self.origins, self.ws_origins, is_socket=each) or ())
+            )
+            for each in (False, True)
+        )
         return AccessPolicy(
             frozenset(map(str.lower, self.hosts)),
-            frozenset(map(str.lower, self.origins)),
+            pages,
             proxies=parse_proxies(self.trusted_proxies or ()),
+            socket_origins=of_sockets,
         )
 
     @property

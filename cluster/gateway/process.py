@@ -33,7 +33,7 @@ from cluster.gateway.page.files import PageFiles
 from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
 from cluster.gateway.page.playground import split_token
 from cluster.gateway.port.admin import SPLIT_PATH, TokenGuard
-from cluster.gateway.port.http_server import Handler, HttpServer
+from cluster.gateway.port.http_server import AtKey, Handler, HttpServer
 from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.gateway.port.shared_port import PortShare, inherited_share
@@ -56,12 +56,11 @@ from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.methods.network import lost_blocks_error
-from quarkparsec.jsonrpc.methods.table import METHODS, methods_of
+from quarkparsec.jsonrpc.methods.table import METHODS, lacking_namespaces, methods_of
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pages import page
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.service import Answers, Service
-from quarkparsec.types import ShardKey
 from quarkparsec.versions import RELEASE
 from quarkparsec.wire.session import Role
 
@@ -218,21 +217,28 @@ def _public_server(
     share: PortShare | None,
 ) -> HttpServer:
     """The server for wallets and tools, and for the user of a development chain. Raises InvalidInput."""
-    methods = METHODS if config.apis is None else methods_of(config.apis)
+    further: dict[str, Method] = {}
     if node.is_development:
         check_private(config.host)
-        methods = {**methods, **DEVELOPMENT_METHODS}
+        further |= DEVELOPMENT_METHODS
     if config.has_page:
-        shelf = SourceShelf(identity.folder / SOURCES_FOLDER)
-        methods = {**methods, **page_methods(node, shelf)}
+        further |= page_methods(node, SourceShelf(identity.folder / SOURCES_FOLDER))
     if faucet is not None:
-        methods = {**methods, faucet.name: faucet}
+        further[faucet.name] = faucet
+    of_http, of_sockets = config.namespaces(is_socket=False), config.namespaces(is_socket=True)
+    if lacking := lacking_namespaces([*(of_http or ()), *(of_sockets or ())]):
+        log.warning("cluster.json: %s", lacking)
 
-    def at_key(key: ShardKey) -> Handler:
-        return _answer(KeyNode(node, key), methods, node, meter)
+    def handlers(apis: tuple[str, ...] | None) -> tuple[Handler, AtKey]:
+        methods = {**(METHODS if apis is None else methods_of(apis)), **further}
+        return (
+            _answer(node, methods, node, meter),
+            lambda key: _answer(KeyNode(node, key), methods, node, meter),
+        )
 
+    answer, at_key = handlers(of_http)
     return HttpServer(
-        _answer(node, methods, node, meter),
+        answer,
         config.policy,
         at_key=at_key,
         connections_max=min(HTTP_CONNECTIONS_MAX, allow_open_files() // 2),
@@ -243,6 +249,7 @@ def _public_server(
         scrape=scrapes.handle if config.metrics else None,
         share=share,
         extra_wait_ms=node.limits.extra_wait_ms,
+        of_sockets=None if of_sockets == of_http else handlers(of_sockets),
     )
 
 

@@ -12,7 +12,8 @@ from typing import Any, Final, NamedTuple
 import click
 import msgspec
 
-from cluster.config import ClusterConfig
+from cluster.command import Switch
+from cluster.config import ClusterConfig, GatewayConfig
 from cluster.options import ValueType
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import ANY, LOCALHOST
@@ -32,15 +33,24 @@ class ClientRules(NamedTuple):
     metrics: bool | None = None
     trusted_proxies: tuple[str, ...] | None = None
     allow_unprotected_txs: bool | None = None
+    ws_origins: tuple[str, ...] | None = None
+    ws_apis: tuple[str, ...] | None = None
 
 
 def with_rules(config: ClusterConfig, rules: ClientRules) -> ClusterConfig:
     """A copy of the configuration with other rules for its clients. Gateways that a user has added stay as they
     are."""
-    asked = {name: value for name, value in rules._asdict().items() if value is not None}
     ours, added = config.gateways[: config.replicas], config.gateways[config.replicas :]
-    changed = [msgspec.structs.replace(gateway, **asked) for gateway in ours]
+    changed = [_changed(gateway, rules) for gateway in ours]
     return msgspec.structs.replace(config, gateways=[*changed, *added])
+
+
+def _changed(gateway: GatewayConfig, rules: ClientRules) -> GatewayConfig:
+    asked = {name: value for name, value in rules._asdict().items() if value is not None}
+    is_usual = gateway.origins == (LOCALHOST,) and gateway.ws_origins is msgspec.UNSET
+    if is_usual and rules.ws_origins is not None:
+        asked.setdefault("origins", None)  # HTTP has no list of its own, so it shares this one
+    return msgspec.structs.replace(gateway, **asked)
 
 
 class _Names(ValueType[tuple[str, ...]]):
@@ -75,16 +85,17 @@ def _warn(message: str) -> None:
     click.echo(f"Warning: {message}", err=True)
 
 
-def _check_apis(_: object, __: object, apis: tuple[str, ...] | None) -> object:
+def _check_apis(_: object, option: click.Parameter, apis: tuple[str, ...] | None) -> object:
     if apis is not None:
-        from quarkparsec.jsonrpc.methods.table import methods_of  # loads all that a gateway needs
+        # This loads all that a gateway needs.
+        from quarkparsec.jsonrpc.methods.table import lacking_namespaces
 
-        try:
-            methods_of(apis)
-        except InvalidInput as error:
-            raise click.BadParameter(str(error)) from error
         if "eth" not in apis:
             raise click.BadParameter("eth must be among them")
+        if lacking := lacking_namespaces(apis):
+            _warn(f"{option.opts[0]}: {lacking}")
+        # Otherwise each gateway would repeat the warning at every start.
+        return tuple([each for each in apis if not lacking_namespaces([each])])
     return apis
 
 
@@ -108,13 +119,20 @@ _OPTIONS: Final = (
     ),
     click.option(
         "--http.corsdomain",
-        "--ws.origins",
         "origins",
         type=_Names(),
         callback=_check_origins,
         help="Web pages that may use the node, such as https://app.example. localhost: those of this machine; "
         "*: all.",
-        show_default="as before, or localhost",
+        show_default="as before, or those of --ws.origins, or localhost",
+    ),
+    click.option(
+        "--ws.origins",
+        "ws_origins",
+        type=_Names(),
+        callback=_check_origins,
+        help="Web pages that may open a WebSocket.",
+        show_default="as before, or those of --http.corsdomain",
     ),
     click.option(
         "--http.vhosts",
@@ -126,13 +144,20 @@ _OPTIONS: Final = (
     ),
     click.option(
         "--http.api",
-        "--ws.api",
         "apis",
         type=_Names(),
         callback=_check_apis,
         help="Namespaces that the JSON-RPC server has. eth must be among them. "
         "The live page, its faucet and `quarkparsec status` need qp.",
-        show_default="as before, or all",
+        show_default="as before, or those of --ws.api, or all",
+    ),
+    click.option(
+        "--ws.api",
+        "ws_apis",
+        type=_Names(),
+        callback=_check_apis,
+        help="Namespaces that WebSockets have. eth must be among them, and the live page needs qp.",
+        show_default="as before, or those of --http.api",
     ),
     click.option(
         "--page/--no-page",
@@ -166,8 +191,7 @@ _OPTIONS: Final = (
         "--rpc.allow-unprotected-txs",
         "allow_unprotected_txs",
         type=bool,
-        is_flag=False,
-        flag_value=True,
+        cls=Switch,
         metavar="[=false]",
         help="Whether transactions without a chain id are accepted, as keyless deployments need.",
         show_default="as before, or yes for the devnet and with --dev",

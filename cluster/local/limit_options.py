@@ -7,17 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 import click
 import msgspec
 
+from cluster.command import Switch
 from cluster.config import ClusterConfig
 from quarkparsec.errors import InvalidInput
 from quarkparsec.operator_limits import DEFAULT_LIMITS, SWITCH, TABLE, Written, read_limit
-
-_ALSO_ALONE: Final[Mapping[str, Any]] = {"is_flag": False, "flag_value": "true"}
-"""What lets an option stand without a value."""
 
 
 def limit_options(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -27,7 +25,7 @@ def limit_options(command: Callable[..., Any]) -> Callable[..., Any]:
             f"--{name}",
             field,
             metavar=limit.unit.name,
-            **(_ALSO_ALONE if limit.unit is SWITCH else {}),
+            cls=Switch if limit.unit is SWITCH else click.Option,
             callback=partial(_check, name),
             help=limit.meaning,
             show_default=f"as before, or {DEFAULT_LIMITS.written(name)}",

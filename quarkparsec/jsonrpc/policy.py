@@ -52,6 +52,8 @@ class AccessPolicy(NamedTuple):
     """The headers that these pages may send."""
     proxies: TrustedProxies = TrustedProxies()
     """Peers that may say for which client they ask."""
+    socket_origins: frozenset[str] | None = None
+    """Origins of pages that may open a WebSocket; None for the same `origins`."""
 
 
 class RequestHead(NamedTuple):
@@ -97,7 +99,8 @@ def refuse_socket(
     if not is_host_allowed(host, policy.hosts):
         return HttpRefusal(403, "invalid host specified")
     is_own = bool(host) and origin in (f"http://{host}", f"https://{host}")
-    if origin is not None and not is_own and not is_origin_allowed(origin, policy.origins):
+    listed = policy.origins if policy.socket_origins is None else policy.socket_origins
+    if origin is not None and not is_own and not is_origin_allowed(origin, listed):
         return HttpRefusal(403, "origin not allowed")
     return None
 

@@ -112,17 +112,19 @@ class HttpServer:
         scrape: Handler | None = None,
         share: PortShare | None = None,
         extra_wait_ms: int = 0,
+        of_sockets: tuple[Handler, AtKey] | None = None,
     ) -> None:
         """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
 
         Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
         With a `share`, other processes serve the same port: budgets and `connections_max` count for all together.
-        An answer may take `extra_wait_ms` longer than usual.
+        An answer may take `extra_wait_ms` longer than usual. `of_sockets`: the `answer` and `at_key` of WebSockets.
         """
         self.read_buffer: Final = memoryview(bytearray(SOCKET_READ_BYTES))
         self.extra_wait_ms: Final = extra_wait_ms
         self._answer: Final = answer
         self._at_key: Final = at_key
+        self._of_sockets: Final = of_sockets or (answer, at_key)
         self._at_path: Final = at_path or {}
         self._find_file: Final = find_file
         self._policy: Final = policy
@@ -272,7 +274,7 @@ class HttpServer:
             headers["WWW-Authenticate"] = "Bearer"
             return web.Response(status=401, text=reason, headers=headers)
         try:
-            answer_at = self._find(request.path)
+            answer_at = self._find(request.path, self._answer, self._at_key)
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
         with self._holding(connection) as held:
@@ -315,7 +317,7 @@ class HttpServer:
         if refusal is not None:
             return web.Response(status=refusal.status, text=refusal.reason)
         try:
-            answer_at = self._find(request.path)
+            answer_at = self._find(request.path, *self._of_sockets)
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
         socket, connection = new_socket(), _connection_of(request)
@@ -382,16 +384,16 @@ class HttpServer:
         network = self._network(connection.network)
         return _TrimmingBytes(self._budget, network.name, network.pay_bytes)
 
-    def _find(self, path: str) -> Handler:
+    def _find(self, path: str, answer: Handler, at_key: AtKey | None) -> Handler:
         """The `Handler` for a path. Raises InvalidInput if there is none."""
         if path in self._at_path:
             return self._at_path[path]
         key = parse_path(path)
         if key is None:
-            return self._answer
-        if self._at_key is None:
+            return answer
+        if at_key is None:
             raise InvalidInput("not found: this port only has the path /")
-        return self._at_key(key)
+        return at_key(key)
 
     def _network(self, name: str) -> _Network:
         network = self._networks.get(name)

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.method import Method
 from quarkparsec.jsonrpc.methods import (
     debug,
@@ -71,11 +70,15 @@ METHODS: Final[Mapping[str, Method]] = with_description(_ALL)
 
 
 def methods_of(apis: Collection[str]) -> Mapping[str, Method]:
-    """The methods of some namespaces, such as "eth", and their description. Raises InvalidInput."""
-    known = {namespace_of(name) for name in METHODS}
-    if missing := sorted(set(apis) - known):
-        words = ", ".join(sorted(known))
-        raise InvalidInput(f"there is no namespace {missing[0]}; there are {words}")
+    """The methods of some namespaces, such as "eth", and their description. Unknown ones have none."""
     return with_description(
         {name: method for name, method in _ALL.items() if namespace_of(name) in apis}
     )
+
+
+def lacking_namespaces(apis: Collection[str]) -> str:
+    """A warning that names those of some namespaces that the public port lacks; "" if it has them all."""
+    known = {namespace_of(name) for name in METHODS}
+    if missing := ", ".join(sorted(set(apis) - known)):
+        return f"there is no namespace {missing}; there are {', '.join(sorted(known))}"
+    return ""

@@ -40,16 +40,53 @@ def test_the_options_have_the_names_that_people_know() -> None:
     )
     pages = parsed("--http.corsdomain", "https://a.example/, http://b.example:1")
     assert pages == ClientRules(origins=("https://a.example", "http://b.example:1"))
-    assert parsed("--ws.origins", "https://a.example,http://b.example:1") == pages
+    assert parsed("--ws.origins", "https://a.example,http://b.example:1") == ClientRules(
+        ws_origins=pages.origins
+    )
     assert parsed("--http.vhosts", "node") == ClientRules(hosts=("localhost", "node"))
     assert parsed("--http.api", "eth,net", "--client-budget", "0") == ClientRules(
         apis=("eth", "net"), budget=0
     )
 
 
-def test_namespaces_must_exist_and_include_eth() -> None:
-    assert "there is no namespace miner; there are " in str(parsed("--http.api", "miner"))
-    assert "eth must be among them" in str(parsed("--http.api", "net"))
+@pytest.mark.parametrize("flag", ["--http.api", "--ws.api"])
+def test_namespaces_must_include_eth_and_lacking_ones_get_a_warning(flag: str) -> None:
+    assert "eth must be among them" in str(parsed(flag, "net"))
+    assert parsed(flag, "eth,miner,admin") == parsed(flag, "eth")
+    command = click.command()(rule_options(lambda **_: None))
+    said = CliRunner().invoke(command, [flag, "eth,miner,admin"]).output
+    assert said.startswith(f"Warning: {flag}: there is no namespace admin, miner; there are ")
+
+
+@pytest.mark.parametrize(
+    ("starts", "of_http", "of_sockets"),
+    [
+        (["HTTP a"], "a", "a"),
+        (["WS a"], "a", "a"),
+        (["HTTP a WS b"], "a", "b"),
+        (["WS b HTTP a"], "a", "b"),
+        (["HTTP a", "WS b"], "a", "b"),
+        (["WS b", "HTTP a"], "a", "b"),
+        (["WS a", "WS b"], "b", "b"),
+        (["HTTP a WS a", "WS b", ""], "a", "b"),
+    ],
+)
+def test_a_list_holds_for_http_and_websockets_unless_each_has_its_own(
+    tmp_path: Path, starts: list[str], of_http: str, of_sockets: str
+) -> None:
+    flags = {"HTTP": ("--http.api", "--http.corsdomain"), "WS": ("--ws.api", "--ws.origins")}
+    apis = {"a": "eth,net", "b": "eth,debug"}
+    for words in map(str.split, starts):
+        arguments = []
+        for server, name in zip(words[::2], words[1::2], strict=True):
+            arguments += [flags[server][0], apis[name], flags[server][1], f"https://{name}"]
+        options = Options(None, None, None, 8545, 8546, None, rules=parsed(*arguments))
+        DataDirectory(tmp_path).prepare(options)
+    (gateway,) = load_config(DataDirectory(tmp_path).config).gateways
+    served = [",".join(gateway.namespaces(is_socket=each)) for each in (False, True)]
+    assert served == [apis[of_http], apis[of_sockets]]
+    assert gateway.policy.origins == {f"https://{of_http}"}
+    assert gateway.policy.socket_origins == {f"https://{of_sockets}"}
 
 
 def test_what_was_asked_for_is_kept_at_the_next_start(tmp_path: Path) -> None:

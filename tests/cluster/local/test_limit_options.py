@@ -10,11 +10,14 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from cluster.command import Command
 from cluster.config import load_config
+from cluster.local.launcher import main as run
 from cluster.local.layout import DataDirectory, Options
 from cluster.local.limit_options import limit_options, limits_of
 from quarkparsec.errors import InvalidInput
 from quarkparsec.operator_limits import GAS_UNLIMITED, Limits
+from tests.system.processes.running_cluster import ROOT
 
 OPTIONS = Options(None, None, None, 0, 0, None)
 
@@ -56,3 +59,31 @@ def test_a_wrong_limit_in_the_file_is_refused(tmp_path: Path) -> None:
     directory.config.write_text(json.dumps(written))
     with pytest.raises(InvalidInput, match=r"the limit txpool\.lifetime is 'soon'"):
         load_config(directory.config)
+
+
+@pytest.mark.parametrize(
+    ("words", "value"),
+    [
+        ("--history.logs.disable 10.0.0.1", "true"),
+        ("10.0.0.1 --history.logs.disable", "true"),
+        ("--history.logs.disable=false 10.0.0.1", "false"),
+        ("--history.logs.disable false 10.0.0.1", "false"),
+    ],
+)
+def test_a_switch_leaves_the_next_argument_to_the_command(words: str, value: str) -> None:
+    @click.command(cls=Command)
+    @limit_options
+    @click.argument("host")
+    def command(host: str, **options: Any) -> None:
+        click.echo(json.dumps([host, limits_of(options)]))
+
+    said = CliRunner().invoke(command, words.split()).output
+    assert json.loads(said) == ["10.0.0.1", {"history.logs.disable": value}]
+
+
+def test_the_reference_compares_each_flag_that_has_a_name_of_geth() -> None:
+    page = (ROOT / "docs" / "reference" / "limits.md").read_text()
+    section = page.partition("## Flags with geth's names")[2].partition("\n## ")[0]
+    dotted = {name for each in run.params for name in each.opts if "." in name}
+    assert dotted
+    assert {name for name in dotted if f"`{name}`" not in section} == set()
