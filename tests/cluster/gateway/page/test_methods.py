@@ -39,6 +39,13 @@ def test_only_what_the_hash_names_is_kept(tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.parametrize("compiled", ["one\ntwo\n", "one\r\ntwo\r\n"], ids=["forge", "solc"])
+def test_a_source_with_the_line_ends_of_windows_is_found(tmp_path: Path, compiled: str) -> None:
+    shelf, (named, (metadata, *_)) = SourceShelf(tmp_path), build(compiled)
+    shelf.add(named, [metadata, "one\r\ntwo\r\n"])
+    assert shelf.read(named)["files"] == {"../0.sol": compiled}
+
+
 def test_sources_of_an_older_release_get_their_metadata_when_they_are_added_again(
     tmp_path: Path,
 ) -> None:
