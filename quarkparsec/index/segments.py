@@ -186,5 +186,5 @@ def bitmap_in(row: bytes | None) -> BitMap:
     """The bitmap in a row; an empty one if there is no row. Raises Corrupt."""
     try:
         return BitMap() if row is None else BitMap.deserialize(row)
-    except ValueError as error:
+    except (ValueError, IndexError) as error:  # the latter for an empty row
         raise Corrupt(f"a bitmap of the index is malformed: {error}") from error
