@@ -16,6 +16,7 @@ from typing import Any, Final
 from quarkparsec.chain.fork import PRECOMPILES, Fork
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Address, Recipient, ShardKey, home_key
 from quarkparsec.wire.amounts import from_amount
@@ -42,6 +43,16 @@ def override(
         _override_account(journal, Address(account.recipient, key), account)
     journal.begin_transaction(ShardKey(0))  # so that no rollback undoes this
     return block._replace(precompiles=_precompiles(block.fork, overrides.accounts))
+
+
+def top_up(journal: Journal, call: CallMessage) -> None:
+    """Give the sender of a call what it lacks for its gas and its value, between two transactions."""
+    cost = call.gas_limit * call.max_fee_per_gas + call.value
+    if journal.entry(call.sender).balance < cost <= BALANCE_MAX:
+        journal.ensure(
+            Address(call.sender, home_key(call.sender) if call.key is None else call.key)
+        )
+        journal.set_balance(call.sender, cost)
 
 
 def _override_account(journal: Journal, address: Address, wanted: AccountOverride) -> None:

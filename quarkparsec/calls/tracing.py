@@ -25,6 +25,7 @@ from msgspec.structs import replace
 from quarkparsec.calls.coinbase import PastCoinbase
 from quarkparsec.calls.execution import Scene
 from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.overriding import top_up
 from quarkparsec.calls.past_epoch import PastEpoch
 from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.referred_accounts import ReferredAccounts
@@ -98,6 +99,10 @@ def trace_call(
     """Trace a call on committed state. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     scene = Scene(chain, reader, ask, query)
     journal, wanted, block = scene.journal, scene.message(query.call), scene.block
+    if (
+        query.options.tracer == "parityReplay"
+    ):  # trace_call does so in Parity; geth's tracers don't
+        top_up(journal, wanted)
     block, terms = prepare(journal, wanted, block)
     nonce = Nonce(journal.entry(wanted.sender).nonce)
     if nonce > NONCE_MAX:

@@ -136,3 +136,17 @@ def test_a_filled_transaction_comes_after_the_pending_ones_and_pays_the_minimum(
         assert int(second["nonce"], 16) == int(first["nonce"], 16) + 1
         chain.request("evm_mine")
         assert chain.request("eth_getTransactionReceipt", sent)["status"] == "0x1"
+
+
+@pytest.mark.parametrize("fees", [{}, {"gasPrice": hex(10**10)}])
+def test_trace_call_gives_a_sender_what_it_lacks_but_geths_tracers_do_not(capped, fees):
+    call = (
+        calling(capped, "CALLVALUE 0 MSTORE 32 0 RETURN")
+        | {"from": STRANGER, "value": "0x7"}
+        | fees
+    )
+    traced = capped.request("trace_call", call, ["trace", "stateDiff"])
+    assert int(traced["output"], 16) == 7
+    assert traced["stateDiff"][CONTRACT]["balance"] == {"*": {"from": "0x0", "to": "0x7"}}
+    assert "insufficient funds" in refusal(capped, "debug_traceCall", call, "latest")
+    assert capped.request("eth_getBalance", STRANGER, "latest") == "0x0"

@@ -67,7 +67,7 @@ async def replay_block(
 async def trace_call(
     node: Node, client: Client, wanted: CallObject, options: TraceOptions, block: BlockReference
 ) -> orjson.Fragment:
-    """The output of a call in the state after a block, and its calls, changes or steps."""
+    """The output of a call after a block, and its calls, changes or steps. Its sender needs no ether."""
     return await debug.trace_call(node, client, wanted, block, CallTraceOptions(options))
 
 
