@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from itertools import repeat
 from typing import Final
 
@@ -21,7 +22,7 @@ from cluster.gateway.router import Router
 from cluster.limits import KNOWN_RESPONSES_MAX
 from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.errors import Elsewhere, QuarkparsecError
+from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.node import CallOutcome
 from quarkparsec.limits import SMALL_INPUT_BYTES_MAX, SMALL_OUTPUT_BYTES_MAX
 from quarkparsec.queries.accounts import AccountInfo, ReadAccount, ReadAccountInfos, info_of
@@ -64,15 +65,22 @@ class AccountCache:
             if known is not None and epoch == versions.epoch and known[2] == versions[known[1]]:
                 return known[0]
             count = versions.shard_count
-            home = shard_of(home_key(recipient), count), count, epoch
-            try:
-                found = await self._batches.request_one(home, recipient)
-                found = found or (await self._away([recipient], count, epoch)).get(recipient)
-            except Elsewhere:
-                found = None
-            if found is not None:
-                return found
+            with suppress(Elsewhere):
+                if (found := await self._home_or_away(recipient, count, epoch)) is not None:
+                    return found
         return info_of(await self._read(ReadAccount(recipient, epoch)))
+
+    async def _home_or_away(
+        self, recipient: Recipient, count: int, epoch: Epoch
+    ) -> AccountInfo | None:
+        """Ask the home of an account, and then the shard of its contract. Raises Elsewhere, Unavailable."""
+        home = shard_of(home_key(recipient), count), count, epoch
+        try:
+            found = await self._batches.request_one(home, recipient)
+        except Unavailable:  # a contract that lives elsewhere doesn't need its home
+            if (found := (await self._away([recipient], count, epoch)).get(recipient)) is None:
+                raise
+        return found or (await self._away([recipient], count, epoch)).get(recipient)
 
     async def account_infos(
         self, recipients: Sequence[Recipient], epoch: Epoch

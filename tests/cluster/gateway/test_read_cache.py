@@ -15,6 +15,7 @@ from cluster.gateway.remote_calls import RemoteCalls
 from cluster.slave.calls import Calls
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.call_errors import ExecutionReverted
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.methods.table import METHODS
@@ -133,6 +134,29 @@ def test_only_a_contract_away_from_home_needs_the_directory(tmp_path: Path) -> N
             )
             assert all(account_infos[each].balance for each in USERS)
             assert list(router.placement.known(asked)) == [PLACED]
+
+    run_steadily(scene())
+
+
+def test_a_contract_is_read_while_its_home_is_down(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def scene() -> None:
+        rich = contract(assemble("STOP")) | {"balance": "0x7"}
+        identity = make_identity(tmp_path, {PLACED: rich}, heartbeat_ms=0, confirmations=0)
+        async with running(identity) as (router, admission):
+            request = router.slaves.request_replica
+
+            async def without_home(shard_id, *rest):
+                if shard_id == 1:
+                    raise Unavailable("shard 1 is down")
+                return await request(shard_id, *rest)
+
+            monkeypatch.setattr(router.slaves, "request_replica", without_home)
+            node = ClusterNode(identity, router, admission, "0")
+            assert await node.account_info(PLACED, 0) == AccountInfo(7, 1)
+            with pytest.raises(Unavailable, match="shard 1 is down"):
+                await node.account_info(Recipient(b"\x55" * 20), 0)
 
     run_steadily(scene())
 
