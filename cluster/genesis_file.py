@@ -110,11 +110,12 @@ def import_file(
     dev: bool = False,
     as_before_0_4: bool = False,
     as_before_0_7: bool = False,
+    is_base: bool = False,
 ) -> Imported:
     """Read a file of any format for a new chain. By default, the devnet has what it doesn't say.
 
     With `dev`, the devnet's accounts stay beside a state dump. `as_before_0_4` and `as_before_0_7` read the file as
-    older releases did. Raises InvalidInput.
+    older releases did, and `is_base` for a new file. Raises InvalidInput.
     """
 
     def read_named(name: str) -> bytes | None:
@@ -131,6 +132,7 @@ def import_file(
         funded=funded,
         as_before_0_4=as_before_0_4,
         as_before_0_7=as_before_0_7,
+        is_base=is_base,
     )
 
 

@@ -227,7 +227,7 @@ def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dic
     wanted_ms = options["min_epoch_ms"]
     pace_ms = POLLED_EPOCH_MS if wanted_ms is None else wanted_ms
     template = _with_pace(usual_template(), pace_ms)
-    text, report, is_foreign = import_file(base, shards, template)
+    text, report, is_foreign = import_file(base, shards, template, is_base=True)
     for line in report:
         click.echo(line)
     count = len(parse_genesis(text).alloc.entries)

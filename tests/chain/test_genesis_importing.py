@@ -298,14 +298,14 @@ def test_the_report_says_where_a_value_comes_from(file, label, reason):
     assert [line.split()[0] for line in lines if reason in line] == [label]
 
 
-def with_config(**config):
+def with_config(*, is_base=True, **config):
     """The chain of a file with this `config`, and the warnings about it."""
     file = {
         "config": {"chainId": 7, **config},
         "alloc": {},
         "baseFeePerGas": config.pop("wei", None),
     }
-    imported = import_genesis(json.dumps(file).encode(), fields())
+    imported = import_genesis(json.dumps(file).encode(), fields(), is_base=is_base)
     return parse_genesis(imported.text), [each for each in imported.report if "Warning" in each]
 
 
@@ -331,7 +331,10 @@ def test_a_subnet_keeps_its_price_and_its_lists():
 @pytest.mark.parametrize(
     ("config", "words"),
     [
-        ({"txAllowListConfig": {"managerAddresses": [USER]}}, "can't change the list"),
+        (
+            {"txAllowListConfig": {"blockTimestamp": 0, "managerAddresses": [USER]}},
+            "can't change the list",
+        ),
         ({"txAllowListConfig": {"blockTimestamp": 0}}, "everybody may send"),
         ({"txAllowListConfig": {"blockTimestamp": 9, "enabledAddresses": [USER]}}, "of time 9"),
         ({"contractNativeMinterConfig": {"adminAddresses": [USER]}}, "no account can mint"),
@@ -343,3 +346,46 @@ def test_a_subnet_keeps_its_price_and_its_lists():
 def test_each_permission_or_price_that_is_lost_has_its_own_warning(config, words):
     (warning,) = with_config(**config)[1]
     assert words in warning
+
+
+FEES = {"feeConfig": {"gasLimit": 8_000_000, "minBaseFee": 5}}
+MANAGED = {"initialFeeConfig": {"gasLimit": 9_000_000, "minBaseFee": 6}}
+
+
+@pytest.mark.parametrize(
+    ("config", "rule", "kept", "theirs", "words"),
+    [
+        (FEES, "fork", "cancun", "osaka", "P256VERIFY"),
+        ({"subnetEVMTimestamp": 0}, "min_base_fee", 0, 25 * 10**9, "25 gwei"),
+        (
+            FEES | {"txAllowListConfig": {"enabledAddresses": [USER]}},
+            "senders",
+            {bytes.fromhex(USER[2:])},
+            set(),
+            "txAllowListConfig has no blockTimestamp",
+        ),
+        (
+            FEES | {"feeManagerConfig": MANAGED | {"blockTimestamp": 0}},
+            "gas_limit",
+            8_000_000,
+            9_000_000,
+            "a gas limit of 9,000,000",
+        ),
+        (FEES | {"feeManagerConfig": MANAGED}, "min_base_fee", 6, 5, "feeManagerConfig has no"),
+    ],
+)
+def test_a_new_file_has_the_rules_of_subnet_evm_and_the_file_itself_keeps_its_chain(
+    config, rule, kept, theirs, words
+):
+    assert getattr(with_config(**config)[0].rules, rule) == theirs
+    genesis, warnings = with_config(is_base=False, **config)
+    assert getattr(genesis.rules, rule) == kept
+    (warning,) = [each for each in warnings if words in each]
+    assert "new-genesis --base" in warning
+
+
+def test_besus_fixed_base_fee_without_a_price_is_free_gas_with_a_warning():
+    genesis, (warning,) = with_config(londonBlock=0, fixedBaseFee=True, wei="0x0")
+    assert not genesis.base_fee
+    assert "--min-gas-price" in warning
+    assert with_config(londonBlock=0, fixedBaseFee=True, zeroBaseFee=True)[1] == []

@@ -11,7 +11,7 @@ from typing import Final
 
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.accounts import Entries
-from quarkparsec.chain.genesis.subnet import take_subnet
+from quarkparsec.chain.genesis.subnet import is_subnet, managed_gas_limit, take_subnet
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
 from quarkparsec.chain.genesis.values import (
     Fields,
@@ -79,7 +79,8 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     _take_fork(config, draft)
     used = _USED_OF_CONFIG | _name_later_forks(config, draft)
     draft.take_timestamp(top, "timestamp")
-    draft.take_gas_limit(top.get("gaslimit", read_number, 0) or _subnet_gas_limit(config, draft))
+    gas_limit = top.get("gaslimit", read_number, 0) or _subnet_gas_limit(config, draft)
+    draft.take_gas_limit(managed_gas_limit(config, gas_limit, draft))
     if limit := config.get("contractsizelimit", read_number, 0):
         draft.take_code_size_limit(limit)
     elif not draft.as_before_0_4:
@@ -144,6 +145,16 @@ def _take_fork(config: Fields, draft: Translation) -> None:
     """The last fork that the file schedules holds from the start."""
     times = {fork: config.get(f"{fork}time", read_number, -1) for fork in FORKS}
     scheduled = [fork for fork in FORKS if times[fork] >= 0]
+    if (
+        "osaka" not in scheduled
+        and is_subnet(config, draft)
+        and draft.may_correct(
+            "subnet-evm has P256VERIFY since Granite",
+            "here that needs the fork osaka, and until then a valid signature gives 0x",
+        )
+    ):
+        draft.choose("fork", "osaka", "the fork osaka, which has subnet-evm's P256VERIFY")
+        return
     if not scheduled:
         draft.choose("fork", FORKS[0], f"the fork {FORKS[0]}, the oldest that this node has")
         return
@@ -205,7 +216,8 @@ def _take_prices(top: Fields, config: Fields, draft: Translation) -> set[str]:
     """Take the base fee, its rules and the allow-lists. Returns the names of the members that are dealt with."""
     has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.members)
     wei = top.get("basefeepergas", read_number, _FIRST_BASE_FEE if has_fees else 0)
-    wei = 0 if config.get("zerobasefee", read_flag, False) else wei
+    is_free = config.get("zerobasefee", read_flag, False)
+    wei = 0 if is_free else wei
     if draft.as_before_0_7:
         _take_base_fee(wei, draft)
         return set()
@@ -223,6 +235,11 @@ def _take_prices(top: Fields, config: Fields, draft: Translation) -> set[str]:
         draft.warn(
             f"Besu fixes the base fee at its --min-gas-price, which the file doesn't say; here it is {wei:,} wei, "
             "and `--fixed-base-fee` of `new-genesis` or `change-rules` sets another"
+        )
+    elif not is_free and config.get("fixedbasefee", read_flag, False):
+        draft.warn(
+            "Besu fixes the base fee at its --min-gas-price, which the file doesn't say; here gas is free for good, "
+            "unless `new-genesis --base FILE --fixed-base-fee PRICE` sets one"
         )
     return {*used, "fixedbasefee"}
 

@@ -53,11 +53,13 @@ def import_genesis(
     funded: Entries | None = None,
     as_before_0_4: bool = False,
     as_before_0_7: bool = False,
+    is_base: bool = False,
 ) -> Imported:
     """Read a file of any format. What a foreign one doesn't say comes from the fields of `template`.
 
     `shards` replaces the number of shards. `funded` accounts are added to a state dump that lacks them.
-    `as_before_0_4` and `as_before_0_7` read the file as older releases did. Raises InvalidInput.
+    `as_before_0_4` and `as_before_0_7` read the file as older releases did. `is_base`: the result becomes a new
+    file, so it needn't have the hash that this one has always had. Raises InvalidInput.
     """
     text, names = _opened(text)
     if "jsonrpc" in names:  # the whole answer to anvil_dumpState
@@ -67,7 +69,9 @@ def import_genesis(
     if names & _OURS or not (names & _OF_OTHERS or any(map(_ADDRESS.fullmatch, names))):
         return _of_ours(text, shards)
     file = Fields(load_object(text))
-    draft = Translation(template, as_before_0_4=as_before_0_4, as_before_0_7=as_before_0_7)
+    draft = Translation(
+        template, as_before_0_4=as_before_0_4, as_before_0_7=as_before_0_7, is_base=is_base
+    )
     if "quarkchain" in names:
         source = "a configuration of pyquarkchain"
         quarkchain.translate_config(file, draft, read_file)

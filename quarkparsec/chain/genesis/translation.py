@@ -45,7 +45,11 @@ class Translation:
         *,
         as_before_0_4: bool = False,
         as_before_0_7: bool = False,
+        is_base: bool = False,
     ) -> None:
+        self._is_base: Final = is_base
+        """Whether the result becomes a file of its own. Otherwise the other file names a chain, whose hash must be
+        the same in all releases."""
         self.as_before_0_4: Final = as_before_0_4
         """Whether to leave out what older releases didn't take, so that their chains keep their hashes."""
         self.as_before_0_7: Final = as_before_0_4 or as_before_0_7
@@ -74,6 +78,12 @@ class Translation:
     def warn(self, words: str) -> None:
         """Note a permission or a price that the chain doesn't get. Each has a line of its own."""
         self._warnings.append(f"Warning: {words}")
+
+    def may_correct(self, theirs: str, ours: str) -> bool:
+        """Whether to read something as the other node does, although it changes the hash. If not, warn."""
+        if not self._is_base:
+            self.warn(f"{theirs}, but {ours}; `new-genesis --base FILE` carries that over")
+        return self._is_base
 
     def take_price(self, name: str, wei: int, words: str) -> None:
         """Take a lowest or a fixed base fee."""
