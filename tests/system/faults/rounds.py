@@ -97,9 +97,10 @@ def _is_healed(url: str) -> bool:
 
 def _is_at_rest(url: str) -> bool:
     """Whether the quick blocks after the last transaction are over. During those, replicas stop at different ones."""
-    before = _head(url)
+    before = ask(JsonRpc(url), "eth_getBlockByNumber", "latest", False)
     time.sleep(2 * CONFIRMATION_MS / 1_000)
-    return _head(url) == before
+    # After a burst of transactions, they only begin after a pause.
+    return _head(url) == int(before["number"], 16) and not before["transactions"]
 
 
 def _probe(url: str, prober: LocalAccount) -> None:
