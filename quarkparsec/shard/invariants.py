@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from quarkparsec.effects import Persisted, Send, Tick
+from quarkparsec.effects import Persisted, Send
 from quarkparsec.errors import invariant
 from quarkparsec.shard.events import Effect, Event
 from quarkparsec.shard.shard_chain import ShardChain
@@ -24,7 +24,7 @@ from quarkparsec.shard.states import (
     State,
     Storing,
 )
-from quarkparsec.wire.epoch import Commit, Open, Sealed, Welcome
+from quarkparsec.wire.epoch import Commit, Sealed, Welcome
 
 
 def check_place(state: State, chain: ShardChain, term: int) -> None:
@@ -65,12 +65,9 @@ def check_commit(before: State, event: Event, after: State) -> None:
         )
 
 
-def check_pool(before: State, event: Event, removed: int) -> None:
-    """Rule 4: transactions stay in the pool until a commit, a split, a rewind, or their expiry."""
+def check_pool(before: State, removed: int) -> None:
+    """Rule 4: transactions stay in the pool until a commit, a split or a rewind. `removed` omits expired ones."""
     invariant(
-        removed <= 0
-        or isinstance(before, Committing | Settling)
-        or (isinstance(before, Idle) and isinstance(event, Tick))
-        or isinstance(event, Open),
+        removed <= 0 or isinstance(before, Committing | Settling),
         "shard rule 4: transactions leave the pool when a block commits",
     )

@@ -175,7 +175,7 @@ class ShardMachine:
         """React to one event."""
         self._now_ms = now_ms
         transition = TRANSITIONS[type(event)].get(type(self._state))
-        before, waiting = self._state, len(self.pool)
+        before, waiting = self._state, len(self.pool) + self.pool.expired_count
         if isinstance(event, JobDone) and isinstance(event.result, FaultyResult):
             self._state = self._take_faults(before, event.job_id, event.result, transition)
         elif isinstance(event, LaneMessages) and event.is_accusation:
@@ -188,7 +188,7 @@ class ShardMachine:
         invariants.check_place(self._state, self._chain, self._term)
         invariants.check_promises(before, event, self._state, effects)
         invariants.check_commit(before, event, self._state)
-        invariants.check_pool(before, event, removed=waiting - len(self.pool))
+        invariants.check_pool(before, removed=waiting - len(self.pool) - self.pool.expired_count)
         return effects
 
     def admit(

@@ -43,9 +43,10 @@ def dividing() -> Driven:
     driven = joined()
     driven.admit(STAYS, 0)
     block_hash = sealed_block(driven)
+    driven.now_ms = 7
     for wallet in (STAYS, GOES):
         driven.admit(wallet, int(wallet is STAYS))
-    driven.shard_count = 2
+    driven.shard_count, driven.now_ms = 2, 9
     driven.commit(block_hash)
     return driven
 
@@ -101,7 +102,7 @@ def test_the_shard_reports_the_commit_once_it_is_durably_one_half() -> None:
 def test_waiting_transactions_of_the_new_half_are_handed_over() -> None:
     driven = divided()
     (hand_over,) = driven.handed_over
-    assert hand_over.shard_id == CHILD
+    assert (hand_over.shard_id, hand_over.arrived_ms) == (CHILD, (7,))
     (candidate,) = hand_over.candidates
     assert candidate.transaction.sender == GOES.recipient
     assert [item.transaction.sender for item in driven.machine.pool] == [STAYS.recipient]

@@ -90,6 +90,8 @@ class Pool:
         self._order: Final = EvictionOrder(self._accounts, limits.account_guaranteed)
         self.refusals: Final = Refusals()
         self._crowded: Final = f"account limit exceeded; {limits.cite('txpool.accountqueue')}"
+        self.expired_count = 0
+        """The transactions that have expired so far, or had to leave with one."""
         self._bytes = 0
         self._sequence = 0
         self._ranking: Final = Ranking()
@@ -347,7 +349,9 @@ class Pool:
         while (oldest := self.first_expired(now_ms)) is not None:
             reason = f"no block included it in time; {self.limits.cite('txpool.lifetime')}"
             self.refusals.note(oldest, reason)
+            before = len(self)
             self._remove(oldest)
+            self.expired_count += before - len(self)
 
     def take_other_half(self, shard_id: ShardId, shard_count: int) -> tuple[Candidate, ...]:
         """Remove and return the transactions of the other half after a split. Each sender's are in nonce order."""
