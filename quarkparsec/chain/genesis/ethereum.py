@@ -9,7 +9,7 @@ import re
 from contextlib import suppress
 from typing import Final
 
-from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.fork import FORKS, PRECOMPILES
 from quarkparsec.chain.genesis.accounts import Entries
 from quarkparsec.chain.genesis.subnet import is_subnet, managed_gas_limit, take_subnet
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
@@ -61,6 +61,9 @@ _EARLIER_FORKS: Final = (
     *("berlin", "london", "arrowglacier", "grayglacier", "mergenetsplit", "shanghai", *FORKS),
 )
 """How the names of forks begin. Every fork of ours includes those before it."""
+
+_P256_FORKS: Final = [fork for fork in FORKS if (0x100).to_bytes(20, "big") in PRECOMPILES[fork]]
+"""The forks that have P256VERIFY (EIP-7951)."""
 
 _FORK_BY_TIME: Final = re.compile(r"(?!bpo\d)(\w+)time")
 """How forks since Shanghai are scheduled. Those that are named bpo only change the number of blobs."""
@@ -146,14 +149,14 @@ def _take_fork(config: Fields, draft: Translation) -> None:
     times = {fork: config.get(f"{fork}time", read_number, -1) for fork in FORKS}
     scheduled = [fork for fork in FORKS if times[fork] >= 0]
     if (
-        "osaka" not in scheduled
+        set(scheduled).isdisjoint(_P256_FORKS)
         and is_subnet(config, draft)
         and draft.may_correct(
             "subnet-evm has P256VERIFY since Granite",
-            "here that needs the fork osaka, and until then a valid signature gives 0x",
+            f"here that needs the fork {_P256_FORKS[0]}, and until then a valid signature gives 0x",
         )
     ):
-        draft.choose("fork", "osaka", "the fork osaka, which has subnet-evm's P256VERIFY")
+        draft.choose("fork", _P256_FORKS[0], f"the fork {_P256_FORKS[0]}, for P256VERIFY")
         return
     if not scheduled:
         draft.choose("fork", FORKS[0], f"the fork {FORKS[0]}, the oldest that this node has")
