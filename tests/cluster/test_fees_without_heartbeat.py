@@ -53,7 +53,9 @@ def test_a_block_shows_a_new_base_fee_at_once(tmp_path, rule, price):
             changed = await node.change_rules(
                 RuleChange(Epoch(0), **{rule: price}), is_dry_run=False
             )
-            await until_base_fee(node, price)
+            # The master has made it before it answers, so a gateway only has to ask.
+            await node.until_blocks(changed.block, (), "")
+            assert node.head().header.base_fee == price
             assert node.head().number == changed.block
             await pay(node, send, typed(key=ALICE, tip=1, fee_cap=2 * price + 1))
             assert node.head().number == changed.block + 1

@@ -303,7 +303,7 @@ def test_confirmations_also_come_without_a_heartbeat() -> None:
 def test_empty_blocks_never_push_an_event_out_of_the_range_of_ethers_5(
     count: int, apart_ms: int, heartbeat_ms: int, work: Work
 ) -> None:
-    """It polls every four seconds, and looks ten blocks back."""
+    """ethers 5 polls every four seconds, and looks ten blocks back."""
     made = Pace(parse_genesis(text(min_epoch_ms=20, heartbeat_ms=heartbeat_ms)))
     events = [START_MS + number * apart_ms for number in range(count)]
     blocks = []

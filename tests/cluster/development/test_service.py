@@ -13,11 +13,12 @@ from cluster.development.service import ChainService
 from cluster.identity import load_identity
 from cluster.local.layout import DataDirectory
 from cluster.slave.journal_file import JOURNAL_FILE
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Corrupt
 from quarkparsec.root.store import RootStore
-from quarkparsec.types import Recipient, ShardId, ShardKey
+from quarkparsec.types import Epoch, Recipient, ShardId, ShardKey
 from quarkparsec.wire.development import (
     AccountChange,
     ChangeAccount,
@@ -26,6 +27,7 @@ from quarkparsec.wire.development import (
     Rewind,
     TakeSnapshot,
 )
+from quarkparsec.wire.operations import ChangeRules
 from quarkparsec.wire.queries import Admit, Submission
 from tests.cluster.devnet import ORDINARY
 from tests.cluster.one_loop import ALICE, BOB, transfer
@@ -67,6 +69,12 @@ def test_only_blocks_wait_for_the_minimum_time_between_them(tmp_path, monkeypatc
     identity = new_chain(tmp_path, min_epoch_ms=2_000)
     assert apply(identity, Mine(1, 1), CHANGE, Mine(1, 1), Mine(1, 1), CHANGE) == 3
     assert slept_s == [2, 2]
+
+
+@pytest.mark.parametrize(("min_base_fee", "blocks"), [(25 * 10**9, 2), (7, 1)])
+def test_a_base_fee_that_a_change_raises_gets_a_block_at_once(tmp_path, min_base_fee, blocks):
+    change = RuleChange(Epoch(0), min_base_fee=min_base_fee)
+    assert apply(new_chain(tmp_path), ChangeRules(change.encode(), False)) == blocks
 
 
 def test_a_shard_that_has_lost_writes_takes_the_chain_back_with_a_warning(tmp_path, caplog):

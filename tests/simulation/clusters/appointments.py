@@ -114,6 +114,9 @@ class Appointments(Stage):
 
     def _resume(self):
         self.clusters["A"].master.do(lambda it: it.request(self.now_ms, it.role.resume, it.head))
+        # Its past has come in a burst, after which empty blocks wait.
+        past = self.nodes["A"].chain.head_number()
+        self.run(lambda: self.nodes["A"].chain.head_number() > past)
 
     def _connect(self, name, sources):
         node = self.nodes[name]
