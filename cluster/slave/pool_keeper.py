@@ -72,6 +72,9 @@ class PoolKeeper:
         self._limits: Final = limits
         self._journal: Final = JournalFile(folder, genesis, self._waiting)
         self._stranded: Final = {each.hash: each for each in self._journal.load()}
+        self._started_ms: Final = now_ms()
+        self._saved: Final = frozenset(self._stranded)
+        """The transactions from the journal."""
         self._passing: Final[dict[ShardId, asyncio.Task[None]]] = {}
         self._failed_ms: Final[dict[ShardId, int]] = {}
         self._loop: Final = asyncio.get_running_loop()
@@ -222,7 +225,7 @@ class PoolKeeper:
         holders = () if topology is None else topology.holders
         for shard_id, some in self._by_shard().items():
             if shard_id in self._led:
-                if self._led[shard_id].take_over(some):
+                if self._led[shard_id].take_over(list(map(self._renewed, some))):
                     self._forget(some)
             elif may_pass_on and shard_id < len(holders) and holders[shard_id] != self._name:
                 self._begin_passing(holders[shard_id], shard_id, some)
@@ -230,6 +233,11 @@ class PoolKeeper:
         self._plan(
             None if is_over else self._loop.call_later(DELIVERY_RETRY_MS / 1000, self._deliver)
         )
+
+    def _renewed(self, stranded: Stranded) -> Stranded:
+        """A saved transaction whose shard has stood still gets a new lifetime, as in geth: no block could take it."""
+        is_saved = stranded.hash in self._saved
+        return stranded._replace(arrived_ms=self._started_ms) if is_saved else stranded
 
     def _begin_passing(self, leader: str, shard_id: ShardId, stranded: Sequence[Stranded]) -> None:
         if shard_id not in self._passing:

@@ -264,10 +264,12 @@ async def test_a_former_leader_keeps_the_pool_until_the_new_one_has_saved_it(sce
 async def test_a_slave_that_returns_late_brings_nothing_that_would_have_expired(scene):
     await scene.send(LATER)
     scene.stop()
+    stopped_ms = driver.now_ms()
     later_ms = driver.clock_ahead_ms() + DEFAULT_LIMITS.pool_lifetime_ms + 1_000
     scene.patch.setattr(journal_file, "clock_ahead_ms", lambda: later_ms)
     await scene.start()
-    assert scene.pool() == {LATER}  # until the shard joins, a sealed block may have it
+    (item,) = scene.shard().machine.pool
+    assert item.arrived_ms >= stopped_ms  # as far as it knows, the chain has stood still
     await scene.start("slave-1")
     scene.follow(scene.moved())
     await until(lambda: not scene.journal.exists() and scene.shard("slave-1"))
