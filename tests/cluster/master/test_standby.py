@@ -15,7 +15,8 @@ import pytest
 from cluster.config import MasterConfig
 from cluster.disk.leveldb import LevelDBStore
 from cluster.identity import Identity
-from cluster.master.etcd import Etcd, delete
+from cluster.master.etcd import Etcd, delete, load_access
+from cluster.master.etcd_log import EtcdLog
 from cluster.master.log_tools import leave_log, refill_log
 from cluster.master.process import run_master
 from quarkparsec.errors import Corrupt, Rejected
@@ -25,7 +26,7 @@ from quarkparsec.types import Epoch, Hash32
 from tests.chain.blocks import header, root_block, summary
 from tests.cluster.free_port import free_port
 from tests.cluster.one_loop import make_identity
-from tests.cluster.running_etcd import RunningEtcd
+from tests.cluster.running_etcd import ANSWER_MS, RunningEtcd
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
@@ -94,6 +95,14 @@ async def until_logged(caplog: pytest.LogCaptureFixture, *phrases: str) -> str:
     return said
 
 
+def end_lease(identity: Identity) -> None:
+    """Spare the standbys the wait for a lasting lease whose master has stopped."""
+    with closing(Etcd(load_access(identity.folder, identity.config.etcd))) as etcd:
+        key = EtcdLog(etcd, identity.genesis.hash).leader_key
+        etcd.commit([], [delete(key, key + "~")], [], ANSWER_MS)
+
+
+@pytest.mark.usefixtures("_lasting_lease")
 def test_a_chain_made_by_one_master_is_copied_and_continued(
     identity: Identity, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -102,12 +111,10 @@ def test_a_chain_made_by_one_master_is_copied_and_continued(
             await until_logged(
                 caplog, "the first master of the configuration has to begin the log"
             )
-            said = ""
-            while "master-1 leads" not in said:
-                async with running(identity, "master-0"):
-                    await until_logged(caplog, "following master-0")
-                # On a busy machine, master-0 may lose its lease too early: then master-1 lacks a part.
-                said = await until_logged(caplog, "master-1 l")
+            async with running(identity, "master-0"):
+                await until_logged(caplog, "following master-0")
+            end_lease(identity)
+            await until_logged(caplog, "master-1 leads")
 
     extend(identity, "master-0", BLOCKS)
     run_steadily(scene())
