@@ -134,7 +134,8 @@ class _Import:
         for due in run_lanes(draft, block, watch, recovers=not self._is_development):
             self._check_last_key()
             self._check(due)
-            self._last = due
+            if due.lane != Lane.TRANSFERS:  # `_check_transfer` has checked the key of a transfer
+                self._last = due
         if self._checks_places:
             loans.check_homes(draft.state, state.shard_id, _refuse)
         LegAgreement(legs, {state.shard_id: self._sent}, state.shard_count).check(_refuse)

@@ -196,3 +196,16 @@ def test_a_check_that_is_left_out_is_missed(monkeypatch, name):
     monkeypatch.setattr(*check, _skip)
     with pytest.raises(Violation, match="accepted with a false result"):
         judge(scenes_of(chain)[scene])
+
+
+@pytest.mark.parametrize(("calls", "key"), [("any_key", 2), ("same_key", 2), ("same_key", None)])
+def test_a_follower_accepts_several_transfers_of_one_shard(calls, key):
+    genesis, payer, payee = genesis_for(4, contract_calls=calls), user(3), user(1).recipient
+    disks, home = new_disks(genesis), home_key(payer.recipient)
+    if key is None:
+        sent = [payer.sign(nonce, payee, 5, b"", 21_000) for nonce in range(2)]
+    else:
+        sent = [payer.sign_native(nonce, home, payee, key, 5, 21_000) for nonce in range(2)]
+    candidates = [Candidate(each, key or home_key(payee)) for each in sent]
+    scene = Scene(Cluster(genesis, disks), Cluster(genesis, disks, follows=True), candidates)
+    assert not Court(scene).fault_of(scene.block)
