@@ -67,7 +67,7 @@ FEE_RULES: Final = 3
 """The revision from which a chain can have rules for its base fee, and a deny-list."""
 
 CHECKED_PLACES: Final = 4
-"""The revision from which a follower checks every key and account that the producer has chosen."""
+"""The revision from which a follower checks the keys and accounts that the producer has chosen."""
 
 LATEST_REVISION: Final = CHECKED_PLACES
 """The revision to which this release takes a chain."""
