@@ -6,7 +6,7 @@ x-container: &container
     context: ../..
     dockerfile: cluster/deploy/Dockerfile
   network_mode: host # the processes listen at the addresses by which the other hosts know them
-  environment:
+  environment: &environment
     QUARKPARSEC_OPEN_DEV: "0" # the host's network has no published ports that would protect a development chain
   volumes:
     - chain:/var/lib/quarkparsec
@@ -42,6 +42,7 @@ services:
     healthcheck:
       disable: true
     environment:
+      <<: *environment # a merge is shallow, so this mapping replaces the one above
       ETCDCTL_ENDPOINTS: ${ADDRESS}:2379
       ETCDCTL_CACERT: data/etcd/cert.pem
       ETCDCTL_CERT: data/etcd/cert.pem

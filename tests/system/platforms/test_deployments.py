@@ -199,3 +199,8 @@ def test_the_unit_runs_and_warns_where_nothing_that_it_writes_may_be_executed(
         assert not node.has_mcl()
         logs = (tmp_path / "volume" / "data").rglob("slave-0*.log")
         assert any(SLOW in path.read_text() for path in logs)
+
+
+def test_no_service_on_the_hosts_network_opens_a_development_chain() -> None:
+    services = yaml.safe_load((DEPLOY / "compose.hosts.yaml").read_text())["services"]
+    assert {each["environment"].get("QUARKPARSEC_OPEN_DEV") for each in services.values()} == {"0"}
