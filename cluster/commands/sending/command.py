@@ -6,6 +6,7 @@ import asyncio
 import os
 import sys
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,7 +19,7 @@ from cluster import exit_status
 from cluster.command import Command, NotTried
 from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
 from cluster.commands.sending.asking import wait_for_receipt
-from cluster.commands.sending.order import Order, SignedOrder, sign_order
+from cluster.commands.sending.order import Order, SignedOrder, ask_cluster, sign_order
 from cluster.options import url_options
 from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data, parse_data
@@ -124,43 +125,47 @@ def main(
 
 async def _send(
     url: str, order: Order, private_key: bytes, timeout_s: float
-) -> tuple[SignedOrder, dict[str, Any], int]:
-    """The transaction, its receipt, and the number of shards."""
+) -> tuple[SignedOrder, dict[str, Any], int | None]:
+    """The transaction, its receipt, and the number of shards if the node tells it.
+
+    Once the transaction is sent, only its refusal or the timeout ends the wait: a script might send it again.
+    """
     async with aiohttp.ClientSession() as session:
         client = RpcClient(session, url)
-        signed = await sign_order(client, order, private_key)
+        cluster = await ask_cluster(client)
+        signed = await sign_order(client, order, private_key, cluster)
         await client.call("eth_sendRawTransaction", data(signed.raw))
         receipt = await _receipt(client, keccak(signed.raw), timeout_s)
-        cluster = await client.call("qp_getCluster")
-        return signed, receipt, int(cluster["shardCount"], 16)
+        return signed, receipt, None if cluster is None else int(cluster["shardCount"], 16)
 
 
 async def _receipt(client: RpcClient, transaction_hash: bytes, timeout_s: float) -> dict[str, Any]:
     """The receipt. Raises Rejected if the cluster refuses the transaction, Unavailable after `timeout_s`."""
-    deadline = time.monotonic() + timeout_s
-    while True:
-        left_s = deadline - time.monotonic()
-        try:
+    deadline, shown = time.monotonic() + timeout_s, data(transaction_hash)
+    while (left_s := deadline - time.monotonic()) > 0:
+        with suppress(Rejected, Unavailable):
             return await wait_for_receipt(
                 client, transaction_hash, POLL_S, min(left_s, STATUS_INTERVAL_S)
             )
-        except Unavailable:
-            status = await client.call("qp_getTransactionStatus", data(transaction_hash))
-            if status is not None and status["stage"] == "refused":
-                raise Rejected(f"the transaction was refused: {status['reason']}") from None
-            if left_s <= STATUS_INTERVAL_S:
-                raise
+        status = None
+        with suppress(Rejected, Unavailable):
+            status = await client.call("qp_getTransactionStatus", shown)
+        if status is not None and status["stage"] == "refused":
+            raise Rejected(f"the transaction was refused: {status['reason']}")
+        await asyncio.sleep(POLL_S)
+    raise Unavailable(f"no receipt for {shown} after {timeout_s:g} s; it may still get one")
 
 
-def _table(signed: SignedOrder, receipt: dict[str, Any], shard_count: int) -> Table:
+def _table(signed: SignedOrder, receipt: dict[str, Any], shard_count: int | None) -> Table:
     gas, price = int(receipt["gasUsed"], 16), int(receipt["effectiveGasPrice"], 16)
     table = Table(box=None, show_header=False)
     table.add_row("hash", receipt["transactionHash"])
     table.add_row("status", "succeeded" if receipt["status"] == "0x1" else "failed")
     table.add_row("block", str(int(receipt["blockNumber"], 16)))
     table.add_row("gas used", f"{gas:,}, {gas * price / WEI_PER_ETHER:.9f} ether")
-    table.add_row("from", _place(signed.from_key, shard_count))
-    table.add_row("to", _place(signed.to_key, shard_count))
+    if shard_count is not None and signed.to_key is not None:
+        table.add_row("from", _place(signed.from_key, shard_count))
+        table.add_row("to", _place(signed.to_key, shard_count))
     if receipt["contractAddress"] is not None:
         table.add_row("contract", receipt["contractAddress"])
     return table

@@ -7,6 +7,7 @@ the sender's. All other orders become ordinary transactions for the chain id of 
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 from cluster.commands.sending.arguments import Destination
@@ -40,13 +41,25 @@ class SignedOrder(NamedTuple):
 
     raw: bytes
     from_key: ShardKey
-    to_key: ShardKey
+    to_key: ShardKey | None
+    """The recipient's key; None if the node doesn't tell it."""
 
 
-async def sign_order(client: RpcClient, order: Order, private_key: bytes) -> SignedOrder:
-    """Sign the transaction. Raises Rejected, Unavailable."""
+async def ask_cluster(client: RpcClient) -> dict[str, Any] | None:
+    """The answer to `qp_getCluster`; None from a node that doesn't serve it. Raises Unavailable."""
+    try:
+        cluster: dict[str, Any] = await client.call("qp_getCluster")
+    except Rejected:
+        return None
+    return cluster
+
+
+async def sign_order(
+    client: RpcClient, order: Order, private_key: bytes, cluster: dict[str, Any] | None
+) -> SignedOrder:
+    """Sign the transaction. `cluster` is what `ask_cluster` has returned. Raises Rejected, Unavailable."""
     chain_id = int(await client.call("eth_chainId"), 16)
-    key = await _key_of_url(client, chain_id)
+    key = None if cluster is None else _key_of_url(cluster, chain_id)
     if order.from_key is None and order.to_key is None:
         return await _ordinary(client, chain_id, key, order, private_key)
     if key is not None:
@@ -56,10 +69,10 @@ async def sign_order(client: RpcClient, order: Order, private_key: bytes) -> Sig
     return await _native(client, chain_id, order, private_key)
 
 
-async def _key_of_url(client: RpcClient, chain_id: int) -> ShardKey | None:
+def _key_of_url(cluster: dict[str, Any], chain_id: int) -> ShardKey | None:
     """The shard key that a URL serves, if any. A cluster's own id may look like that of a key."""
     _, key = split_chain_id(chain_id)
-    is_own = key is None or int((await client.call("qp_getCluster"))["chainId"], 16) == chain_id
+    is_own = key is None or int(cluster["chainId"], 16) == chain_id
     return None if is_own else key
 
 
@@ -72,7 +85,10 @@ async def _ordinary(
     gas_limit = order.gas_limit or int(await client.call("eth_estimateGas", call), 16)
     unsigned = await _unsigned(client, chain_id, int(nonce, 16), gas_limit, order)
     from_key = home_key(sender) if key is None else key
-    to_key = await _place(client, order.to, from_key) if key is None else key
+    to_key = key
+    if key is None:
+        with suppress(Rejected):  # the key is only shown, and the node may not serve `qp`
+            to_key = await _place(client, order.to, from_key)
     return SignedOrder(sign_dynamic_fee(unsigned, private_key), from_key, to_key)
 
 
