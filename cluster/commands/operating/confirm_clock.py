@@ -39,8 +39,7 @@ def main(dry_run: bool, yes: bool, data_dir: Path) -> None:
     if dry_run:
         return
     if sys.stdin.isatty() and not yes and not click.confirm("Is the master's clock right?"):
-        click.echo("Nothing has changed.")
-        return
+        raise click.ClickException("nothing was changed")
     done = _ask(data_dir, "admin_confirmClock", found["clock"])
     click.echo(f"Confirmed. The chain's time is {_moment(done['chainTime'])}.")
 

@@ -26,23 +26,26 @@ MEBIBYTE = 2**20
 
 @click.command(cls=Command)
 @data_dir_option
-@click.option("--yes", is_flag=True, help="Move shards without asking first.")
+@click.option(
+    "--yes", "-y", is_flag=True, help="Move shards without asking. Needed without a terminal."
+)
+@click.option("--dry-run", is_flag=True, help="Only show the load, and what would be moved.")
 @click.option(
     "--remove",
     metavar="SLAVE",
     help="Remove this slave from the cluster, after moving its shards away.",
 )
-def main(data_dir: Path, yes: bool, remove: str | None) -> None:
+def main(data_dir: Path, yes: bool, dry_run: bool, remove: str | None) -> None:
     """Balance the load of the slaves in a running cluster.
 
     Shows the load of each slave, proposes which shards to move, and moves them if you agree. A shard keeps working
     while it moves, except for a moment at the end. Ctrl-C stops this script, but not the move that has started.
     """
-    asyncio.run(_rebalance(data_dir, Console(), is_sure=yes, leaving=remove))
+    asyncio.run(_rebalance(data_dir, Console(), is_sure=yes, dry_run=dry_run, leaving=remove))
 
 
 async def _rebalance(
-    data_dir: Path, console: Console, *, is_sure: bool, leaving: str | None
+    data_dir: Path, console: Console, *, is_sure: bool, dry_run: bool, leaving: str | None
 ) -> None:
     async with admin_client(data_dir) as admin:
         topology, transactions, sizes = await look(admin, leaving)
@@ -50,9 +53,9 @@ async def _rebalance(
         if leaving is not None:
             if topology.slave(leaving) is None:
                 raise Rejected(f"there is no slave {leaving}")
-            if _is_wanted(
-                f"Move all shards off {leaving} and remove it from the cluster?", is_sure=is_sure
-            ):
+            if not dry_run:
+                query = f"Move all shards off {leaving} and remove it from the cluster?"
+                _confirm(query, is_sure=is_sure)
                 await drain(admin, leaving, console)
                 DataDirectory(data_dir).forget_slave(leaving)
                 console.print(f"{leaving} was removed from the cluster")
@@ -62,7 +65,8 @@ async def _rebalance(
             console.print("The load is balanced; there is nothing to move")
             return
         _propose(topology, transactions, moves, console)
-        if _is_wanted("Move these shards?", is_sure=is_sure):
+        if not dry_run:
+            _confirm("Move these shards?", is_sure=is_sure)
             await do_moves(admin, moves, console)
 
 
@@ -95,6 +99,11 @@ def _propose(
     console.print(f"Shards per slave afterwards (recent transactions): {', '.join(parts)}")
 
 
-def _is_wanted(query: str, *, is_sure: bool) -> bool:
-    """Whether the user agrees. Without a terminal to ask on, the answer is no."""
-    return is_sure or (sys.stdin.isatty() and click.confirm(query))
+def _confirm(query: str, *, is_sure: bool) -> None:
+    """Raise Rejected unless the user agrees."""
+    if is_sure:
+        return
+    if not sys.stdin.isatty():
+        raise Rejected("nothing was changed, because there is no terminal to ask on; add --yes")
+    if not click.confirm(query):
+        raise Rejected("nothing was changed")

@@ -46,6 +46,7 @@ class Operator:
         done = subprocess.run(
             [*command, *arguments],
             cwd=ROOT,
+            stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
             timeout=SCRIPT_TIMEOUT_S,

@@ -70,6 +70,10 @@ def test_an_unknown_slave_cannot_be_removed_and_a_running_one_cannot_start_again
         operator = Operator(cluster)
         code, said = operator.run_script("rebalance", "--remove", "slave-77")
         assert (code, said.splitlines()[-1]) == (1, "Error: there is no slave slave-77")
+        code, said = operator.run_script("rebalance", "--remove", "slave-1")
+        assert (code, said.endswith("add --yes")) == (1, True), said
+        assert operator.run_script("rebalance", "--remove", "slave-1", "--dry-run")[0] == 0
+        assert "slave-1" in operator.holders()
         pid_file = tmp_path / "data" / "run" / "slave-1.pid"
         before = pid_file.read_text()
         assert operator.run_script("run_slave", "--name", "slave-1") == (
