@@ -7,20 +7,13 @@ was acknowledged is lost.
 
 A start that is refused leaves the directory as it was. If the processes don't come up, their logs and data stay, and
 a cluster that has got no new ones gets its old settings back.
-
-How a cluster on this machine goes back to a single master.
-
-The first master remains. It must have the whole log before it goes on without etcd. So etcd is started once more, and
-that master catches up. Then the log and the other masters' copies of the chain are deleted, because they would be out
-of date from then on.
 """
 
 from __future__ import annotations
 
 import asyncio
-import shutil
 from collections.abc import Callable, Sequence
-from contextlib import AsyncExitStack, ExitStack
+from contextlib import AsyncExitStack, ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -36,6 +29,7 @@ from cluster.command import Command
 from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
 from cluster.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
+from cluster.disk.own_files import delete_all, process_paths
 from cluster.engine import wanted_engine
 from cluster.genesis_file import load_genesis
 from cluster.identity import load_identity
@@ -152,7 +146,7 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     "--min-epoch-ms",
     type=click.IntRange(0),
     help="Minimum time between two blocks.",
-    show_default="from the genesis file",
+    show_default="as before, or from the genesis file",
 )
 @click.option(
     "--keep-blocks",
@@ -180,7 +174,11 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 @console_level_option
 @start_timeout_option
 @click.option("--quiet", "--silent", "-q", is_flag=True, help="Print no line for each block.")
-@click.option("--clean", is_flag=True, help="Delete the contents of the data directory first.")
+@click.option(
+    "--clean",
+    is_flag=True,
+    help="First delete the chain, and all else that the node has written into the data directory.",
+)
 def main(
     data_dir: Path,
     clean: bool,
@@ -213,7 +211,7 @@ def main(
     check_options(wanted)
     wanted_engine()  # slaves would refuse a wrong one again and again
     directory = DataDirectory(data_dir)
-    directory.check_is_ours()
+    directory.check_is_ours(is_cleared=clean)
     with PortReservations() as ports, ExitStack() as locks, Rollback() as rollback:
         lock = directory.lock_alone(locks, rollback)
         plan, config = _plan(console, directory, wanted, ports, clean=clean)
@@ -542,7 +540,11 @@ def leaves_log(directory: DataDirectory, options: Options) -> bool:
 
 
 async def leave_log(console: Console, directory: DataDirectory, logs: LogOptions) -> None:
-    """Let the first master go on alone. Raises Rejected if it can't; then nothing has changed."""
+    """Let the first master go on alone. Raises Rejected if it can't; then nothing has changed.
+
+    It must have the whole log first, so etcd is started once more. Then the log and the other masters' copies of the
+    chain are deleted, because they would be out of date from then on.
+    """
     check_installed()
     config = load_config(directory.config)
     name = config.masters[0].name
@@ -559,4 +561,5 @@ async def leave_log(console: Console, directory: DataDirectory, logs: LogOptions
 
 def _delete_log(directory: DataDirectory, config: ClusterConfig) -> None:
     for name in (*member_names(config), *(master.name for master in config.masters[1:])):
-        shutil.rmtree(directory.path / name, ignore_errors=True)
+        with suppress(OSError):  # the master has left, so the configuration must follow
+            delete_all(process_paths(directory.path / name))

@@ -28,7 +28,7 @@ from __future__ import annotations
 
 import contextlib
 import secrets
-import shutil
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
@@ -51,6 +51,7 @@ from cluster.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
 from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.own_files import configured_names, delete_all, has_cluster, keys_in, own_paths
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.following.keys import KEY_FILE, add_key, give_key, key_beside, read_keys
 from cluster.gateway.page.faucet_key import FAUCET_FILE, faucet_key_beside
@@ -80,7 +81,6 @@ from quarkparsec.chain.genesis import Genesis, edited_since
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
-from quarkparsec.migration.files import OLD_MASTER
 from quarkparsec.operator_limits import Written
 from quarkparsec.progress import Track, untracked
 from quarkparsec.root.retention.window import parse_retention
@@ -100,6 +100,7 @@ class Options(NamedTuple):
     """The port for JSON-RPC. Here and for the admin port, 0 means any free one."""
     admin_port: int
     min_epoch_ms: int | None
+    """The least time between two blocks. None means as before, or else as in the genesis file."""
     replicas: Replicas | None = None
     """The replicas of each shard. None means as many as before, or else one."""
     rules: ClientRules = ClientRules()
@@ -155,8 +156,13 @@ class DataDirectory:
 
     @property
     def chains(self) -> list[Path]:
-        """The root chains of the masters."""
-        return sorted(self.path.glob("master-*"))
+        """The root chains of the masters, without copies that somebody keeps beside them."""
+        names = configured_names(self.path)
+        return [
+            path
+            for path in sorted(self.path.glob("master-*"))
+            if path.name in names or re.fullmatch(r"master-\d+(\.damaged)?", path.name)
+        ]
 
     def lock(self) -> DataLock:
         """The lock of the folder. Creates the folder if necessary. Raises OSError."""
@@ -169,7 +175,7 @@ class DataDirectory:
         is_new = not (self.path / LOCK_FILE).exists()
         lock = locks.enter_context(self.lock())
         lock.take_alone()
-        if is_new:  # or the folder would pass for a cluster's, whose contents --clean may delete
+        if is_new:  # or the folder would pass for a cluster's
             rollback.created(self.path / LOCK_FILE)
         return lock
 
@@ -186,43 +192,37 @@ class DataDirectory:
             )
         check_is_current(self.path)
 
-    def check_is_ours(self) -> None:
-        """Raise InvalidInput if the folder holds other files than a cluster's: --clean would delete them."""
-        is_ours = self.config.exists() or (self.path / LOCK_FILE).exists()
-        is_ours = is_ours or is_database(self.path / OLD_MASTER)
-        if not is_ours and self.path.is_dir() and any(self.path.iterdir()):
-            raise InvalidInput(
-                f"{self.path} is not empty and not the data directory of a cluster; "
-                f"choose another one with --data-dir"
-            )
+    def check_is_ours(self, *, is_cleared: bool = False) -> None:
+        """Raise InvalidInput if the folder holds other files than a cluster's. `is_cleared`: by --clean."""
+        if has_cluster(self.path) or not self.path.is_dir():
+            return
+        names = {path.name for path in self.path.iterdir()}
+        if is_cleared:
+            is_foreign = any(name != LOCK_FILE and not name.endswith(".new") for name in names)
+        else:  # a start says what is wrong with a configuration, and replaces no file
+            is_foreign = bool(names) and not names & {CONFIG_FILE, LOCK_FILE}
+        if is_foreign:
+            raise self._foreign()
 
     def check_can_begin(self, options: Options) -> None:
         """Raise InvalidInput if these options need something of the folder that `clear` would delete."""
-        if options.genesis is not None and options.genesis.resolve().is_relative_to(
-            self.path.resolve()
+        if options.genesis is not None and any(
+            options.genesis.resolve().is_relative_to(path)
+            for path in own_paths(self.path.resolve())
         ):
             raise InvalidInput(f"--clean would delete {options.genesis}; copy it elsewhere first")
 
     def check_no_slave_runs(self) -> None:
         """Raise Rejected if one has outlived its launcher."""
         for path in self.path.glob(f"{SLAVE_LOCK_PREFIX}*"):
-            with DataLock(self.path, path.name) as lock:
-                lock.take_alone()
+            if path.is_file():
+                with DataLock(self.path, path.name) as lock:
+                    lock.take_alone()
 
     def clear(self) -> None:
-        """Delete the contents of the folder except its lock. Raises Rejected while a slave still runs.
-
-        The root chain is deleted last: as long as it is there, `prepare` creates no other chain.
-        """
+        """Delete what the node has written, except the folder's lock. Raises Rejected while a slave still runs."""
         self.check_no_slave_runs()
-        self.config.unlink(missing_ok=True)
-        contents = [path for path in self.path.iterdir() if path.name != LOCK_FILE]
-        chains = self.chains
-        for path in sorted(contents, key=lambda path: path in chains):
-            if path.is_dir() and not path.is_symlink():
-                shutil.rmtree(path)
-            else:
-                path.unlink()
+        delete_all(own_paths(self.path))
 
     def prepare(
         self, options: Options, ports: PortReservations | None = None, track: Track = untracked
@@ -251,6 +251,7 @@ class DataDirectory:
             )
         else:
             plan = _plan_first_start(options, ports, track)
+            self._check_replaces_nothing(plan)
         config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
         config = with_limits(config, options.limits)
         config = _with_sources(with_gateway_processes(config, options.gateways), options.joining)
@@ -369,6 +370,20 @@ class DataDirectory:
 
     # --- within
 
+    def _foreign(self) -> InvalidInput:
+        return InvalidInput(
+            f"{self.path} is not empty and not the data directory of a cluster; "
+            f"choose another one with --data-dir"
+        )
+
+    def _check_replaces_nothing(self, plan: Plan) -> None:
+        """Raise InvalidInput if a new cluster would write over files that no cluster has written."""
+        if not has_cluster(self.path) and (
+            keys_in(self.path)
+            or (self.genesis.exists() and self.genesis.read_bytes() != plan.text)
+        ):
+            raise self._foreign()
+
     def _save_genesis(self, text: bytes, genesis: Genesis, rollback: Rollback) -> None:
         rollback.watch(self.genesis, self.genesis.with_suffix(".summary"))
         save_genesis(self.genesis, text, genesis)
@@ -461,8 +476,10 @@ class DataDirectory:
                 raise InvalidInput(
                     f"this cluster has {held.replicas} replicas; start it with --replicas 1 first"
                 )
-            held = with_replicas(held, replicas, rpc_ports, ports)
-        held = replace(held, min_epoch_ms=options.min_epoch_ms)
+            used = [path.name.removeprefix(SLAVE_LOCK_PREFIX) for path in self.path.iterdir()]
+            held = with_replicas(held, replicas, rpc_ports, ports, used)
+        if options.min_epoch_ms is not None:
+            held = replace(held, min_epoch_ms=options.min_epoch_ms)
         return with_rpc_ports(held, rpc_ports, ports)
 
 

@@ -9,7 +9,9 @@ have the next free ones. Port 0 stands for any free one. All other ports stay th
 
 from __future__ import annotations
 
+import itertools
 import secrets
+from collections.abc import Iterable, Iterator
 from typing import Final, Literal, NamedTuple
 
 import msgspec
@@ -94,24 +96,33 @@ def new_config(
 
 
 def with_replicas(
-    config: ClusterConfig, replicas: Replicas, rpc_ports: RpcPorts, ports: PortReservations
+    config: ClusterConfig,
+    replicas: Replicas,
+    rpc_ports: RpcPorts,
+    ports: PortReservations,
+    used: Iterable[str] = (),
 ) -> ClusterConfig:
-    """A copy of the configuration with another number of masters, and with enough slaves. It keeps those that it
-    has."""
-    first, gateways = config.masters[0], config.gateways[:replicas]
+    """A copy of the configuration with another number of masters, and with enough slaves. It keeps those that it has.
+
+    No new process gets a name that is `used`, for example by the folder of a slave that was removed.
+    """
+    first, used = config.masters[0], {*used, *_names(config)}
     if replicas == 1:
+        gateways = [*config.gateways[:1], *config.gateways[config.replicas :]]
         return msgspec.structs.replace(
             config, masters=[first], gateways=gateways, etcd=None, replicas=1
         )
     taken = [first.port, *(slave.port for slave in config.slaves)]
-    names = [f"slave-{index}" for index in range(len(config.slaves), replicas)]
+    names = list(
+        itertools.islice(_free_names("slave", used), max(0, replicas - len(config.slaves)))
+    )
     (*row,) = ports.next_row(
         LOOPBACK, max(taken) + 1, 3 * replicas - 1 + len(names), (*taken, *rpc_ports)
     )
     slaves = [SlaveConfig(name, LOOPBACK, row.pop()) for name in names]
     masters = [
-        MasterConfig(f"master-{index}", LOOPBACK, port)
-        for index, port in enumerate(row[: replicas - 1], start=1)
+        MasterConfig(name, LOOPBACK, port)
+        for name, port in zip(_free_names("master", used), row[: replicas - 1], strict=False)
     ]
     # Each member of etcd also has the port after this one, for the other members (etcd_member.py).
     endpoints = tuple(Endpoint(LOOPBACK, port) for port in row[replicas - 1 :: 2])
@@ -134,7 +145,7 @@ def with_rpc_ports(
     others = ports.next_free(LOOPBACK, rpc_ports.rpc_port + 1, 2 * config.replicas - 2, taken)
     public = [rpc_ports.rpc_port, *others[: config.replicas - 1]]
     admin = [rpc_ports.admin_port, *others[config.replicas - 1 :]]
-    gateways = []
+    gateways, names = [], _free_names("gateway", _names(config))
     for index, (port, admin_port) in enumerate(zip(public, admin, strict=True)):
         at = Endpoint(LOOPBACK, admin_port)
         if index < len(config.gateways):
@@ -142,8 +153,7 @@ def with_rpc_ports(
             at = msgspec.structs.replace(known.admin, port=admin_port)
             gateways.append(msgspec.structs.replace(known, port=port, admin=at))
         else:
-            name = f"gateway-{index}"
-            gateways.append(GatewayConfig(name, LOOPBACK, port, at, origins=(LOCALHOST,)))
+            gateways.append(GatewayConfig(next(names), LOOPBACK, port, at, origins=(LOCALHOST,)))
     return msgspec.structs.replace(config, gateways=[*gateways, *added])
 
 
@@ -156,6 +166,14 @@ def with_gateway_processes(config: ClusterConfig, count: int | None) -> ClusterC
     # Without the field, earlier releases can still read the file.
     first = msgspec.structs.replace(first, processes=count if count > 1 else msgspec.UNSET)
     return msgspec.structs.replace(config, gateways=[first, *others])
+
+
+def _names(config: ClusterConfig) -> set[str]:
+    return {*(one.name for one in (*config.masters, *config.slaves)), *config.gateway_names}
+
+
+def _free_names(kind: str, used: set[str]) -> Iterator[str]:
+    return (name for number in itertools.count() if (name := f"{kind}-{number}") not in used)
 
 
 def _inner_ports(config: ClusterConfig) -> list[int]:

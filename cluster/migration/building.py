@@ -29,7 +29,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 
-_SCRATCH: Final = "scratch"
+SCRATCH: Final = "scratch"
 
 
 class Migrated(NamedTuple):
@@ -63,7 +63,7 @@ def build(folder: Path, draft: Path, text: bytes, track: Track) -> Migrated:
         text = with_first_block(text, genesis, chain.require(0), first)
         genesis = parse_genesis(text, genesis.alloc)
         _verify(databases._replace(genesis=genesis), track, is_whole=True)
-    shutil.rmtree(draft / _SCRATCH)
+    shutil.rmtree(draft / SCRATCH)
     for slave in set(topology.holders) | _idle_slaves_here(folder, topology):
         make_folder(draft / slave)
         save_topology(draft / slave / TOPOLOGY_FILE, topology)
@@ -108,7 +108,7 @@ class _OldDatabases:
         return store
 
     def empty_store(self, shard_id: ShardId) -> LevelDBStore:
-        path = self._draft / _SCRATCH / shard_folder(shard_id)
+        path = self._draft / SCRATCH / shard_folder(shard_id)
         return self._held.enter_context(closing(LevelDBStore(path)))
 
 

@@ -24,12 +24,13 @@ import msgspec
 from cluster.config import CONFIG_FILE, ClusterConfig, load_config, save_config
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
 from cluster.disk.json_files import read_json_text
+from cluster.disk.own_files import process_paths
 from cluster.disk.topology_file import TOPOLOGY_FILE
 from cluster.genesis_file import read_genesis
 from cluster.progress import progress_bars
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected
-from quarkparsec.migration.files import OLD_MASTER, is_old_config
+from quarkparsec.migration.files import MASTER, OLD_MASTER, is_old_config
 from quarkparsec.versions import MIGRATED_MARK, check_format
 
 GENESIS_FILE: Final = "genesis.json"
@@ -163,7 +164,18 @@ def _check_nothing_in_the_way(folder: Path, config: ClusterConfig) -> None:
 
 
 def _discard(draft: Path) -> None:
+    """Delete what an interrupted migration has left. Raises InvalidInput if somebody else has made the folder."""
+    from cluster.migration.building import SCRATCH
+
     if draft.exists():
+        for path in draft.iterdir():
+            is_known = path.name.startswith(
+                (SCRATCH, MASTER, GENESIS_FILE, REPORT_FILE, _VERIFIED)
+            )
+            if not is_known and path not in process_paths(path):
+                raise InvalidInput(
+                    f"the migration needs {draft}, which holds {path.name}; move it away"
+                )
         (draft / _VERIFIED).unlink(missing_ok=True)
         sync_folder(draft)
         shutil.rmtree(draft)

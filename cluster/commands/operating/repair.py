@@ -7,9 +7,11 @@ verified. The slave then opens it by itself.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
+from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -170,8 +172,8 @@ def _replace(damaged: Path, made: Path) -> Path | None:
     aside = None
     with Rollback() as rollback:
         if damaged.exists():
-            number = 1 + len(list(damaged.parent.glob(f"{damaged.name}.damaged-*")))
-            aside = damaged.with_name(f"{damaged.name}.damaged-{number}")
+            paths = (damaged.with_name(f"{damaged.name}.damaged-{number}") for number in count(1))
+            aside = next(path for path in paths if not os.path.lexists(path))
             rename(damaged, aside)
             rollback.on_failure(partial(rename, aside, damaged))
         rename(made, damaged)

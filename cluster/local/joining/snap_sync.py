@@ -19,6 +19,7 @@ from rich.console import Console
 
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.own_files import delete_all, process_paths
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import ROOT_FOLDER, leave_room
 from cluster.following.fetching import highest_tenure, learn_producers
@@ -59,7 +60,7 @@ def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
     if complete.exists():  # some of it has been handed out
         shutil.rmtree(complete)
     for process in (*identity.config.masters, *identity.config.slaves):
-        shutil.rmtree(identity.folder / process.name, ignore_errors=True)
+        delete_all(process_paths(identity.folder / process.name))
     allow_open_files()
     for left in reversed(range(PIVOTS_MAX)):
         make_folder(download)

@@ -274,6 +274,22 @@ def test_a_repair_that_cannot_finish_puts_the_damaged_database_back(stopped, inv
     assert contents(stopped) == before
 
 
+def test_a_repair_takes_a_free_number_for_the_damaged_database(stopped, invoke):
+    (damaged,) = (stopped / "data").glob("*/shard-0000")
+    shutil.copytree(damaged, f"{damaged}.damaged-2")
+    for number in (1, 3):
+        result = invoke("repair --shard 0")
+        assert (result.exit_code, f"damaged-{number};" in result.output) == (0, True)
+
+
+def test_a_migration_keeps_a_users_folder_of_its_name(stopped, invoke):
+    (stopped / "old/migration").mkdir()
+    (stopped / "old/migration/plan.txt").write_text("dear")
+    before = contents(stopped)
+    assert is_refused(invoke(f"{RUN} --data-dir old"), "holds plan.txt")
+    assert contents(stopped) == before
+
+
 @pytest.mark.processes
 def test_a_running_cluster_outlives_refusals_and_a_spoilt_configuration(tmp_path, invoke):
     def state():

@@ -12,7 +12,14 @@ import orjson
 import pytest
 
 from cluster import data_lock
-from cluster.config import SlaveConfig, load_config, load_secret, save_config
+from cluster.config import (
+    Endpoint,
+    GatewayConfig,
+    SlaveConfig,
+    load_config,
+    load_secret,
+    save_config,
+)
 from cluster.data_lock import DataLock, slave_lock
 from cluster.genesis_file import load_genesis
 from cluster.identity import load_identity
@@ -307,3 +314,93 @@ def test_a_timestamp_in_the_future_is_warned_of_but_the_file_of_a_release_opens(
     directory.prepare(own_file(tmp_path, timestamp=9 * 10**9))
     assert "9000000000 is more than a day in the future" in capsys.readouterr().err
     assert load_identity(directory.config).genesis.timestamp == 9 * 10**9
+
+
+# --- a command deletes only what the node has written
+
+
+def tree(folder):
+    return sorted(str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file())
+
+
+def put(folder, names, text="dear"):
+    for name in names:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+@pytest.mark.parametrize("name", ["lock", "cluster.json", "secret", "master-0/notes"])
+@pytest.mark.parametrize("text", ["", "{}", "[1]", '{"slaves": 1, "genesis": 1, "secret": 1}'])
+def test_a_name_alone_does_not_make_a_folder_a_clusters(tmp_path, name, text):
+    put(tmp_path, [name, "genesis.json"], text)
+    with pytest.raises(InvalidInput, match="not the data directory of a cluster"):
+        DataDirectory(tmp_path).check_is_ours(is_cleared=True)
+
+
+@pytest.mark.parametrize("name", ["genesis.json", "secret", "jwt.hex", "producer.key"])
+def test_a_new_cluster_replaces_no_file_of_a_stranger(tmp_path, name):
+    put(tmp_path, ["lock", name])
+    with pytest.raises(InvalidInput, match="not the data directory of a cluster"):
+        DataDirectory(tmp_path).prepare(ORDINARY)
+    assert (tmp_path / name).read_text() == "dear"
+
+
+@pytest.mark.parametrize("commit", ["505ee70", "edd686b"])
+def test_cleaning_deletes_a_chain_of_any_release_and_keeps_the_users_files(tmp_path, commit):
+    directory = DataDirectory(unpack(commit, tmp_path))
+    users = [
+        *("notes.txt", "cluster.json.bak", "lock-picking.txt", "logs/mine.log", "run/me.sh"),
+        *("slave-0/notes.txt", "slave-0/shard-0000.saved/CURRENT", "master-0.bak/CURRENT"),
+        *("audit-december/report.pdf", "sources/Token.sol", "etcd/notes", "follower-2/lock"),
+    ]
+    put(directory.path, users)
+    put(directory.path, ["logs/slave-0.log.1", "run/gateway-0-1.pid", "etcd-1/member/wal/0.wal"])
+    put(directory.path, ["repair-a1b2c3d4/made/LOCK", "slave-0/shard-0001.damaged-2/CURRENT"])
+    put(directory.path, ["lock-removed", "removed/topology", "secret.77.new"], "")
+    DataDirectory(directory.path / "follower-1").prepare(ORDINARY)
+    directory.check_is_ours(is_cleared=True)
+    directory.clear()
+    assert [name for name in tree(directory.path) if name != "lock"] == sorted(users)
+    assert not directory.chains
+
+
+def test_a_cluster_whose_configuration_is_spoilt_can_be_cleaned(tmp_path):
+    directory = DataDirectory(tmp_path)
+    directory.prepare(ORDINARY)
+    directory.config.write_text("{")
+    directory.check_is_ours(is_cleared=True)
+    directory.clear()
+    assert not any(tmp_path.iterdir())
+
+
+# --- a later start
+
+
+def test_a_later_start_keeps_the_time_between_blocks(tmp_path):
+    directory = DataDirectory(tmp_path)
+    config = directory.prepare(ORDINARY)
+    save_config(directory.config, msgspec.structs.replace(config, min_epoch_ms=700))
+    assert directory.prepare(ORDINARY).min_epoch_ms == 700
+    assert directory.prepare(ORDINARY._replace(min_epoch_ms=0)).min_epoch_ms == 0
+
+
+def test_new_replicas_get_names_that_no_process_has_or_had(tmp_path):
+    directory = DataDirectory(tmp_path)
+    config = directory.prepare(ORDINARY)
+    (tmp_path / "slave-0").mkdir()
+    directory.forget_slave("slave-0")
+    master = msgspec.structs.replace(config.masters[0], name="master-1")
+    left = msgspec.structs.replace(load_config(directory.config), masters=[master])
+    save_config(directory.config, left)
+    three = directory.prepare(ORDINARY._replace(slaves=None, replicas=3))
+    assert [each.name for each in three.slaves] == ["slave-1", "slave-2", "slave-3"]
+    assert [each.name for each in three.masters] == ["master-1", "master-0", "master-2"]
+
+
+def test_one_replica_keeps_the_gateways_that_a_user_has_added(tmp_path):
+    directory = DataDirectory(tmp_path)
+    config = directory.prepare(ORDINARY._replace(slaves=None, replicas=3))
+    added = GatewayConfig("mine", "127.0.0.1", 7_001, Endpoint("127.0.0.1", 7_002))
+    gateways = [*config.gateways, added]
+    save_config(directory.config, msgspec.structs.replace(config, gateways=gateways))
+    assert directory.prepare(ORDINARY._replace(slaves=None, replicas=1)).gateways[1:] == [added]

@@ -1,0 +1,140 @@
+"""Which files in a data directory the node has written, so that commands delete no others.
+
+Files are known by their names. A database, the data of a member of etcd and an unfinished draft count as a whole. In
+all other folders, each entry counts by itself, and the folder stays if it holds anything else.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import shutil
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any, Final
+
+from cluster.disk.checkpoint import is_database
+from cluster.disk.json_files import read_json_text
+from quarkparsec.codec.json_text import read_json
+from quarkparsec.codec.text import plain_json
+from quarkparsec.errors import MALFORMED, InvalidInput
+
+_CONFIG: Final = "cluster.json"
+_SECRET_SIZES: Final = {"secret": 32, "jwt.hex": 65}
+_KEYS: Final = (*_SECRET_SIZES, "producer.key", "faucet.key")
+
+_DRAFT: Final = r"(\.\d+\.new)?"
+"""What follows the name of a file while it is being written."""
+
+_FILES: Final = (
+    r"cluster\.json|last-valid\.json|genesis\.(json|summary)|secret|jwt\.hex|(producer|faucet)\.key"
+    r"|txpool\.journal|migration\.txt|rewound-\d+\.txt|unfinished-rewind"
+)
+_DRAFT_FOLDERS: Final = r"unfinished-restore|(un)?finished-sync"
+_DATABASE_FOLDERS: Final = r"format-2|migration|(audit|repair)-[a-z0-9_]{8}"
+"""Folders of databases, whose names people might choose, too."""
+_NUMBERED: Final = r"master|(master|slave|etcd|gateway)-\d+"
+_IN_PROCESS: Final = (
+    r"topology|txpool\.journal|member|new"
+    r"|shard-\d+(\.(copy|whole)-\d+-\d+|\.gone|\.draft|\.damaged-\d+)?"
+)
+_IN_FOLDERS: Final = {
+    "evidence": r"block-\d+\.json",
+    "sources": r"[0-9a-f]+\.json",
+    "etcd": r"(cert|key|member-.+)\.pem|password|.+\.yml|member|supervised",
+}
+
+
+def has_cluster(folder: Path) -> bool:
+    """Whether a folder has something that only a cluster writes. A name alone proves nothing."""
+    has_secrets = all(
+        (folder / name).is_file() and (folder / name).stat().st_size == size
+        for name, size in _SECRET_SIZES.items()
+    )
+    return (
+        has_secrets
+        or bool(configured_names(folder))
+        or (folder / "genesis.summary").is_file()
+        or any(is_database(path) for path in _named(folder, r"master(-\d+)?"))
+        or any(_named(folder, _DRAFT_FOLDERS))
+    )
+
+
+def configured_names(folder: Path) -> set[str]:
+    """The processes that the cluster.json of any release names. Empty if the folder has no such file."""
+    with contextlib.suppress(
+        OSError, InvalidInput, ValueError, TypeError, AttributeError, *MALFORMED
+    ):
+        config: Any = read_json(plain_json(read_json_text(folder / _CONFIG)))
+        if {"genesis", "secret", "slaves"} <= config.keys():
+            kinds = (config.get(kind, ()) for kind in ("masters", "slaves", "gateways"))
+            return {str(each.get("name")) for kind in kinds for each in kind}
+    return set()
+
+
+def keys_in(folder: Path) -> list[Path]:
+    """The files that have the name of a cluster's secret or key."""
+    return [folder / name for name in _KEYS if (folder / name).exists()]
+
+
+def own_paths(folder: Path) -> list[Path]:
+    """What the node has written into a data directory, without its lock, in the order for `delete_all`.
+
+    The configuration comes first, so that nothing starts with half of the data. The root chains come late, because
+    no other chain is created beside one. The secrets come last: they show that the rest was a cluster's.
+    """
+    locks = [path for path in _named(folder, "lock-.+") if _is_lock(path)]
+    known = configured_names(folder) | {path.name.removeprefix("lock-") for path in locks}
+    name = "|".join([_NUMBERED, *map(re.escape, known)])
+    found = [path for path in _named(folder, f"({_FILES}){_DRAFT}") if not path.is_dir()]
+    found += _named(folder, _DRAFT_FOLDERS)
+    found += filter(_has_only_work, _named(folder, _DATABASE_FOLDERS))
+    in_folders = {"logs": rf"({name})(-\d+)?\.log(\.1)?", "run": rf"({name})(-\d+)?\.pid"}
+    for each, pattern in (_IN_FOLDERS | in_folders).items():
+        found += _within(folder / each, _named(folder / each, f"({pattern}){_DRAFT}"))
+    for follower in _named(folder, r"follower-\d+"):
+        if has_cluster(follower):
+            found += _within(follower, [*own_paths(follower), *_named(follower, "lock")])
+    processes = _named(folder, rf"({name})(\.damaged)?")
+    for process in sorted(filter(Path.is_dir, processes), key=is_database):
+        found += process_paths(process)
+    first, last = [folder / _CONFIG], [folder / name for name in _SECRET_SIZES]
+    return sorted([*found, *locks], key=lambda path: (path not in first, path in last))
+
+
+def process_paths(folder: Path) -> list[Path]:
+    """What a master, a slave or a member of etcd has written into its folder, in the order for `delete_all`."""
+    if is_database(folder) or folder.is_symlink():
+        return [folder]
+    return _within(folder, _named(folder, f"({_IN_PROCESS}){_DRAFT}"))
+
+
+def delete_all(paths: Iterable[Path]) -> None:
+    """Delete files, links and folders. Raises OSError."""
+    for path in paths:
+        if path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path)
+        else:
+            path.unlink(missing_ok=True)
+
+
+def _named(folder: Path, pattern: str) -> Iterator[Path]:
+    if folder.is_dir():
+        yield from (path for path in sorted(folder.iterdir()) if re.fullmatch(pattern, path.name))
+
+
+def _within(folder: Path, ours: Iterable[Path]) -> list[Path]:
+    """The node's paths in a folder, followed by the folder itself if it holds nothing else."""
+    found = list(ours)
+    is_all = folder.is_dir() and not folder.is_symlink() and set(folder.iterdir()) <= set(found)
+    return [*found, folder] if is_all else found
+
+
+def _is_lock(path: Path) -> bool:
+    return path.is_file() and not path.stat().st_size
+
+
+def _has_only_work(folder: Path) -> bool:
+    """Whether a folder is empty, or has databases."""
+    inside = list(folder.rglob("*"))
+    return folder.is_dir() and (not inside or any(map(is_database, filter(Path.is_dir, inside))))
