@@ -132,8 +132,8 @@ def gateway(
 @log_options
 @name_option
 def etcd(config: Path, logs: LogOptions, name: str) -> None:
-    """Run a member of the etcd cluster that the launcher set up on this machine."""
-    from cluster.local.etcd_member import run_member
+    """Run a member of the etcd cluster that the launcher or new-cluster has set up."""
+    from cluster.etcd.member import run_member
 
     with _reasons(config, logs, name):
         run_member(config, name, logs.level)

@@ -215,7 +215,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     gateways: list[GatewayConfig]
     """The gateways. The first is part of a single master's process, unless it has several `processes`."""
     etcd: EtcdConfig | None = None
-    """Where several masters keep their log. Only masters read it."""
+    """Where several masters keep their log. Only masters and launchers read it."""
     replicas: Literal[1, 3, 5] = 1
     """How many processes have each piece of data: 1, 3 or 5."""
     min_epoch_ms: int | None = None

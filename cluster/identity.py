@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from cluster.bus.address_book import AddressBook, Place, PresentPlace
 from cluster.bus.connection import Credentials
 from cluster.config import ClusterConfig, load_config, load_secret
 from cluster.genesis_file import load_genesis
@@ -23,6 +24,15 @@ class Identity(NamedTuple):
     config: ClusterConfig
     genesis: Genesis
     secret: bytes
+    addresses: AddressBook | None = None
+
+    def place(self, name: str, at_start: Place) -> Place:
+        """Where a master or a member of etcd listens, even after another host has replaced its first one."""
+        return at_start if self.addresses is None else PresentPlace(self.addresses, name, at_start)
+
+    def masters(self, without: str = "") -> list[Place]:
+        """Where the masters listen, except the one named `without`."""
+        return [self.place(one.name, one) for one in self.config.masters if one.name != without]
 
     def credentials(self, role: Role, name: str) -> Credentials:
         """What a process of this cluster presents to the others."""
@@ -36,4 +46,5 @@ def load_identity(path: Path, track: Track = untracked) -> Identity:
     genesis = load_genesis(folder / config.genesis, track)
     if config.min_epoch_ms is not None:  # the operator's choice, not part of the chain
         genesis = msgspec.structs.replace(genesis, min_epoch_ms=config.min_epoch_ms)
-    return Identity(folder, config, genesis, load_secret(folder / config.secret))
+    secret = load_secret(folder / config.secret)
+    return Identity(folder, config, genesis, secret, AddressBook(path.absolute()))

@@ -12,8 +12,9 @@ import logging
 from collections.abc import Sequence
 from typing import Final, Protocol
 
+from cluster.bus.address_book import Place
 from cluster.bus.connection import Connection, Credentials, stay_connected
-from cluster.config import MasterConfig
+from cluster.limits import REPORT_MS
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.root_queries import Leading
@@ -46,11 +47,18 @@ class LeadingMaster:
         self._term = 0
         self._connection: Connection | None = None
 
-    async def follow(self, masters: Sequence[MasterConfig], credentials: Credentials) -> None:
-        """Stay connected to the leading master until the task is cancelled."""
-        async with asyncio.TaskGroup() as links:
-            for master in masters:
-                links.create_task(stay_connected(master.host, master.port, credentials, self))
+    async def follow(self, masters: Sequence[Place], credentials: Credentials) -> None:
+        """Stay connected to the leading master until the task is cancelled. A master's host may change meanwhile."""
+        links: dict[tuple[str, int], asyncio.Task[None]] = {}
+        async with asyncio.TaskGroup() as tasks:
+            while True:
+                wanted = [(master.host, master.port) for master in masters]
+                for gone in links.keys() - wanted:
+                    links.pop(gone).cancel()
+                for place in wanted:
+                    if place not in links:
+                        links[place] = tasks.create_task(stay_connected(*place, credentials, self))
+                await asyncio.sleep(REPORT_MS / 1000)
 
     # --- what the bus calls
 

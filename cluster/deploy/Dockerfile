@@ -4,7 +4,7 @@ FROM debian:bookworm-slim AS system
 # etcd keeps the log of several masters, curl asks for the health, and tini collects orphaned processes.
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends \
-        ca-certificates curl etcd-client etcd-server openssl python3 tini \
+        ca-certificates curl etcd-client etcd-server python3 tini \
     && rm -r /var/lib/apt/lists/*
 
 FROM system AS build

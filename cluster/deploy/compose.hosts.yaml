@@ -20,16 +20,9 @@ x-container: &container
 services:
   node:
     <<: *container
-    command: [run-host]
-    depends_on: [etcd]
+    command: [run-host, --etcd]
     healthcheck:
       test: curl --silent --show-error --fail-with-body --noproxy '*' http://${ADDRESS:?set it to this host's address}:8545/health
-
-  etcd:
-    <<: *container
-    entrypoint: [tini, --, env, --chdir=data, etcd, --config-file, "etcd/${ADDRESS}.yml"]
-    healthcheck:
-      disable: true # `quarkparsec status` shows every member
 
   # Runs any command beside the data directory: docker compose run --rm tools COMMAND
   tools:

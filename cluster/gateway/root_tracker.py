@@ -18,10 +18,10 @@ import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
+from cluster.bus.address_book import Place
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.lease_tracker import LeaseTracker
 from cluster.bus.masters import LeadingMaster
-from cluster.config import MasterConfig
 from cluster.driver import awake_or_asleep_ms, now_ms
 from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.limits import MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
@@ -68,7 +68,7 @@ class RootTracker:
 
     def __init__(
         self,
-        masters: Sequence[MasterConfig],
+        masters: Sequence[Place],
         credentials: Credentials,
         on_block: Callable[[RootBlock], None],
         on_topology: Callable[[Topology], None],

@@ -65,7 +65,7 @@ class Router:
         self, identity: Identity, credentials: Credentials, local: LocalCluster | None = None
     ) -> None:
         """`local`: the master and the slaves, if they are in this process."""
-        masters = identity.config.masters
+        masters = identity.masters()
         self.root: Final = (LocalRoot if local else RootTracker)(
             masters, credentials, self._take_block, self._rearrange, self._return, self._go_back
         )
@@ -84,7 +84,7 @@ class Router:
         self.head_changed = asyncio.Event()
         """Set and replaced when there is a new block, or the arrangement changes."""
         if local and isinstance(self.root, LocalRoot):
-            self.root.attach(local, masters[0].name)
+            self.root.attach(local, identity.config.masters[0].name)
 
     async def run(self) -> None:
         """Stay connected to the master and all slaves until the task is cancelled."""

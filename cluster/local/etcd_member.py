@@ -1,43 +1,20 @@
-"""Members of etcd, which keep the log of several masters.
+"""What the launcher knows of the members of etcd, which keep the log of several masters. cluster/etcd/ runs them.
 
-On one machine, the launcher runs them. They listen only on loopback, and the process here becomes etcd, so that it
-ends with the launcher as the cluster's other processes do. On several hosts, operators run them, with a configuration
-file from here. Those members ask everybody for a certificate.
-
-Each member keeps its data in a folder of its own, and has two ports in a row: the one in the configuration for the
-masters, and the next one for the other members.
+When all members are new, their folders get a mark. So a folder without data and mark has lost its data.
 """
 
 from __future__ import annotations
 
-import os
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Final, NoReturn
+from typing import Final
 
-from cluster.config import ClusterConfig, Endpoint, EtcdConfig, load_config
-from cluster.local.lost_member import join_anew
-from quarkparsec.errors import InvalidInput, Unavailable
+from cluster.config import ClusterConfig
+from cluster.disk.durable import make_folder, write_file
+from quarkparsec.errors import Unavailable
 
-_SETTINGS: Final = {
-    "enable-grpc-gateway": "true",  # what masters use; a configuration file would switch it off
-    "pre-vote": "true",  # a member that returns doesn't disturb the others
-    # When etcd's leader dies, another one is chosen within a second, so the leading master's lease survives that.
-    "heartbeat-interval": "50",
-    "election-timeout": "500",
-    "snapshot-count": "1000",  # etcd keeps this many entries and 5,000 more in memory
-    "quota-backend-bytes": f"{2**30}",  # the log takes megabytes; this is enough for hundreds of shards
-    "bcrypt-cost": "4",  # the password is random, so a slow hash would only delay the masters
-    "logger": "zap",
-}
-
-_TLS: Final = """{side}-transport-security:
-  client-cert-auth: true
-  trusted-ca-file: {config.ca}
-  cert-file: {config.cert}
-  key-file: {config.key}
-"""
+NEW_MARK: Final = "new"
 
 
 def member_names(config: ClusterConfig) -> list[str]:
@@ -53,54 +30,14 @@ def check_installed() -> None:
         )
 
 
-def run_member(path: Path, name: str, log_level: str) -> NoReturn:
-    """Replace this process by a member of etcd. Raises InvalidInput, Unavailable."""
-    config = load_config(path)
-    if name not in member_names(config):
-        raise InvalidInput(f"the configuration has no {name}")
-    check_installed()
-    arguments = list(_arguments(config, name, path.absolute().parent / name, log_level))
-    os.execvp("etcd", ["etcd", *arguments])  # noqa: S606 - no shell is needed
+def has_data(folder: Path) -> bool:
+    """Whether a member has begun its log. One that couldn't join leaves other files."""
+    return (folder / "member" / "wal").exists()
 
 
-def configuration_file(config: EtcdConfig, number: int) -> str:
-    """The configuration file of a member on a host of its own, which is started in the data directory."""
-    members = {endpoint.host: endpoint for endpoint in config.endpoints}
-    options = _options(members, config.endpoints[number].host, Path("etcd/member"), "https")
-    lines = (f"{name}: {value}\n" for name, value in options.items())
-    return "".join(lines) + "".join(
-        _TLS.format(side=side, config=config) for side in ("client", "peer")
-    )
-
-
-def _arguments(config: ClusterConfig, name: str, folder: Path, log_level: str) -> Iterator[str]:
-    endpoints = config.etcd.endpoints if config.etcd else ()
-    members = dict(zip(member_names(config), endpoints, strict=True))
-    options = _options(members, name, folder, "http")
-    others = [endpoint for member, endpoint in members.items() if member != name]
-    if join_anew(folder, options["initial-advertise-peer-urls"], others):
-        options["initial-cluster-state"] = "existing"
-    for option, value in options.items():
-        yield f"--{option}={value}"
-    yield f"--log-level={'warn' if log_level in ('info', 'warning') else log_level}"
-
-
-def _options(
-    members: Mapping[str, Endpoint], name: str, folder: Path, scheme: str
-) -> dict[str, str]:
-    """What a member needs to know, besides certificates. The names are etcd's own."""
-
-    def url(member: str, offset: int) -> str:
-        endpoint = members[member]
-        return Endpoint(endpoint.host, endpoint.port + offset).url.replace("http", scheme, 1)
-
-    return {
-        "name": name,
-        "data-dir": str(folder),
-        "listen-client-urls": url(name, 0),
-        "advertise-client-urls": url(name, 0),
-        "listen-peer-urls": url(name, 1),
-        "initial-advertise-peer-urls": url(name, 1),
-        "initial-cluster": ",".join(f"{member}={url(member, 1)}" for member in members),
-        **_SETTINGS,
-    }
+def mark_as_new(folders: Sequence[Path]) -> None:
+    """Create and mark the folders of all members, if none of them has data. A crash may have left some unmarked."""
+    if not any(map(has_data, folders)):
+        for folder in folders:
+            make_folder(folder, private=True)
+            write_file(folder / NEW_MARK, b"")

@@ -36,6 +36,7 @@ def config_of_hosts(
         raise InvalidInput(f"{replicas} replicas need at least {replicas} hosts")
     bus_port = rpc_ports.rpc_port + BUS_PORT_OFFSET
     numbered = list(enumerate(hosts))
+    members = [Endpoint(host, ETCD_PORT) for host in hosts[:replicas]]
     return ClusterConfig(
         genesis="genesis.json",
         secret="secret",  # noqa: S106 - a file's name
@@ -48,22 +49,35 @@ def config_of_hosts(
             )
             for i, host in numbered
         ],
-        etcd=_etcd(hosts[:replicas]) if replicas > 1 else None,
+        etcd=etcd_of_hosts(members) if replicas > 1 else None,
         replicas=replicas,
     )
 
 
 def names_here(config: ClusterConfig) -> set[str]:
-    """The processes whose address belongs to this machine. Raises InvalidInput for a name that is unknown."""
+    """The processes at this machine's addresses. Without any, raises InvalidInput for an unknown host."""
     processes: list[ProcessConfig] = [*config.masters, *config.slaves, *config.gateways]
-    ours = {host for host in {process.host for process in processes} if _is_ours(host)}
+    hosts = {process.host for process in processes}
+    ours = set(filter(is_ours, hosts))
+    for host in () if ours else sorted(hosts):  # otherwise it may be a lost host's name
+        try:
+            socket.getaddrinfo(host, 0)
+        except OSError as error:
+            raise InvalidInput(f"the host {host} is unknown: {error.strerror}") from error
     sharing = {name for one in config.gateways if one.host in ours for name in one.process_names}
     return sharing | {process.name for process in processes if process.host in ours}
 
 
-def _etcd(hosts: Sequence[str]) -> EtcdConfig:
+def members_here(config: EtcdConfig) -> list[str]:
+    """The members of etcd whose address belongs to this machine."""
+    members = zip(config.names, config.endpoints, strict=True)
+    return [name for name, endpoint in members if is_ours(endpoint.host)]
+
+
+def etcd_of_hosts(members: Sequence[Endpoint]) -> EtcdConfig:
+    """An etcd with the files that a new cluster gets."""
     return EtcdConfig(
-        endpoints=tuple(Endpoint(host, ETCD_PORT) for host in hosts),
+        endpoints=tuple(members),
         ca="etcd/cert.pem",
         cert="etcd/cert.pem",
         key="etcd/key.pem",
@@ -72,12 +86,12 @@ def _etcd(hosts: Sequence[str]) -> EtcdConfig:
     )
 
 
-def _is_ours(host: str) -> bool:
+def is_ours(host: str) -> bool:
     """Whether a server on this machine can listen at an address."""
     try:
         found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
-    except OSError as error:
-        raise InvalidInput(f"the host {host} is unknown: {error.strerror}") from error
+    except (OSError, UnicodeError):
+        return False
     family, kind, _, _, address = found[0]
     with socket.socket(family, kind) as probe:
         try:

@@ -27,8 +27,8 @@ are several masters can change.
 from __future__ import annotations
 
 import contextlib
-import secrets
 import re
+import secrets
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
@@ -58,10 +58,9 @@ from cluster.gateway.page.faucet_key import FAUCET_FILE, faucet_key_beside
 from cluster.genesis_file import DEVNET, load_genesis, save_genesis
 from cluster.local.chosen_chain import continue_chain, new_chain
 from cluster.local.client_rules import ClientRules, with_rules
-from cluster.local.etcd_member import member_names
+from cluster.local.etcd_member import mark_as_new, member_names
 from cluster.local.joining.chain import Joining, check_followable, followed_chain
 from cluster.local.limit_options import with_limits
-from cluster.local.lost_member import mark_as_new
 from cluster.local.ports import PortReservations, check_can_listen
 from cluster.local.rollback import Rollback
 from cluster.local.shape import (

@@ -124,7 +124,7 @@ def with_replicas(
         MasterConfig(name, LOOPBACK, port)
         for name, port in zip(_free_names("master", used), row[: replicas - 1], strict=False)
     ]
-    # Each member of etcd also has the port after this one, for the other members (etcd_member.py).
+    # Each member of etcd also has the port after this one, for the other members (cluster/etcd/member.py).
     endpoints = tuple(Endpoint(LOOPBACK, port) for port in row[replicas - 1 :: 2])
     return msgspec.structs.replace(
         config,

@@ -16,7 +16,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple, NoReturn
 
-from cluster.config import Endpoint, EtcdConfig
+from cluster.bus.address_book import Place
+from cluster.config import EtcdConfig
 from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
@@ -52,7 +53,7 @@ class LoggedOut(Unavailable):
 class Access(NamedTuple):
     """How to reach etcd, with everything that the configuration names."""
 
-    endpoints: tuple[Endpoint, ...]
+    endpoints: tuple[Place, ...]
     tls: ssl.SSLContext | None
     login: dict[str, str] | None
 
@@ -88,6 +89,8 @@ def _load_tls(folder: Path, config: EtcdConfig) -> ssl.SSLContext | None:
     if config.ca is None:
         return None
     context = ssl.create_default_context(cafile=str(folder / config.ca))
+    # Python 3.13 would refuse an authority without the extension for key usage, as new-cluster's is.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if config.cert is not None:
         key = None if config.key is None else str(folder / config.key)
         context.load_cert_chain(str(folder / config.cert), key)
@@ -268,7 +271,7 @@ class Etcd:
         return connection.getresponse()
 
 
-def _place(endpoint: Endpoint) -> tuple[str, int]:
+def _place(endpoint: Place) -> tuple[str, int]:
     return endpoint.host, endpoint.port
 
 

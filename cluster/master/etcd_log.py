@@ -70,12 +70,17 @@ class Claim(NamedTuple):
     """Tells for how long the master surely leads."""
 
 
+def prefix_of(genesis_hash: Hash32) -> str:
+    """How all keys of a chain begin."""
+    return f"/quarkparsec/{genesis_hash.hex()[:16]}/"
+
+
 class EtcdLog:
     """The log of one chain, used by one thread."""
 
     def __init__(self, etcd: Etcd, genesis_hash: Hash32) -> None:
         self._etcd: Final = etcd
-        self._prefix: Final = f"/quarkparsec/{genesis_hash.hex()[:16]}/"
+        self._prefix: Final = prefix_of(genesis_hash)
 
     @property
     def leader_key(self) -> str:

@@ -114,11 +114,17 @@ def check_succession(identity: Identity, name: str) -> Access | None:
     """How this master reaches etcd; None if it needs none. Raises InvalidInput."""
     config = identity.config
     config.master(name)
-    if config.etcd is not None:
-        return load_access(identity.folder, config.etcd)
-    if len(config.masters) > 1:
+    if config.etcd is None and len(config.masters) > 1:
         raise InvalidInput("several masters need etcd, but the configuration names none")
-    return None
+    return etcd_access(identity)
+
+
+def etcd_access(identity: Identity) -> Access | None:
+    """How to reach etcd, wherever its members move; None if there is none. Raises InvalidInput."""
+    if (etcd := identity.config.etcd) is None:
+        return None
+    endpoints = tuple(map(identity.place, etcd.names, etcd.endpoints))
+    return load_access(identity.folder, etcd)._replace(endpoints=endpoints)
 
 
 def _standstill(full: DiskFull) -> str:

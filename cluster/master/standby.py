@@ -210,7 +210,7 @@ class StandbyLink:
         """The leading master's time minus `awake_or_asleep_ms`, if it has told that."""
         self._asked_ms: int | None = None
         """When the first report without an answer was sent."""
-        self._masters: Final = [one for one in identity.config.masters if one.name != name]
+        self._masters: Final = identity.masters(without=name)
         self._credentials: Final = identity.credentials(Role.MASTER, name)
         self._head: Final = head
         self._meter: Final = meter

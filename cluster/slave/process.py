@@ -370,7 +370,7 @@ async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
     slave = Slave(identity, name)
     server = await listen(config.host, config.port, credentials, slave, slave.answer_at_once)
     masters = LeadingMaster(slave)
-    link = asyncio.create_task(masters.follow(identity.config.masters, credentials))
+    link = asyncio.create_task(masters.follow(identity.masters(), credentials))
     reporting = asyncio.create_task(slave.keep_reporting())
     leaving = asyncio.create_task(slave.has_left.wait())
     try:

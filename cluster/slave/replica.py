@@ -28,6 +28,7 @@ from cluster.slave.first_state import open_in_thread
 from cluster.slave.shard_copy import SendRequest, ShardCopy
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Incompatible, PrunedHistory, QuarkparsecError, Unavailable
+from quarkparsec.sync.block_replayer import OnlyGenesis
 from quarkparsec.types import ShardId
 from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 from quarkparsec.wire.moves import MoveId
@@ -97,6 +98,9 @@ class Replica:
                     await self._copy(replaces=is_useless)
                     is_useless = False
                     self._copied()
+            except OnlyGenesis as reason:
+                log.info("shard %d is copied: %s", self._shard_id, reason)
+                is_useless = True
             except Corrupt as damage:
                 log.warning(
                     "shard %d is copied anew: %s; if this repeats, check the disk",

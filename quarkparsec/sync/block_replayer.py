@@ -124,8 +124,12 @@ class BlockReplayer:
         self._store.write(incarnation_batch(self._blocks.incarnation()), sync=True)
 
 
+class OnlyGenesis(Corrupt):
+    """A database has never taken part in its chain. That is usual on a host that joins late."""
+
+
 def _last_root(blocks: BlockStore) -> RootPlace:
     last = blocks.last_root()
     if last is None and not blocks.born:
-        raise Corrupt("the shard has never been on the root chain")
+        raise OnlyGenesis("the shard has never been on the root chain")
     return BEFORE_ALL if last is None else RootPlace(*last)

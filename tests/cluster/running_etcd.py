@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.config import Endpoint, EtcdConfig, load_config, save_config
 from cluster.identity import Identity, load_identity
-from cluster.local.lost_member import mark_as_new
+from cluster.local.etcd_member import mark_as_new
 from cluster.local.ports import PortReservations
 from cluster.master.etcd import Access, Etcd, get
 from quarkparsec.errors import Unavailable

@@ -1,12 +1,11 @@
-"""The command line of `new_cluster.py`."""
+"""`quarkparsec new-cluster`: the files that all hosts of a new cluster begin with."""
 
 from __future__ import annotations
 
+import os
 import secrets
-import subprocess
-from ipaddress import ip_address
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import click
 from msgspec import UNSET
@@ -14,22 +13,21 @@ from msgspec.structs import replace
 
 from cluster.command import Command
 from cluster.config import EtcdConfig, check_config, save_config, with_retention
-from cluster.disk.durable import make_folder, sync_tree, write_file
+from cluster.disk.durable import make_folder, write_file
+from cluster.etcd.certificates import create_authority
+from cluster.etcd.member import Member
 from cluster.following.keys import KEY_FILE, add_key
-from cluster.local.etcd_member import configuration_file
+from cluster.hosts.bundle import pack
 from cluster.local.hosts import config_of_hosts
 from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.layout import DataDirectory
 from cluster.local.limit_options import limit_options, limits_of, with_limits
 from cluster.local.rollback import Rollback
 from cluster.local.shape import RpcPorts
-from cluster.options import GenesisPath, data_dir_option, follow_options
+from cluster.options import GenesisPath, UserPath, data_dir_option, follow_options
 from cluster.progress import progress_bars
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import InvalidInput, Unavailable
-
-CERTIFICATE_DAYS: Final = 36_500
-"""How long the certificate is valid. Nothing would warn of its end, and only these hosts trust it."""
+from quarkparsec.errors import InvalidInput
 
 
 @click.command(cls=Command)
@@ -46,6 +44,11 @@ CERTIFICATE_DAYS: Final = 36_500
     default="3",
     callback=lambda _, __, value: int(value),
     help="How many hosts have each piece of data. Three can lose one of them, five can lose two.",
+)
+@click.option(
+    "--bundle",
+    type=UserPath(),
+    help="Also write this file, such as cluster.tgz, for quarkparsec run-host --bundle. It holds every secret.",
 )
 @data_dir_option
 @click.option(
@@ -68,15 +71,19 @@ CERTIFICATE_DAYS: Final = 36_500
 )
 @follow_options
 @limit_options
-def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) -> None:
+def main(
+    hosts: tuple[str, ...], data_dir: Path, genesis: Path, bundle: Path | None, **options: Any
+) -> None:
     """Write the configuration and the secrets of a new cluster on several hosts.
 
-    ADDRESS... are the addresses by which the hosts reach each other. Copy the data directory to each of them, then
-    run quarkparsec run-host there.
+    ADDRESS... are the addresses by which the hosts reach each other. Copy the bundle or the data directory to each of
+    them, then run quarkparsec run-host there.
     """
     directory = DataDirectory(data_dir)
     if directory.path.exists():
         raise InvalidInput(f"{directory.path} already exists; choose another --data-dir")
+    if bundle is not None and os.path.lexists(bundle):
+        raise InvalidInput(f"{bundle} already exists; choose another --bundle")
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports)
     config = with_limits(with_retention(config, options["keep_blocks"]), limits_of(options))
@@ -96,35 +103,21 @@ def main(hosts: tuple[str, ...], data_dir: Path, genesis: Path, **options: Any) 
         if config.etcd is not None:
             _write_etcd(directory.path, config.etcd)
         save_config(directory.config, config)
-    click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
+        if bundle is not None:
+            pack(directory, bundle)
+    if bundle is None:
+        click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
+    else:
+        click.echo(
+            f"Written to {directory.path} and {bundle}. Copy that file to the other hosts, and keep it secret."
+        )
+        click.echo(f"Start each host with: quarkparsec run-host --bundle {bundle.name}")
 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:
     """Write the files of all members. They share a certificate with the masters."""
     make_folder(folder / "etcd")
     write_file(folder / "etcd/password", f"{secrets.token_hex(16)}\n".encode(), private=True)
-    for number, endpoint in enumerate(config.endpoints):
-        text = configuration_file(config, number)
-        write_file(folder / f"etcd/{endpoint.host}.yml", text.encode())
-    names = ",".join(_certified(endpoint.host) for endpoint in config.endpoints)
-    command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
-    command += f" -keyout etcd/key.pem -out etcd/cert.pem -days {CERTIFICATE_DAYS}"
-    command += " -subj /O=quarkparsec"  # beside a password, etcd accepts no common name
-    done = subprocess.run(
-        [*command.split(), "-addext", f"subjectAltName={names}"],
-        cwd=folder,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    if done.returncode:
-        raise Unavailable(f"openssl can't make a certificate: {done.stderr.strip()}")
-    sync_tree(folder / "etcd")  # openssl syncs nothing
-
-
-def _certified(host: str) -> str:
-    """A host as a certificate names it."""
-    try:
-        return f"IP:{ip_address(host)}"
-    except ValueError:
-        return f"DNS:{host}"
+    create_authority(folder, [endpoint.host for endpoint in config.endpoints])
+    for name in config.names:
+        Member(folder, config, name).write_configuration()

@@ -1,11 +1,13 @@
-"""The command line of `run_host.py`."""
+"""`quarkparsec run-host`: the launcher of one host of a cluster on several."""
 
 from __future__ import annotations
 
 import asyncio
 import math
-from contextlib import ExitStack
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
 from pathlib import Path
+from typing import Final, NamedTuple
 
 import aiohttp
 import click
@@ -13,71 +15,194 @@ from rich.console import Console
 
 from cluster.command import Command
 from cluster.config import ClusterConfig, load_config
+from cluster.etcd.member import Member
+from cluster.hosts import own_member
+from cluster.hosts.addresses import Addresses
+from cluster.hosts.bundle import pack, unpack
+from cluster.hosts.replacing import take_over
 from cluster.local.admin_port import admin_client
 from cluster.local.banner import banner
+from cluster.local.etcd_member import check_installed
 from cluster.local.hosts import names_here
 from cluster.local.launcher import processes, watch
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import open_console
 from cluster.local.readiness import Readiness
 from cluster.local.rollback import Rollback
-from cluster.local.watchdog import Child, Watchdog
+from cluster.local.watchdog import Watchdog
 from cluster.logs import LogOptions
-from cluster.options import console_level_option, data_dir_option, log_options
+from cluster.master.process import until_one_ends
+from cluster.options import UserPath, console_level_option, data_dir_option, log_options
 from cluster.rpc_client import RpcClient
 from cluster.stop_signal import stop_signal
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
+
+START_S: Final = 15.0
+"""For so long, a process that is missing may just be starting."""
+
+
+class _Host(NamedTuple):
+    """This machine's part of a cluster."""
+
+    directory: DataDirectory
+    config: ClusterConfig
+    names: set[str]
+    """Its masters, slaves and gateways."""
+    members: Sequence[Member]
+    """The members of etcd that are run here."""
+    addresses: Addresses
+    bundle: Path | None
 
 
 @click.command(cls=Command)
+@click.option(
+    "--bundle",
+    type=UserPath(),
+    help="File from quarkparsec new-cluster --bundle. The first start unpacks it into the data directory. "
+    "When a host is replaced, the file gets the new address.",
+)
+@click.option(
+    "--etcd/--no-etcd",
+    "runs_etcd",
+    default=None,
+    help="Run this host's member of etcd, too, and give a new etcd its password.",
+    show_default="as before, or yes with --bundle or --replace",
+)
+@click.option(
+    "--replace",
+    "lost",
+    metavar="ADDRESS",
+    help="Take the place of the host with this address, which is lost for good. The others keep running.",
+)
+@click.option(
+    "--host",
+    metavar="ADDRESS",
+    help="With --replace: the address at which the others reach this machine.",
+    show_default="the one from which it reaches them",
+)
 @data_dir_option
 @log_options
 @console_level_option
-def main(data_dir: Path, logs: LogOptions) -> None:
+def main(
+    bundle: Path | None,
+    runs_etcd: bool | None,
+    lost: str | None,
+    host: str | None,
+    data_dir: Path,
+    logs: LogOptions,
+) -> None:
     """Run this machine's part of a cluster on several hosts, until Ctrl-C.
 
-    That is every master, slave and gateway in cluster.json whose address belongs to this machine. Those that crash
-    are started again. etcd isn't started: run it as a service.
+    That is every master, slave and gateway in cluster.json whose address belongs to this machine, and with --etcd its
+    member of etcd. Those that crash are started again.
     """
-    directory = DataDirectory(data_dir)
-    directory.check_is_there()
-    config = load_config(directory.config)
-    ours = names_here(config)
-    children = [child for child in processes(config) if child.name in ours]
-    if not children:
-        raise InvalidInput(f"no address in {directory.config} belongs to this machine")
+    if host is not None and lost is None:
+        raise click.UsageError("--host belongs to --replace")
+    directory, console = DataDirectory(data_dir), open_console(logs)
+    if bundle is None:
+        directory.check_is_there()
     with ExitStack() as locks, Rollback() as rollback:
-        directory.lock_alone(locks, rollback).share()
+        lock = directory.lock_alone(locks, rollback)
+        if bundle is not None:
+            unpack(bundle, directory, rollback)
+            directory.check_is_there()
+        is_usual = bundle is not None or lost is not None
+        config, addresses = load_config(directory.config), Addresses(directory)
+        runs_etcd = own_member.supervises(directory, config, runs_etcd, is_usual=is_usual)
+        if lost is not None:
+            if runs_etcd:
+                check_installed()
+            take_over(directory, addresses, lost, host)
+        etcd_runs = _refresh(addresses) or lost is not None
+        config = load_config(directory.config)
+        if not (names := names_here(config)):
+            raise InvalidInput(
+                f"no address in {directory.config} belongs to this machine; "
+                "to take the place of a lost host, name that with --replace"
+            )
+        members = own_member.own_members(directory, config) if runs_etcd else []
+        if members:
+            own_member.take_charge(directory, members, rollback, etcd_runs=etcd_runs)
+        else:
+            own_member.leave_to_operator(directory)
         rollback.watch_folders(directory.logs)
         rollback.watch_folders(directory.run)
         directory.make_folders()
-        asyncio.run(_run(open_console(logs), directory, config, children, logs))
+        rollback.commit()
+        lock.share()
+        asyncio.run(
+            _run(console, _Host(directory, config, names, members, addresses, bundle), logs)
+        )
 
 
-async def _run(
-    console: Console,
-    directory: DataDirectory,
-    config: ClusterConfig,
-    children: list[Child],
-    logs: LogOptions,
-) -> None:
-    stop = stop_signal()
-    async with Watchdog(console, directory, children, logs):
-        names = ", ".join(child.name for child in children)
-        console.print(f"Running {names}. Their logs are in {directory.logs}", soft_wrap=True)
-        telling = [
-            asyncio.create_task(watch(console, directory, has_others=True)),
-            asyncio.create_task(_announce(console, directory, config)),
-        ]
-        await stop.wait()
-        for task in telling:
-            task.cancel()
+def _refresh(addresses: Addresses) -> bool:
+    """Learn of replacements before anything starts: this host may be the lost one. Returns whether etcd answers."""
+    with suppress(QuarkparsecError):
+        addresses.refresh()
+        return True
+    return False
 
 
-async def _announce(console: Console, directory: DataDirectory, config: ClusterConfig) -> None:
-    """Print where everything is, once all hosts take part."""
-    async with admin_client(directory.path) as admin, aiohttp.ClientSession() as session:
-        readiness = Readiness(admin, RpcClient(session, config.gateways[0].url))
+async def _run(console: Console, host: _Host, logs: LogOptions) -> None:
+    stop, children = stop_signal(), processes(host.config)
+    names = [member.name for member in host.members]
+    members = [child for child in children if child.name in names]
+    others = [child for child in children if child.name in host.names]
+    shown = ", ".join(child.name for child in (*members, *others))
+    console.print(f"Running {shown}. Their logs are in {host.directory.logs}", soft_wrap=True)
+    own_member.warn_of_taken_ports(console, host.members)
+    async with Watchdog(console, host.directory, members, logs):
+        await until_one_ends([stop.wait(), own_member.until_protected(console, host.members)])
+        if stop.is_set():
+            return
+        has_run = any((host.directory.path / name).exists() for name in host.names)
+        async with Watchdog(console, host.directory, others, logs):
+            telling = asyncio.create_task(_tell(console, host, has_run=has_run))
+            try:
+                await until_one_ends([stop.wait(), _follow_addresses(console, host)])
+            finally:
+                telling.cancel()
+
+
+async def _follow_addresses(console: Console, host: _Host) -> None:
+    """Keep the addresses in this host's files up to date. Raises Rejected once another host has replaced this one."""
+    if host.addresses.history:
+        await _repack(console, host)
+    async for hosts in host.addresses.follow(console):
+        if gone := sorted(host.names & hosts.keys()):
+            raise Rejected(f"{hosts[gone[0]]} has replaced this host; don't start it again")
+        await _repack(console, host)
+
+
+async def _repack(console: Console, host: _Host) -> None:
+    """A bundle is of use only while a majority runs, and it names one of those hosts."""
+    try:
+        if host.bundle is not None:
+            await asyncio.to_thread(pack, host.directory, host.bundle, replace=True)
+    except OSError as error:
+        warning = f"Warning: {host.bundle} keeps a former address: {error.strerror}"
+        console.print(warning, style="yellow", markup=False)
+
+
+async def _tell(console: Console, host: _Host, *, has_run: bool) -> None:
+    """Print where everything is once all hosts take part, and what goes wrong.
+
+    At a host's first start, it is no trouble that others are missing.
+    """
+    directory, gateways = host.directory, host.config.gateways
+    own = next((each for each in gateways if each.name in host.names), gateways[0])
+    async with (
+        admin_client(directory.path) as admin,
+        aiohttp.ClientSession() as session,
+        asyncio.TaskGroup() as tasks,
+    ):
+        readiness = Readiness(admin, RpcClient(session, own.url))
+        said = ""
+        while (missing := await readiness.wait(START_S)) and not has_run:
+            if missing != said:
+                console.print(f"Waiting for the other hosts: {missing} yet", markup=False)
+            said = missing
+        tasks.create_task(watch(console, directory, has_others=True))
         await readiness.wait(math.inf)
-        for line in banner(config, directory, readiness.cluster or {}, {}):
+        for line in banner(host.config, directory, readiness.cluster or {}, {}):
             console.print(line, soft_wrap=True, highlight=False, markup=False)

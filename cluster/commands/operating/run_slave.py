@@ -1,4 +1,4 @@
-"""The command line of `run_slave.py`."""
+"""`quarkparsec run-slave`: adds a slave to a running cluster, and keeps it running."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from rich.console import Console
 from cluster.command import Command
 from cluster.config import SlaveConfig
 from cluster.data_lock import DataLock, running_slaves, slave_lock
+from cluster.hosts.addresses import Addresses
 from cluster.local.adding import add_slave
 from cluster.local.admin_port import admin_client
 from cluster.local.layout import DataDirectory
@@ -98,13 +99,21 @@ async def _run(
         joining = asyncio.create_task(
             _join(console, directory, slave, start_timeout_s, watchdog.progress, rollback)
         )
+        following = asyncio.create_task(_follow_addresses(console, directory))
         ends = [asyncio.create_task(watchdog.over()), asyncio.create_task(stop.wait())]
         done, _ = await asyncio.wait((joining, *ends), return_when=asyncio.FIRST_COMPLETED)
         if joining in done:
             joining.result()
             await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
-        for task in (joining, *ends):
+        for task in (joining, following, *ends):
             task.cancel()
+
+
+async def _follow_addresses(console: Console, directory: DataDirectory) -> None:
+    """Keep cluster.json up to date, so that the slave finds a master on a host that has replaced a lost one."""
+    addresses = await asyncio.to_thread(Addresses, directory)
+    async for _ in addresses.follow(console):
+        pass
 
 
 async def _join(

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from cluster.config import save_config
-from cluster.local.etcd_member import check_installed, member_names, run_member
+from cluster.etcd.member import run_member
+from cluster.local.etcd_member import check_installed, mark_as_new, member_names
 from cluster.local.ports import PortReservations
 from cluster.local.shape import RpcPorts, new_config
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -29,3 +30,10 @@ def test_a_member_must_be_in_the_configuration(tmp_path: Path) -> None:
     save_config(tmp_path / "cluster.json", config)
     with pytest.raises(InvalidInput, match="no etcd-3"):
         run_member(tmp_path / "cluster.json", "etcd-3", "info")
+
+
+def test_marking_goes_on_after_a_crash(tmp_path: Path) -> None:
+    folders = [tmp_path / "etcd-0", tmp_path / "etcd-1"]
+    mark_as_new(folders[:1])
+    mark_as_new(folders)
+    assert (folders[1] / "new").exists()

@@ -24,6 +24,8 @@ from tests.system.processes.running_cluster import ROOT
 PAGE: Final = ROOT / "docs/how-to/three-hosts.md"
 MAIN_PART: Final = "Three hosts, step by step"
 FOLDER: Final = "quarkparsec"
+OWN_ETCD: Final = "Running etcd yourself"
+LOST_HOST: Final = "A host that is lost for good"
 HOSTS: Final = range(1, 4)
 
 _COMMANDS: Final = re.compile(r"^```sh\n# on (.+?)\n(.+?)^```$", re.MULTILINE | re.DOTALL)
@@ -86,31 +88,32 @@ class Guide:
         """The folder with the repository on a host."""
         return self._folder / address(host) / FOLDER
 
-    def follow(self, title: str, skipped: int = 0) -> None:
-        """Do the steps of one part of the guide, after the first `skipped` ones."""
-        for step in list(steps(title))[skipped:]:
+    def said(self, host: int) -> str:
+        """What the commands on a host have printed."""
+        return (self.home(host) / "said.log").read_text()
+
+    def follow(self, title: str, first: int = 0, stop: int | None = None) -> None:
+        """Do the steps of one part of the guide, or those from `first` on and before `stop`."""
+        for step in list(steps(title))[first:stop]:
             for host in step.hosts:
                 self._do(host, step)
 
-    def replace(self, host: int, title: str) -> None:
-        """Lose a host with its disk. Do the steps of one part of the guide, and start everything there as before."""
+    def lose(self, host: int) -> None:
+        """Switch a host off, and empty its disk."""
         self._network.switch_off(host)
         shutil.rmtree(self.home(host))
         self._prepare(host)
-        self.follow(title)
-        for step in steps(MAIN_PART):
-            if step.keeps_running:
-                self._do(host, step)
 
-    def enter(self, host: int, commands: str) -> None:
-        """Run commands on a host, and wait for them."""
-        self._do(host, Step((host,), commands, has_own_address=False, keeps_running=False))
+    def enter(self, host: int, commands: str, *, keeps_running: bool = False) -> None:
+        """Run commands on a host, and wait for them unless the last one keeps running."""
+        self._do(host, Step((host,), commands, False, keeps_running))
 
     def interrupt(self) -> None:
         """Press Ctrl-C in every terminal, the last one first."""
         while self._running:
             process = self._running.pop()
-            os.killpg(process.pid, signal.SIGINT)
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGINT)
             process.wait(PATIENCE_S)
 
     def _prepare(self, host: int) -> None:
@@ -130,5 +133,4 @@ class Guide:
         if step.keeps_running:
             self._running.append(process)
         elif process.wait(PATIENCE_S):
-            said = (self.home(host) / "said.log").read_text()
-            raise subprocess.CalledProcessError(process.returncode, commands, said)
+            raise AssertionError(f"status {process.returncode} of {commands}: {self.said(host)}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Final, Self
@@ -83,10 +84,10 @@ class RunningHosts:
         return self._guide
 
 
-def wait_until_whole(slaves: int = len(HOSTS)) -> None:
+def wait_until_whole(slaves: int = len(HOSTS), hosts: Sequence[int] = HOSTS) -> None:
     """Wait until every gateway is connected to so many slaves, and all shards take part."""
     wait_for(
-        lambda: all(_is_whole(view(host), slaves) for host in HOSTS),
+        lambda: all(_is_whole(view(host), slaves) for host in hosts),
         "the hosts don't come together",
     )
 

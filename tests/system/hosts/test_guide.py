@@ -3,17 +3,25 @@
 from __future__ import annotations
 
 import re
+import shutil
+import threading
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import msgspec
 import pytest
 from web3 import HTTPProvider, Web3
+from web3.exceptions import Web3Exception
 
 from cluster.config import ClusterConfig, load_config
-from tests.system.hosts.guide import HOSTS, MAIN_PART, Guide
-from tests.system.hosts.network import Network
-from tests.system.hosts.running_hosts import url, wait_until_whole
+from cluster.disk.durable import is_private
+from tests.patience import wait_for
+from tests.system.hosts.guide import HOSTS, LOST_HOST, MAIN_PART, OWN_ETCD, Guide, steps
+from tests.system.hosts.network import Network, address
+from tests.system.hosts.running_hosts import url, view, wait_until_whole
 from tests.system.processes.running_cluster import ROOT
 from tests.system.processes.web3_wallets import ALICE, CAROL, FEES, send
 
@@ -27,22 +35,92 @@ $etcdctl move-leader $($etcdctl member list | grep -F //10.0.0.3: | cut -d, -f1)
 """
 """Losing etcd's leader is the harder case: the others answer nobody until they have elected another."""
 
+WITHOUT_PASSWORD = """
+etcdctl="etcdctl --endpoints=10.0.0.1:2379 --cacert=data/etcd/cert.pem --cert=data/etcd/cert.pem"
+$etcdctl --key=data/etcd/key.pem --dial-timeout=60s --command-timeout=60s get x 2>&1 | grep -E 'user name|denied'
+"""
+
+AS_BEFORE_0_9 = """
+cd data
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout etcd/key.pem -out etcd/cert.pem \\
+  -days 36500 -subj /O=quarkparsec -addext subjectAltName=IP:10.0.0.1,IP:10.0.0.2,IP:10.0.0.3
+cd .. && tar czf cluster.tgz data
+scp cluster.tgz 10.0.0.2:quarkparsec/ && scp cluster.tgz 10.0.0.3:quarkparsec/
+"""
+"""The certificate and the archive of a cluster that an earlier release has made."""
+
+PAYMENTS_MAX = 2_000
+
+
+def test_three_hosts_take_seven_commands() -> None:
+    assert sum(len(step.hosts) * step.commands.count("\n") for step in steps(MAIN_PART)) == 7
+
 
 def test_an_operator_can_follow_the_guide(tmp_path: Path) -> None:
-    with Network(4) as network:
+    with Network(5) as network:
         guide = Guide(network, tmp_path)
-        guide.follow(MAIN_PART)
+        guide.follow(MAIN_PART, stop=1)
+        for host in HOSTS:  # a slow operator, so the last host joins a running cluster
+            guide.enter(host, "quarkparsec run-host --bundle cluster.tgz", keeps_running=True)
+            wait_to_hear(guide, host, ("majority", "not connected yet", "JSON-RPC")[host - 1])
         wait_until_whole()
+        for host in HOSTS:
+            wait_to_hear(guide, host, "JSON-RPC")
+            assert not re.search(
+                "ERROR|Error|check the disk|Restarting|doesn't answer", guide.said(host)
+            )
+            assert is_private(guide.home(host) / "cluster.tgz")
+        guide.enter(1, WITHOUT_PASSWORD)
         assert load_config(guide.home(2) / "data/cluster.json") == shown_config()
-        receipt = pay(host=2)
         guide.follow("A fourth host")
         wait_until_whole(slaves=4)
+        guide.enter(1, "scp cluster.tgz 10.0.0.5:quarkparsec/")
+        guide.enter(5, "! quarkparsec run-host --bundle cluster.tgz --replace 10.0.0.3")
+        assert "10.0.0.3 still answers" in guide.said(5)
         guide.enter(1, LET_HOST_3_LEAD_ETCD)
-        guide.replace(3, "A host that is lost for good")
-        wait_until_whole(slaves=4)
-        pay(host=3)
-        found = web3(3).eth.get_transaction_receipt(receipt["transactionHash"])
-        assert found == receipt
+        others = [pids(guide, host) for host in (1, 2, 4)]
+
+        with payments(host=2) as receipts:
+            network.switch_off(3)
+            guide.follow(LOST_HOST)
+            wait_until_repaired(guide, 4, (1, 2, 5))
+        assert [pids(guide, host) for host in (1, 2, 4)] == others
+        guide.enter(3, "! quarkparsec run-host")
+        assert "no address in" in guide.said(3)
+
+        network.switch_off(1)  # the next loss
+        wait_until_paid(host=5)
+        network.switch_off(2)
+        guide.enter(2, "quarkparsec run-host", keeps_running=True)
+        wait_until_paid(host=2)  # it has kept the address, and needs that host for a majority
+        for receipt in receipts:
+            assert web3(5).eth.get_transaction_receipt(receipt["transactionHash"]) == receipt
+        guide.enter(2, "tar xzOf cluster.tgz data/cluster.json | grep -F 10.0.0.5")
+        assert load_config(guide.home(4) / "data/cluster.json").masters[2].host == "10.0.0.5"
+        guide.interrupt()
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
+def test_hosts_are_replaced_in_a_cluster_whose_operator_runs_etcd(tmp_path: Path) -> None:
+    with Network(4) as network:
+        guide = Guide(network, tmp_path)
+        guide.follow(MAIN_PART, stop=1)
+        guide.enter(1, AS_BEFORE_0_9)
+        guide.follow(OWN_ETCD)
+        wait_until_whole()
+        assert not any("etcd-" in name for host in HOSTS for name in pids(guide, host))
+        receipt = pay(host=2)
+        for lost, new, hosts in ((1, 4, (2, 3, 4)), (2, 2, (2, 3, 4))):
+            guide.lose(lost)
+            guide.enter(3, f"scp cluster.tgz {address(new)}:quarkparsec/")
+            command = f"quarkparsec run-host --bundle cluster.tgz --replace {address(lost)}"
+            guide.enter(new, command, keeps_running=True)
+            wait_until_repaired(guide, 3, hosts)
+        network.switch_off(3)  # the last of the first hosts
+        wait_until_paid(host=4)
+        assert web3(2).eth.get_transaction_receipt(receipt["transactionHash"]) == receipt
+        guide.enter(3, "quarkparsec run-host --etcd", keeps_running=True)
+        wait_until_repaired(guide, 3, (2, 3, 4))
         guide.interrupt()
 
 
@@ -58,7 +136,7 @@ def test_new_hosts_go_on_from_a_backup_of_the_old_ones(tmp_path: Path) -> None:
         for host in HOSTS:
             guide.enter(host, "rm -rf data cluster.tgz genesis.json")
         guide.follow("New hosts from a backup")
-        guide.follow(MAIN_PART, skipped=1)
+        guide.follow(MAIN_PART, first=1)
         wait_until_whole()
         pay(host=3)
         assert web3(3).eth.get_transaction_receipt(receipt["transactionHash"]) == receipt
@@ -82,3 +160,59 @@ def web3(host: int) -> Any:
 def pay(host: int) -> Any:
     """Pay from the account that the guide gives money to. Returns the receipt."""
     return send(web3(host), CAROL, to=ALICE.address, value=1, **FEES)
+
+
+def try_to_pay(host: int) -> Any:
+    """The receipt of a payment; None while the cluster recovers from a loss."""
+    with suppress(Web3Exception, OSError):
+        return pay(host)
+    return None
+
+
+def wait_until_paid(host: int) -> None:
+    wait_for(lambda: try_to_pay(host), f"host {host} gives no receipt")
+
+
+@contextmanager
+def payments(host: int) -> Iterator[list[Any]]:
+    """Pay again and again meanwhile. Yields the receipts."""
+    receipts: list[Any] = []
+    stop = threading.Event()
+
+    def keep_paying() -> None:
+        for _ in range(PAYMENTS_MAX):
+            if stop.wait(0.1):
+                return
+            receipts.extend(filter(None, [try_to_pay(host)]))
+
+    with ThreadPoolExecutor(1) as thread:
+        paying = thread.submit(keep_paying)
+        try:
+            wait_for(lambda: receipts, "no payment succeeds")
+            yield receipts
+        finally:
+            stop.set()
+        paying.result()
+
+
+def wait_to_hear(guide: Guide, host: int, words: str) -> None:
+    wait_for(lambda: words in guide.said(host), f"host {host} doesn't say '{words}'")
+
+
+def wait_until_repaired(guide: Guide, slaves: int, hosts: Sequence[int]) -> None:
+    """Wait until these hosts have seen every process, and every replica works."""
+
+    def is_repaired() -> bool:
+        found = view(hosts[0]) or {"shards": [], "processes": []}
+        states = {replica["state"] for shard in found["shards"] for replica in shard["replicas"]}
+        is_away = any(each["awaySince"] for each in found["processes"])
+        return states == {"leading", "following"} and not is_away
+
+    for host in hosts:
+        wait_to_hear(guide, host, "JSON-RPC")
+    wait_until_whole(slaves, hosts)
+    wait_for(is_repaired, "a process or a replica is still missing")
+
+
+def pids(guide: Guide, host: int) -> dict[str, str]:
+    return {path.stem: path.read_text() for path in (guide.home(host) / "data/run").iterdir()}

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.config import Endpoint
-from cluster.local.lost_member import join_anew, mark_as_new
+from cluster.config import Endpoint, EtcdConfig
+from cluster.etcd.member import Member
+from cluster.local.etcd_member import mark_as_new
 from cluster.master.etcd import Access, Etcd, get, put
 from quarkparsec.errors import Unavailable
 from tests.cluster.one_loop import make_identity
@@ -44,13 +45,7 @@ def test_a_member_without_data_gets_a_copy(tmp_path: Path) -> None:
         wait_for(lambda: has_key(last), "the member doesn't start again")
 
 
-def test_marking_goes_on_after_a_crash(tmp_path: Path) -> None:
-    folders = [tmp_path / "etcd-0", tmp_path / "etcd-1"]
-    mark_as_new(folders[:1])
-    mark_as_new(folders)
-    assert (folders[1] / "new").exists()
-
-
 def test_a_new_member_is_not_lost(tmp_path: Path) -> None:
     mark_as_new([tmp_path / "etcd-0"])
-    assert not join_anew(tmp_path / "etcd-0", "http://127.0.0.1:1", [])
+    member = Member(tmp_path, EtcdConfig((Endpoint("127.0.0.1", 1),)), "etcd-0")
+    assert "--initial-cluster-state=existing" not in member.arguments()

@@ -1,0 +1,59 @@
+"""A member of etcd that has no data joins the others.
+
+etcd refuses a member that it knows and that comes back empty: it may have confirmed entries that it has forgotten. So
+the others first have to remove it, and then add it as a new one, which copies everything. They can only do so while
+they are a majority without it. A member at a new address joins in the same way.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection
+from contextlib import closing
+from typing import Any, Final
+
+from cluster.limits import ETCD_TIMEOUT_MS
+from cluster.master.etcd import Access, Etcd
+from quarkparsec.errors import Rejected, Unavailable
+
+_PATIENCE_S: Final = 60.0
+"""How long to try to replace a member. etcd changes its members only once all others have been connected for five
+seconds."""
+_REST_S: Final = 0.5
+
+
+def join(others: Access, peer_url: str, former: Collection[str] = ()) -> dict[str, str]:
+    """Make room for an empty member, in place of those at its own and at its `former` URLs. Raises Unavailable.
+
+    Returns the URLs of the other members, by their names. It does no harm to repeat this until the member starts.
+    """
+    deadline_s = time.monotonic() + _PATIENCE_S
+    with closing(Etcd(others)) as etcd:
+        while True:
+            try:
+                members = _replace(etcd, peer_url, former)
+                break
+            except (Rejected, Unavailable) as error:
+                if time.monotonic() > deadline_s:
+                    raise Unavailable(
+                        "this member of etcd has no data, and the others can't take it in yet. They "
+                        f"do so once all of them work, or are being replaced, too: {error}"
+                    ) from error
+            time.sleep(_REST_S)
+    urls = {each.get("name") or each["ID"]: each["peerURLs"][0] for each in members}
+    return {name: url for name, url in urls.items() if url != peer_url}
+
+
+def _replace(etcd: Etcd, peer_url: str, former: Collection[str]) -> list[dict[str, Any]]:
+    def ask(verb: str, body: dict[str, Any]) -> list[dict[str, Any]]:
+        answer = etcd.request(f"cluster/member/{verb}", body, ETCD_TIMEOUT_MS)
+        return list(answer["members"])
+
+    members = ask("list", {})
+    for member in tuple(members):
+        url, has_run = member["peerURLs"][0], bool(member.get("clientURLs"))
+        if has_run if url == peer_url else url in former:
+            members = ask("remove", {"ID": member["ID"]})
+    if all(member["peerURLs"][0] != peer_url for member in members):
+        members = ask("add", {"peerURLs": [peer_url]})
+    return members

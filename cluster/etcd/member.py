@@ -1,0 +1,140 @@
+"""Runs a member of etcd. The process becomes etcd, so that it ends with its launcher as the cluster's others do.
+
+On one machine, members listen only on loopback. On several hosts, they ask everybody for a certificate. There, an
+operator may run them instead, with a configuration file from here that names the same folder.
+
+Each member has two ports in a row: the one in the configuration for the masters, and the next one for the other
+members.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Mapping
+from pathlib import Path
+from typing import Final, NoReturn
+
+from cluster.config import Endpoint, EtcdConfig, load_config
+from cluster.disk.durable import write_file
+from cluster.etcd.certificates import AUTHORITY, certify
+from cluster.etcd.joining import join
+from cluster.local.etcd_member import NEW_MARK, check_installed, has_data, member_names
+from cluster.local.hosts import etcd_of_hosts, members_here
+from cluster.master.etcd import Access, load_access
+from quarkparsec.errors import InvalidInput
+
+_HOST_FOLDER: Final = Path("etcd/member")
+
+_SETTINGS: Final = {
+    "enable-grpc-gateway": "true",  # what masters use; a configuration file would switch it off
+    "pre-vote": "true",  # a member that returns doesn't disturb the others
+    # When etcd's leader dies, another one is chosen within a second, so the leading master's lease survives that.
+    "heartbeat-interval": "50",
+    "election-timeout": "500",
+    "snapshot-count": "1000",  # etcd keeps this many entries and 5,000 more in memory
+    "quota-backend-bytes": f"{2**30}",  # the log takes megabytes; this is enough for hundreds of shards
+    "bcrypt-cost": "4",  # the password is random, so a slow hash would only delay the masters
+    "logger": "zap",
+}
+
+
+def is_of_new_cluster(config: EtcdConfig) -> bool:
+    """Whether `quarkparsec new-cluster` has set an etcd up. Otherwise it is the launcher's, or the operator's own."""
+    return config == etcd_of_hosts(config.endpoints)
+
+
+class Member:
+    """One member, with its files in a data directory."""
+
+    def __init__(self, data_dir: Path, config: EtcdConfig, name: str) -> None:
+        self.name: Final = name
+        self._data_dir: Final = data_dir
+        self._config: Final = config
+        self._is_on_host: Final = is_of_new_cluster(config)
+        self.endpoint: Final = config.endpoints[config.names.index(name)]
+
+    @property
+    def folder(self) -> Path:
+        """Where it keeps its data."""
+        is_alone = self._is_on_host and members_here(self._config) == [self.name]
+        return self._data_dir / (_HOST_FOLDER if is_alone else self.name)
+
+    @property
+    def access(self) -> Access:
+        """How to reach all members. Raises InvalidInput."""
+        if self._is_on_host:
+            return load_access(self._data_dir, self._config)
+        return Access(self._config.endpoints, None, None)
+
+    def join(self, former_hosts: Collection[str] = ()) -> dict[str, str]:
+        """Have the others take this member in, which has no data. Returns them. Raises Unavailable.
+
+        They remove the members at its `former_hosts`.
+        """
+        others = [each for each in self._config.endpoints if each != self.endpoint]
+        former = {Endpoint(host, self.endpoint.port) for host in former_hosts} - {*others}
+        access = self.access._replace(endpoints=tuple(others))
+        return join(access, self._url(self.endpoint, 1), [self._url(each, 1) for each in former])
+
+    def arguments(self) -> list[str]:
+        """The flags of etcd. If the member has lost its data, it joins anew. Raises Unavailable."""
+        is_lost = not (has_data(self.folder) or (self.folder / NEW_MARK).exists())
+        options = self._options(self.folder, self.join() if is_lost else None)
+        for option, value in self._tls(self._data_dir).items():
+            options |= {option: value, f"peer-{option}": value}
+        return [f"--{option}={value}" for option, value in options.items()]
+
+    def write_configuration(self, joined: Mapping[str, str] | None = None) -> Path:
+        """Write the file with which an operator starts it in the data directory. `joined`: the result of `join`."""
+        lines = [f"{name}: {value}" for name, value in self._options(_HOST_FOLDER, joined).items()]
+        for side in ("client", "peer"):
+            lines.append(f"{side}-transport-security:")
+            lines += (f"  {name}: {value}" for name, value in self._tls(Path()).items())
+        path = self._data_dir / f"etcd/{self.endpoint.host}.yml"
+        write_file(path, "".join(f"{line}\n" for line in lines).encode())
+        return path
+
+    # --- within
+
+    def _options(self, folder: Path, joined: Mapping[str, str] | None) -> dict[str, str]:
+        """What a member needs to know, besides certificates. The names are etcd's own."""
+        peers = {
+            each.host if self._is_on_host else name: self._url(each, 1)
+            for name, each in zip(self._config.names, self._config.endpoints, strict=True)
+        }
+        name = self.endpoint.host if self._is_on_host else self.name
+        peers = peers if joined is None else {**joined, name: peers[name]}
+        return {
+            "name": name,
+            "data-dir": str(folder),
+            "listen-client-urls": self._url(self.endpoint, 0),
+            "advertise-client-urls": self._url(self.endpoint, 0),
+            "listen-peer-urls": peers[name],
+            "initial-advertise-peer-urls": peers[name],
+            "initial-cluster": ",".join(f"{each}={url}" for each, url in peers.items()),
+            **({} if joined is None else {"initial-cluster-state": "existing"}),
+            **_SETTINGS,
+        }
+
+    def _tls(self, folder: Path) -> dict[str, str]:
+        if not self._is_on_host:
+            return {}
+        certificate, key = certify(self._data_dir, self.endpoint.host)
+        files = {"trusted-ca-file": AUTHORITY, "cert-file": certificate, "key-file": key}
+        paths = {option: str(folder / name) for option, name in files.items()}
+        return {"client-cert-auth": "true", **paths}
+
+    def _url(self, endpoint: Endpoint, offset: int) -> str:
+        url = Endpoint(endpoint.host, endpoint.port + offset).url
+        return url.replace("http", "https", 1) if self._is_on_host else url
+
+
+def run_member(path: Path, name: str, log_level: str) -> NoReturn:
+    """Replace this process by a member of etcd. Raises InvalidInput, Unavailable."""
+    config = load_config(path)
+    if config.etcd is None or name not in member_names(config):
+        raise InvalidInput(f"the configuration has no {name}")
+    check_installed()
+    arguments = Member(path.absolute().parent, config.etcd, name).arguments()
+    arguments.append(f"--log-level={'warn' if log_level in ('info', 'warning') else log_level}")
+    os.execvp("etcd", ["etcd", *arguments])  # noqa: S606 - no shell is needed

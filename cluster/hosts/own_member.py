@@ -1,0 +1,102 @@
+"""This host's member of etcd: whether `run-host` runs it, and what its first start needs.
+
+A file records that `run-host` runs it. Without one, the operator does, on the same data.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Final
+
+from rich.console import Console
+
+from cluster.config import ClusterConfig
+from cluster.disk.durable import delete_file, make_folder, write_file
+from cluster.etcd.member import Member, is_of_new_cluster
+from cluster.etcd.password import set_password
+from cluster.local.etcd_member import NEW_MARK, check_installed, has_data
+from cluster.local.hosts import members_here
+from cluster.local.layout import DataDirectory
+from cluster.local.ports import PortReservations
+from cluster.local.rollback import Rollback
+from quarkparsec.errors import InvalidInput, Unavailable
+
+SUPERVISED: Final = "etcd/supervised"
+
+_REST_S: Final = 0.2
+
+
+def own_members(directory: DataDirectory, config: ClusterConfig) -> list[Member]:
+    """The members of this machine, unless etcd is the operator's own."""
+    if config.etcd is None or not is_of_new_cluster(config.etcd):
+        return []
+    return [Member(directory.path, config.etcd, name) for name in members_here(config.etcd)]
+
+
+def supervises(
+    directory: DataDirectory, config: ClusterConfig, wanted: bool | None, *, is_usual: bool
+) -> bool:
+    """Whether `run-host` runs etcd. `is_usual`: it does so on a host that has never run any. Raises InvalidInput."""
+    if config.etcd is None or not is_of_new_cluster(config.etcd):
+        if wanted and config.etcd is not None:
+            raise InvalidInput(f"{directory.config} names an etcd of your own; leave out --etcd")
+        return False
+    if wanted is not None:
+        return wanted
+    is_operators = any(has_data(each.folder) for each in own_members(directory, config))
+    return (directory.path / SUPERVISED).exists() or (is_usual and not is_operators)
+
+
+def take_charge(
+    directory: DataDirectory, members: Sequence[Member], rollback: Rollback, *, etcd_runs: bool
+) -> None:
+    """Record that `run-host` runs these members from now on. Raises Unavailable, OSError.
+
+    `etcd_runs`: the others have answered, so a member without data joins them. Otherwise it may be one of the first.
+    """
+    check_installed()
+    if (directory.path / SUPERVISED).exists():
+        return
+    for member in members if not etcd_runs else ():
+        rollback.watch(member.folder, member.folder / NEW_MARK)
+        make_folder(member.folder, private=True)
+        write_file(member.folder / NEW_MARK, b"")
+    rollback.watch(directory.path / SUPERVISED)
+    write_file(directory.path / SUPERVISED, b"")
+
+
+def leave_to_operator(directory: DataDirectory) -> None:
+    """Record that `run-host` runs no etcd."""
+    delete_file(directory.path / SUPERVISED)
+
+
+def warn_of_taken_ports(console: Console, members: Sequence[Member]) -> None:
+    """Say why a member won't start, if another etcd runs here. It starts once that one ends."""
+    with PortReservations() as ports:
+        for member in members:
+            if not ports.reserve(member.endpoint.host, member.endpoint.port):
+                console.print(
+                    f"Warning: {member.name} can't start while port {member.endpoint.port} is in "
+                    "use. Stop the etcd that runs here, or start with --no-etcd",
+                    style="yellow",
+                )
+
+
+async def until_protected(console: Console, members: Sequence[Member]) -> None:
+    """Wait until a new etcd has a majority, and give it its password. Raises Rejected if it has another one."""
+    marks = [path for each in members if (path := each.folder / NEW_MARK).exists()]
+    if not marks:
+        return
+    console.print("Waiting until a majority of the hosts runs…")
+    while True:
+        try:
+            await asyncio.to_thread(set_password, members[0].access)
+        except Unavailable:
+            pass
+        else:
+            if all(has_data(each.folder) for each in members):  # until then, they need the mark
+                break
+        await asyncio.sleep(_REST_S)
+    for mark in marks:
+        delete_file(mark)

@@ -1,0 +1,74 @@
+"""A bundle gives a host the files of its cluster, and nothing else."""
+
+from __future__ import annotations
+
+import tarfile
+
+import pytest
+
+from cluster.config import create_secret
+from cluster.disk.durable import is_private
+from cluster.hosts.bundle import unpack
+from cluster.local.layout import DataDirectory
+from cluster.local.rollback import Rollback
+from quarkparsec.errors import InvalidInput, Rejected
+
+
+def files(directory):
+    found = (path for path in directory.path.rglob("*") if path.is_file())
+    return {str(path.relative_to(directory.path)): path.read_bytes() for path in found}
+
+
+def unpacked(folder):
+    directory = DataDirectory(folder / "data")
+    unpack(folder / "cluster.tgz", directory, Rollback())
+    return directory
+
+
+def test_a_host_gets_all_files_and_the_secrets_stay_private(made, tmp_path):
+    directory = unpacked(tmp_path)
+    assert files(directory) == files(made)
+    secrets = ("secret", "jwt.hex", "etcd/key.pem", "etcd/password", "../cluster.tgz")
+    assert all(is_private(directory.path / name) for name in secrets)
+
+
+def test_an_archive_of_a_used_directory_gives_no_data_and_nothing_outside(made, tmp_path):
+    wanted = files(made)
+    with tarfile.open(tmp_path / "cluster.tgz", "w:gz") as archive:
+        archive.add(made.path, "data")
+        for name in ("data/master-0/CURRENT", "data/etcd/supervised", "data/../outside.yml"):
+            archive.add(made.secret, name)
+    assert files(unpacked(tmp_path)) == wanted
+    assert not (tmp_path / "outside.yml").exists()
+
+
+def test_a_later_start_keeps_the_hosts_own_files(made, tmp_path):
+    directory = unpacked(tmp_path)
+    directory.config.write_text("changed")
+    assert unpacked(tmp_path).config.read_text() == "changed"
+    create_secret(directory.secret)
+    with pytest.raises(Rejected, match="has another secret"):
+        unpacked(tmp_path)
+
+
+def test_a_strangers_file_is_not_replaced(made, tmp_path):
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data/secret").write_text("dear")
+    with pytest.raises(Rejected, match="already holds secret"):
+        unpacked(tmp_path)
+    assert files(DataDirectory(tmp_path / "data")) == {"secret": b"dear"}
+
+
+def test_a_bundle_that_others_can_read_is_refused(made, tmp_path):
+    (tmp_path / "cluster.tgz").chmod(0o644)
+    with pytest.raises(InvalidInput, match="chmod 600"):
+        unpacked(tmp_path)
+
+
+@pytest.mark.parametrize("length", [0, 100, -1])
+def test_a_torn_bundle_is_refused(made, tmp_path, length):
+    bundle = tmp_path / "cluster.tgz"
+    bundle.write_bytes(bundle.read_bytes()[:length])
+    with pytest.raises(InvalidInput, match="is damaged"):
+        unpacked(tmp_path)
+    assert not (tmp_path / "data").exists()
