@@ -16,7 +16,6 @@ from cluster.config import ClusterConfig, load_config
 from quarkparsec.errors import QuarkparsecError
 
 
-
 class AddressBook:
     """The hosts that one configuration file names. Any thread may ask."""
 

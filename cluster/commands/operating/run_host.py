@@ -47,7 +47,7 @@ class _Host(NamedTuple):
     directory: DataDirectory
     config: ClusterConfig
     names: set[str]
-    """Its masters, slaves and gateways."""
+    """The masters, slaves and gateways that run here."""
     members: Sequence[Member]
     """The members of etcd that are run here."""
     addresses: Addresses

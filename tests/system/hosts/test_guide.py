@@ -81,8 +81,10 @@ def test_an_operator_can_follow_the_guide(tmp_path: Path) -> None:
         others = [pids(guide, host) for host in (1, 2, 4)]
 
         with payments(host=2) as receipts:
-            network.switch_off(3)
-            guide.follow(LOST_HOST)
+            with network.cut_both_ways(3):
+                guide.follow(LOST_HOST)
+                wait_until_repaired(guide, 4, (1, 2, 5))
+            wait_to_hear(guide, 3, "10.0.0.5 has replaced this host")
             wait_until_repaired(guide, 4, (1, 2, 5))
         assert [pids(guide, host) for host in (1, 2, 4)] == others
         guide.enter(3, "! quarkparsec run-host")
