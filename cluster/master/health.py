@@ -60,8 +60,8 @@ class HealthMonitor:
             *(ProcessId("etcd", name) for name in etcd),
             *(ProcessId("gateway", name) for name in config.gateway_names),
         )
-        self._reporters: Final[dict[ProcessId, Connection]] = {}
-        """The connection over which each process has reported last."""
+        self._reporters: Final[dict[Connection, ProcessId]] = {}
+        """Who has reported over each connection. A replaced host that returns has the names of its successor."""
         self.hear_of_links: Final = self._tracker.hear_of_links
         self._host: Final = config.master(master).host
         self._loss: Final = PacketLoss()
@@ -106,12 +106,12 @@ class HealthMonitor:
             connection.notify(replace(self.latest, time_ms=time_ms))
         else:
             self._tracker.hear(process, release=connection.release)
-        self._reporters[process] = connection
+        self._reporters[connection] = process
 
     def lose(self, connection: Connection) -> None:
         """A connection was lost."""
-        for process in [each for each, last in self._reporters.items() if last is connection]:
-            del self._reporters[process]
+        process = self._reporters.pop(connection, None)
+        if process is not None and process not in self._reporters.values():
             self._tracker.lose(process)
 
     def is_lossy(self, connection: Connection) -> bool:
@@ -136,9 +136,10 @@ class HealthMonitor:
 
     async def measure_others(self, asker: Connection) -> list[Measurement]:
         """The metrics of the standbys and the gateways, which the gateway that asks can't reach."""
+        latest = {process: connection for connection, process in self._reporters.items()}
         others = [
             measure_peer(connection.request, SCRAPE_RELAY_MS)
-            for process, connection in self._reporters.items()
+            for process, connection in latest.items()
             if process.kind != "slave" and connection is not asker
         ]
         return [each for some in await asyncio.gather(*others) for each in some or ()]
@@ -146,7 +147,7 @@ class HealthMonitor:
     async def _ask(self, member: ProcessId, access: Access) -> None:
         """Ask one member of etcd again and again. Threads do it, because the client blocks."""
         loop, etcd = asyncio.get_running_loop(), Etcd(access)
-        thread, host = ThreadPoolExecutor(1, member.name), access.endpoints[0].host
+        thread, (place,) = ThreadPoolExecutor(1, member.name), access.endpoints
         try:
             while True:
                 try:
@@ -155,9 +156,9 @@ class HealthMonitor:
                     self._tracker.lose(member)
                 else:
                     self._tracker.hear(member, leads=leads)
-                    if host == self._host:
+                    if place.host == self._host:
                         self._own_member = its_id
-                    elif leads and host in self._avoided and self._own_member:
+                    elif leads and place.host in self._avoided and self._own_member:
                         await loop.run_in_executor(thread, _move_leader, etcd, self._own_member)
                 await asyncio.sleep(REPORT_MS / 1000)
         finally:

@@ -398,7 +398,9 @@ class Master:
             self._let_wait(name, connection)
             return
         connection.notify(_topology_message(self._topology))
-        self._slaves[name] = connection
+        before, self._slaves[name] = self._slaves.get(name), connection
+        if before is not None:  # if its slave still runs, it has to connect again to be heard
+            before.close()
         self._addresses.lose(name)  # its last connection may not have been seen to end
         self._meter.disconnects.setdefault(name, 0)
         log.info("%s connected", name)
