@@ -31,7 +31,7 @@ def join(others: Access, peer_url: str, former: Collection[str] = ()) -> dict[st
     with closing(Etcd(others)) as etcd:
         while True:
             try:
-                members = _replace(etcd, peer_url, former)
+                members = _replace(etcd, peer_url, former, len(others.endpoints))
                 break
             except (Rejected, Unavailable) as error:
                 if time.monotonic() > deadline_s:
@@ -44,7 +44,9 @@ def join(others: Access, peer_url: str, former: Collection[str] = ()) -> dict[st
     return {name: url for name, url in urls.items() if url != peer_url}
 
 
-def _replace(etcd: Etcd, peer_url: str, former: Collection[str]) -> list[dict[str, Any]]:
+def _replace(
+    etcd: Etcd, peer_url: str, former: Collection[str], others_max: int
+) -> list[dict[str, Any]]:
     def ask(verb: str, body: dict[str, Any]) -> list[dict[str, Any]]:
         answer = etcd.request(f"cluster/member/{verb}", body, ETCD_TIMEOUT_MS)
         return list(answer["members"])
@@ -55,5 +57,7 @@ def _replace(etcd: Etcd, peer_url: str, former: Collection[str]) -> list[dict[st
         if has_run if url == peer_url else url in former:
             members = ask("remove", {"ID": member["ID"]})
     if all(member["peerURLs"][0] != peer_url for member in members):
+        if len(members) > others_max:
+            raise Rejected("etcd has all its members, so another host has taken this one's place")
         members = ask("add", {"peerURLs": [peer_url]})
     return members

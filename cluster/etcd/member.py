@@ -19,9 +19,9 @@ from cluster.disk.durable import write_file
 from cluster.etcd.certificates import AUTHORITY, certify
 from cluster.etcd.joining import join
 from cluster.local.etcd_member import NEW_MARK, check_installed, has_data, member_names
-from cluster.local.hosts import etcd_of_hosts, members_here
+from cluster.local.hosts import answers, etcd_of_hosts, is_ours, members_here
 from cluster.master.etcd import Access, load_access
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, Rejected
 
 _HOST_FOLDER: Final = Path("etcd/member")
 
@@ -69,8 +69,13 @@ class Member:
     def join(self, former_hosts: Collection[str] = ()) -> dict[str, str]:
         """Have the others take this member in, which has no data. Returns them. Raises Unavailable.
 
-        They remove the members at its `former_hosts`.
+        They remove the members at its `former_hosts`. Raises Rejected instead of having one removed that works.
         """
+        host, port = self.endpoint.host, self.endpoint.port
+        if not is_ours(host):  # this host has been replaced, and is about to stop
+            raise Rejected(f"{self.name} runs on {host}, which isn't this machine")
+        if answers(host, port):
+            raise Rejected(f"{self.name} has no data, and another etcd runs at port {port}")
         others = [each for each in self._config.endpoints if each != self.endpoint]
         former = {Endpoint(host, self.endpoint.port) for host in former_hosts} - {*others}
         access = self.access._replace(endpoints=tuple(others))

@@ -11,8 +11,6 @@ Each step may be repeated, so the same command goes on after an interruption.
 from __future__ import annotations
 
 import socket
-from contextlib import suppress
-from typing import Final
 
 from cluster.bus.address_book import hosts_of
 from cluster.config import ClusterConfig, check_config, load_config
@@ -21,12 +19,9 @@ from cluster.etcd.certificates import certified_name
 from cluster.hosts.addresses import Addresses, with_hosts
 from cluster.hosts.own_member import own_members
 from cluster.local.etcd_member import NEW_MARK, has_data
-from cluster.local.hosts import is_ours
+from cluster.local.hosts import answers, is_ours
 from cluster.local.layout import DataDirectory
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
-
-PROBE_TIMEOUT_S: Final = 1.0
-"""A host that accepts no connection within this time doesn't run."""
 
 
 def take_over(directory: DataDirectory, addresses: Addresses, lost: str, own: str | None) -> None:
@@ -84,7 +79,7 @@ def _check_is_silent(config: ClusterConfig, lost: str) -> None:
     members = config.etcd.endpoints if config.etcd else ()
     ports = [each.port for each in members if each.host == lost]
     for port in ports + [each.port for each in config.slaves if each.host == lost]:
-        with suppress(OSError), socket.create_connection((lost, port), PROBE_TIMEOUT_S):
+        if answers(lost, port):
             raise Rejected(f"{lost} still answers at port {port}; stop it before you replace it")
 
 

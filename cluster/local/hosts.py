@@ -25,6 +25,9 @@ from quarkparsec.errors import InvalidInput
 
 ETCD_PORT: Final = 2379
 
+PROBE_TIMEOUT_S: Final = 1.0
+"""A server that accepts no connection within this time doesn't run."""
+
 
 def config_of_hosts(
     hosts: Sequence[str], replicas: Replicas, rpc_ports: RpcPorts
@@ -84,6 +87,15 @@ def etcd_of_hosts(members: Sequence[Endpoint]) -> EtcdConfig:
         user="root",
         password="etcd/password",  # noqa: S106 - a file's name
     )
+
+
+def answers(host: str, port: int) -> bool:
+    """Whether a server accepts a connection."""
+    try:
+        with socket.create_connection((host, port), PROBE_TIMEOUT_S):
+            return True
+    except OSError:
+        return False
 
 
 def is_ours(host: str) -> bool:
