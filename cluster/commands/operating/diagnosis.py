@@ -211,8 +211,8 @@ def _absences(view: View, now_s: float) -> Iterator[str]:
         yield _absence(view, process, now_s) + remedy
     if away and _has_hosts(view) and not view.get("cutOff"):
         yield (
-            "Check the network of that host, and that quarkparsec run-host and etcd run there. "
-            "If it is lost for good, run quarkparsec replace-host."
+            "Check the network of that host, and that quarkparsec run-host and any etcd of your own run there. "
+            "If it is lost for good, start a new machine with quarkparsec run-host --replace."
         )
 
 
