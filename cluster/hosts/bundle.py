@@ -58,6 +58,10 @@ def unpack(path: Path, directory: DataDirectory, rollback: Rollback) -> None:
 
 def _read(path: Path) -> dict[str, bytes]:
     """The files of a bundle, by their paths in the data directory."""
+    if path.is_dir():
+        raise InvalidInput(
+            f"{path} is a folder; name the file that new-cluster --bundle has written"
+        )
     if not is_private(path):
         raise InvalidInput(
             f"{path} holds every secret, but is readable by others; run `chmod 600 {path}`"

@@ -10,18 +10,31 @@ Each step may be repeated, so the same command goes on after an interruption.
 
 from __future__ import annotations
 
+import asyncio
 import socket
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from typing import Final
+
+import aiohttp
 
 from cluster.bus.address_book import hosts_of
 from cluster.config import ClusterConfig, check_config, load_config
 from cluster.disk.durable import delete_file
+from cluster.driver import now_ms
 from cluster.etcd.certificates import certified_name
 from cluster.hosts.addresses import Addresses, with_hosts
 from cluster.hosts.own_member import own_members
+from cluster.limits import REPORT_MS, SILENCE_MS
 from cluster.local.etcd_member import NEW_MARK, has_data
 from cluster.local.hosts import answers, is_ours
 from cluster.local.layout import DataDirectory
-from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from cluster.rpc_client import RpcClient
+from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.jsonrpc.policy import is_loopback
+
+NOTICED_MS: Final = 20_000
+"""By then, the masters have noticed a host that was lost just now, even if another one had to take over first."""
 
 
 def take_over(directory: DataDirectory, addresses: Addresses, lost: str, own: str | None) -> None:
@@ -58,8 +71,12 @@ def _move(config: ClusterConfig, addresses: Addresses, lost: str, own: str | Non
     certified_name(own)
     if not is_ours(own) or _is_wildcard(own):
         raise InvalidInput(f"{own} is not an address of this machine; choose another --host")
+    if is_loopback(own) and not all(map(is_loopback, hosts.values())):
+        raise InvalidInput(f"the other hosts can't reach {own}; choose another --host")
     check_config(with_hosts(config, dict.fromkeys(names, own)), has_begun=True)
     _check_is_silent(config, lost)
+    _check_others_are_a_majority(config, lost)
+    asyncio.run(_check_is_away(config, lost, names))
     addresses.record(names, lost, own)
 
 
@@ -81,6 +98,41 @@ def _check_is_silent(config: ClusterConfig, lost: str) -> None:
     for port in ports + [each.port for each in config.slaves if each.host == lost]:
         if answers(lost, port):
             raise Rejected(f"{lost} still answers at port {port}; stop it before you replace it")
+
+
+def _check_others_are_a_majority(config: ClusterConfig, lost: str) -> None:
+    """Raise Rejected unless etcd goes on without a host. That one may run, and be silent only to this machine."""
+    members = config.etcd.endpoints if config.etcd else ()
+    others = [each for each in members if each.host != lost]
+    silent = [each.host for each in others if not answers(each.host, each.port)]
+    if 2 * (len(others) - len(silent)) <= len(members):
+        raise Rejected(
+            f"a majority of the hosts must run without {lost}, but etcd doesn't answer on {', '.join(silent)}; "
+            "check which host is lost, and that the firewalls let this machine in"
+        )
+
+
+async def _check_is_away(config: ClusterConfig, lost: str, names: Collection[str]) -> None:
+    """Raise Rejected if the leading master keeps hearing a host. Gateways that don't tell are passed over."""
+    deadline_ms = now_ms() + NOTICED_MS
+    async with aiohttp.ClientSession() as session:
+        gateways = [RpcClient(session, each.url) for each in config.gateways if each.host != lost]
+        while heard := await _heard(gateways, names):
+            if now_ms() > deadline_ms:
+                raise Rejected(
+                    f"{lost} still runs: the other hosts hear {', '.join(heard)}. Stop it before you replace it"
+                )
+            await asyncio.sleep(REPORT_MS / 1000)
+
+
+async def _heard(gateways: Iterable[RpcClient], names: Collection[str]) -> list[str]:
+    for gateway in gateways:
+        with suppress(QuarkparsecError, TimeoutError):
+            view = await asyncio.wait_for(gateway.call("qp_getCluster"), SILENCE_MS / 1000)
+            if not view["trouble"]:
+                there = (each["name"] for each in view["processes"] if not each["awaySince"])
+                return [name for name in there if name in names]
+    return []
 
 
 def _address_towards(host: str) -> str:

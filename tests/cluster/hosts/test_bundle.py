@@ -72,3 +72,8 @@ def test_a_torn_bundle_is_refused(made, tmp_path, length):
     with pytest.raises(InvalidInput, match="is damaged"):
         unpacked(tmp_path)
     assert not (tmp_path / "data").exists()
+
+
+def test_a_folder_is_no_bundle(tmp_path):
+    with pytest.raises(InvalidInput, match="is a folder"):
+        unpack(tmp_path, DataDirectory(tmp_path / "data"), Rollback())

@@ -1,0 +1,53 @@
+"""A host is only replaced if it is lost, and by an address that the others can reach."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from cluster.hosts import replacing
+from cluster.local.hosts import config_of_hosts
+from cluster.local.shape import RpcPorts
+from cluster.rpc_client import RpcClient
+from quarkparsec.errors import InvalidInput, Rejected
+
+HOSTS, NEW = ("10.0.0.1", "10.0.0.2", "10.0.0.3"), "10.0.0.5"
+CONFIG = config_of_hosts(HOSTS, 3, RpcPorts(8545, 8546))
+
+
+@pytest.fixture
+def replace_third(monkeypatch):
+    """Replaces the third host while some answer this machine, and the master hears the third one or not."""
+
+    def run(answering, *, is_heard=False, own=NEW):
+        async def view(*_):
+            slave = {"name": "slave-2", "awaySince": None if is_heard else "0x1"}
+            return {"trouble": None, "processes": [slave, {"name": "slave-0", "awaySince": None}]}
+
+        monkeypatch.setattr(replacing, "answers", lambda host, _: host in answering)
+        monkeypatch.setattr(replacing, "is_ours", lambda host: host == own)
+        monkeypatch.setattr(replacing, "NOTICED_MS", -1)
+        monkeypatch.setattr(RpcClient, "call", view)
+        addresses = Mock()
+        replacing._move(CONFIG, addresses, HOSTS[2], own)
+        return addresses.record.call_args.args[1:]
+
+    return run
+
+
+def test_a_host_that_nobody_hears_is_replaced(replace_third):
+    assert replace_third(HOSTS[:2]) == (HOSTS[2], NEW)
+
+
+def test_a_host_that_only_the_new_machine_cannot_reach_stays(replace_third):
+    with pytest.raises(Rejected, match="the other hosts hear slave-2"):
+        replace_third(HOSTS[:2], is_heard=True)
+
+
+def test_a_host_stays_if_the_others_are_no_majority(replace_third):
+    with pytest.raises(Rejected, match=f"etcd doesn't answer on {HOSTS[1]}"):
+        replace_third(HOSTS[:1])
+
+
+def test_a_loopback_address_is_refused(replace_third):
+    with pytest.raises(InvalidInput, match="the other hosts can't reach"):
+        replace_third(HOSTS[:2], own="127.0.0.1")
