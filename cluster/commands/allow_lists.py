@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -11,10 +11,12 @@ import click
 
 from cluster.options import ValueType
 from quarkparsec.chain.genesis.values import read_checked_address
+from quarkparsec.chain.list_edits import LISTS, carried
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import InvalidInput
+from quarkparsec.types import Epoch, Recipient
 
 EVERYBODY: Final = "everybody"
 NOBODY: Final = "nobody"
@@ -85,7 +87,10 @@ def edited(
     if [] in allowed:
         return []
     if unknown := removed - set(listed):
-        raise InvalidInput(f"{min(unknown)} can't be revoked, because it isn't in the list")
+        raise InvalidInput(
+            f"{min(unknown)} can't be revoked, because it isn't in the list; "
+            "for a scheduled list, give its --at-block"
+        )
     after = {*listed, *added} - removed
     if removed and not after:
         raise InvalidInput(
@@ -109,6 +114,33 @@ def deployer_notes(senders: Collection[str], deployers: Collection[str]) -> list
         f"Note: 0x{with_checksum(unable[0][2:])}{more} may deploy, but not send. "
         "Unless a deployer is a factory, it also needs --allow-sender"
     ]
+
+
+def later_edits(plan: Mapping[str, Any], upcoming: Sequence[Mapping[str, Any]]) -> list[str]:
+    """A note for each scheduled list that a change edits, too. `plan` is the answer to its dry run."""
+
+    def accounts(listed: Iterable[str]) -> frozenset[Recipient]:
+        return frozenset(Recipient(bytes.fromhex(each[2:])) for each in listed)
+
+    block, notes = Epoch(int(plan["atBlock"], 16)), []
+    for field, name in zip(("senders", "deployers", "deniedSenders"), LISTS, strict=True):
+        old, new = (accounts(plan[each].get(field, ())) for each in ("before", "after"))
+        lists = {
+            Epoch(int(it["atBlock"], 16)): accounts(it[field]) for it in upcoming if field in it
+        }
+        later = {at: listed for at, listed in lists.items() if at > block}
+        for at, edited_list in carried(name, old, later, block, new).items():
+            for verb, some in (
+                ("gain", edited_list - later[at]),
+                ("lose", later[at] - edited_list),
+            ):
+                if some:
+                    more = f" and {len(some) - 1:,} more" if len(some) > 1 else ""
+                    notes.append(
+                        f"Note: the {name.replace('_', ' ')} that are scheduled for block {at:,} "
+                        f"{verb} 0x{with_checksum(min(some).hex())}{more}"
+                    )
+    return notes
 
 
 def _read(path: Path) -> str:

@@ -22,6 +22,7 @@ from cluster.commands.allow_lists import (
     edited,
     edited_denials,
     how_many,
+    later_edits,
 )
 from cluster.commands.operating.fee_options import (
     FEE_RULES,
@@ -163,7 +164,7 @@ def _change(
     """Show the change, and record it. Raises Rejected, Unavailable."""
     seen = _rules_at(data_dir, at_block, options)
     wanted = _wanted(seen, at_block, options)
-    plan = _preview(data_dir, wanted)
+    plan = _preview(data_dir, wanted, seen)
     click.echo(f"From {f'block {at_block:,}' if at_block else 'the next block'} on:\n{plan}")
     if dry_run:
         click.echo("Nothing was changed.")
@@ -173,7 +174,7 @@ def _change(
             raise click.ClickException("nothing was changed")
         seen = _rules_at(data_dir, at_block, options)
         wanted = _wanted(seen, at_block, options)
-        if _preview(data_dir, wanted) != plan:
+        if _preview(data_dir, wanted, seen) != plan:
             raise Rejected("somebody else has changed the rules meanwhile; run the command again")
     rollback.commit()  # whatever the answer is, the chain may need a new key from now on
     try:
@@ -268,7 +269,7 @@ def _rules_at(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) 
     return rules
 
 
-def _preview(data_dir: Path, change: Mapping[str, Any]) -> str:
+def _preview(data_dir: Path, change: Mapping[str, Any], seen: Mapping[str, Any]) -> str:
     """What a change would do, in a line for each rule. Raises Rejected, Unavailable."""
     try:
         plan = _ask_running(data_dir, "admin_changeRules", {**change, "dryRun": True})
@@ -285,6 +286,7 @@ def _preview(data_dir: Path, change: Mapping[str, Any]) -> str:
     lines = [*_differences(before, after)]
     if "senders" in change or "deployers" in change:
         lines += deployer_notes(after["senders"], after["deployers"])
+    lines += later_edits(plan, seen.get("upcoming", ()))
     return "\n".join(lines)
 
 

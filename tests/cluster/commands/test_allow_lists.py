@@ -1,0 +1,18 @@
+"""A change says which scheduled lists it edits, too."""
+
+from cluster.commands.allow_lists import later_edits
+
+A, B = ("0x" + each * 40 for each in "12")
+
+
+def test_a_scheduled_list_that_gains_or_loses_an_account_is_named():
+    upcoming = [{"atBlock": hex(500), "deniedSenders": [A]}, {"atBlock": hex(700), "senders": [A]}]
+    before, after = (
+        {"senders": [A], "deniedSenders": [A]},
+        {"senders": [A, B], "deniedSenders": []},
+    )
+    assert later_edits({"atBlock": "0x9", "before": before, "after": after}, upcoming) == [
+        f"Note: the senders that are scheduled for block 700 gain {B}",
+        f"Note: the denied senders that are scheduled for block 500 lose {A}",
+    ]
+    assert later_edits({"atBlock": "0x9", "before": before, "after": before}, upcoming) == []
