@@ -41,7 +41,7 @@ _IN_PROCESS: Final = (
 _IN_FOLDERS: Final = {
     "evidence": r"block-\d+\.json",
     "sources": r"[0-9a-f]+\.json",
-    "etcd": r"(cert|key|member-.+)\.pem|password|.+\.yml|member|supervised",
+    "etcd": r"(cert|key|member-.+)\.pem|password|member|supervised",
 }
 
 
@@ -91,7 +91,10 @@ def own_paths(folder: Path) -> list[Path]:
     found += filter(_has_only_work, _named(folder, _DATABASE_FOLDERS))
     in_folders = {"logs": rf"({name})(-\d+)?\.log(\.1)?", "run": rf"({name})(-\d+)?\.pid"}
     for each, pattern in (_IN_FOLDERS | in_folders).items():
-        found += _within(folder / each, _named(folder / each, f"({pattern}){_DRAFT}"))
+        ours = [*_named(folder / each, f"({pattern}){_DRAFT}")]
+        if each == "etcd":
+            ours += filter(_configures_member, _named(folder / each, rf".+\.yml{_DRAFT}"))
+        found += _within(folder / each, ours)
     for follower in _named(folder, r"follower-\d+"):
         if has_cluster(follower):
             found += _within(follower, [*own_paths(follower), *_named(follower, "lock")])
@@ -128,6 +131,11 @@ def _within(folder: Path, ours: Iterable[Path]) -> list[Path]:
     found = list(ours)
     is_all = folder.is_dir() and not folder.is_symlink() and set(folder.iterdir()) <= set(found)
     return [*found, folder] if is_all else found
+
+
+def _configures_member(path: Path) -> bool:
+    """Whether the node has written a configuration file of etcd. Its name is only an address."""
+    return path.is_file() and b"\ndata-dir: etcd/member\n" in path.read_bytes()
 
 
 def _is_lock(path: Path) -> bool:

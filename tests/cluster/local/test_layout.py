@@ -351,7 +351,13 @@ def test_cleaning_deletes_a_chain_of_any_release_and_keeps_the_users_files(tmp_p
     users = [
         *("notes.txt", "cluster.json.bak", "lock-picking.txt", "logs/mine.log", "run/me.sh"),
         *("slave-0/notes.txt", "slave-0/shard-0000.saved/CURRENT", "master-0.bak/CURRENT"),
-        *("audit-december/report.pdf", "sources/Token.sol", "etcd/notes", "follower-2/lock"),
+        *(
+            "audit-december/report.pdf",
+            "sources/Token.sol",
+            "etcd/notes",
+            "etcd/mine.yml",
+            "follower-2/lock",
+        ),
     ]
     put(directory.path, users)
     put(directory.path, ["logs/slave-0.log.1", "run/gateway-0-1.pid", "etcd-1/member/wal/0.wal"])
