@@ -52,6 +52,9 @@ class Troubles:
             view = await read_view()
             if view is not None:
                 before, seen = seen, troubles_of(view)
+                # If only the chain's trouble is known, no other one is over.
+                if view["trouble"] and not view["processes"]:
+                    seen = before | seen
                 self.tell({where: reason for where, reason in seen.items() if where in before})
 
     def tell(self, troubles: dict[str, str]) -> None:

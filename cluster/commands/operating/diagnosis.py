@@ -218,7 +218,7 @@ def _absences(view: View, now_s: float) -> Iterator[str]:
 
 def _absence(view: View, process: View, now_s: float) -> str:
     name, away = process["name"], since(process["awaySince"], now_s)
-    meaning = "The others continue."
+    meaning = "The chain may need it." if view["trouble"] else "The others continue."
     if process["kind"] == "gateway":
         meaning = "Its clients need another gateway, unless other processes serve its port."
     elif process["kind"] == "slave" and (alone := _only_here(view, name)):

@@ -48,6 +48,10 @@ FINE, FULL, DOWN = view(), view(chain="the disk is full"), view(shard_2="it is d
             [HUNG, HUNG, FINE],
             ["slave-0: it doesn't answer; read its log and restart it", "slave-0: working again"],
         ),
+        (
+            [HUNG, HUNG, *[{"trouble": "no master", "shards": [], "processes": []}] * 2],
+            ["slave-0: it doesn't answer; read its log and restart it", "the chain: no master"],
+        ),
         ([FULL, FULL, FINE], ["the chain: the disk is full", "the chain: working again"]),
     ],
 )
