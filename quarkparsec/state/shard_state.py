@@ -132,7 +132,9 @@ class ShardState:
         self._nodes: Final = NodeCache()
         self._sharers = 1
         self._accounts = Cache[Recipient, Account](ACCOUNT_CACHE_MAX)
-        """Accounts, in their visible form."""
+        """Accounts, in their visible form. `begin_block` tells of an exception."""
+        self._checks_places = False
+        """Whether the last block that began here has revision 4 or later."""
         self._absent = Cache[Recipient, bool](ABSENT_CACHE_MAX)
         self._words = Cache[bytes, int](WORD_CACHE_MAX)
         """Storage words, by their keys in the database. Garbage never gets here: only entries with visible storage
@@ -218,6 +220,16 @@ class ShardState:
         return [Slot(key[len(prefix) :]) for key, _ in islice(rows, count)]
 
     # --- epochs
+
+    def begin_block(self, *, checks_places: bool) -> None:
+        """Before a block reads anything. From revision 4 on, what it reads doesn't depend on the caches.
+
+        An earlier block may have stored a user's money under a key of another shard. The database hides such an
+        account, but `commit` has cached it whole. Blocks of those revisions may have seen it, so it stays for them.
+        """
+        if checks_places and not self._checks_places:
+            self._forget()
+        self._checks_places = checks_places
 
     def next_piece(self) -> Piece:
         """The entries that the next epoch sweeps."""

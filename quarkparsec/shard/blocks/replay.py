@@ -74,6 +74,7 @@ def replay(
 
     Raises InvalidBlock unless the result is the same block, and ExecutionFault if this node can't tell.
     """
+    state.begin_block(checks_places=opening.context.checks_places)
     draft = BlockDraft(opening.context.working_state(state, state.place), opening.context)
     try:
         with own_faults(block.header.number):

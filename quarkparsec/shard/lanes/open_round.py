@@ -110,6 +110,7 @@ def begin_round(
     `is_crowded`: whether a shuffle keeps the highest tips ahead, so that they get in.
     """
     context = opening.context
+    state.begin_block(checks_places=context.checks_places)
     # The block's gas can't pay for more transactions than this.
     count_max = min(BLOCK_CANDIDATES_MAX, context.gas_limit // TRANSACTION_GAS)
     is_ordinary = event.given is None and event.late is None
