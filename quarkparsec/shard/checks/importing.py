@@ -7,8 +7,8 @@ end, the header must be the one in the signed root block.
 Only a check that names the lie makes a block invalid. Any other error is this node's own. A false copy in a leg is
 found by the shard that has lent or executed the account, and that counts even if the other shard fails on it.
 
-From revision 4 on, the places that the producer has chosen are checked, too. The key of a transaction's frames follows
-from `lanes.frame_keys`, and a named target from `runners.named_targets`. Any other account is the one at home, or a
+From revision 4 on, the producer's choices of places are checked, too. The key of a transaction's frames follows from
+`lanes.frame_keys`, and a named target from `runners.named_targets`. Any other account is the one at home, or a
 contract (`loans`).
 
 Before revision 1 of the rules, a producer may give a transaction up (`runners.trial`), and only the producer has seen
