@@ -145,8 +145,8 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 @click.option(
     "--min-epoch-ms",
     type=click.IntRange(0),
-    help="Minimum time between two blocks.",
-    show_default="as before, or from the genesis file",
+    help="Minimum time between two blocks, for this start.",
+    show_default="from cluster.json, or from the genesis file",
 )
 @click.option(
     "--keep-blocks",

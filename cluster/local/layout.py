@@ -61,6 +61,7 @@ from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import mark_as_new, member_names
 from cluster.local.joining.chain import Joining, check_followable, followed_chain
 from cluster.local.limit_options import with_limits
+from cluster.local.pace_override import Override, own_pace, record
 from cluster.local.ports import PortReservations, check_can_listen
 from cluster.local.rollback import Rollback
 from cluster.local.shape import (
@@ -134,6 +135,7 @@ class Plan(NamedTuple):
     """What to tell once it is written."""
     keeps_processes: bool = False
     """Whether the chain has run before, with the same masters and slaves, and in the same role."""
+    override: Override | None = None
 
 
 class DataDirectory:
@@ -254,6 +256,9 @@ class DataDirectory:
         config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
         config = with_limits(config, options.limits)
         config = _with_sources(with_gateway_processes(config, options.gateways), options.joining)
+        if options.min_epoch_ms is not None:
+            plan = plan._replace(override=Override(options.min_epoch_ms, config.min_epoch_ms))
+            config = replace(config, min_epoch_ms=options.min_epoch_ms)
         check_config(config, has_begun=plan.source is None and bool(self.chains))
         return plan._replace(config=config)
 
@@ -276,6 +281,7 @@ class DataDirectory:
         self.make_folders()
         mark_as_new(members)
         rollback.watch(self.config)
+        record(self.path, plan.override, rollback)
         save_config(self.config, plan.config)
         self.last_valid.unlink(missing_ok=True)
         for note in plan.notes:
@@ -477,8 +483,7 @@ class DataDirectory:
                 )
             used = [path.name.removeprefix(SLAVE_LOCK_PREFIX) for path in self.path.iterdir()]
             held = with_replicas(held, replicas, rpc_ports, ports, used)
-        if options.min_epoch_ms is not None:
-            held = replace(held, min_epoch_ms=options.min_epoch_ms)
+        held = replace(held, min_epoch_ms=own_pace(self.path, held.min_epoch_ms))
         return with_rpc_ports(held, rpc_ports, ports)
 
 
@@ -492,7 +497,7 @@ def _plan_first_start(options: Options, ports: PortReservations, track: Track) -
         read_keys(key_beside(path))
     rpc_ports = chosen_rpc_ports(options.rpc_ports, options.rules.host or LOOPBACK, None, ports)
     config = _for_cores(genesis, options, rpc_ports, ports)
-    return Plan(replace(config, min_epoch_ms=options.min_epoch_ms), genesis, text, path)
+    return Plan(config, genesis, text, path)
 
 
 def _with_sources(config: ClusterConfig, joining: Joining) -> ClusterConfig:

@@ -382,12 +382,14 @@ def test_a_cluster_whose_configuration_is_spoilt_can_be_cleaned(tmp_path):
 # --- a later start
 
 
-def test_a_later_start_keeps_the_time_between_blocks(tmp_path):
+def test_a_later_start_keeps_the_files_time_between_blocks_but_not_the_flags(tmp_path):
     directory = DataDirectory(tmp_path)
     config = directory.prepare(ORDINARY)
     save_config(directory.config, msgspec.structs.replace(config, min_epoch_ms=700))
     assert directory.prepare(ORDINARY).min_epoch_ms == 700
     assert directory.prepare(ORDINARY._replace(min_epoch_ms=0)).min_epoch_ms == 0
+    assert directory.prepare(ORDINARY._replace(min_epoch_ms=9)).min_epoch_ms == 9
+    assert directory.prepare(ORDINARY).min_epoch_ms == 700
 
 
 def test_new_replicas_get_names_that_no_process_has_or_had(tmp_path):

@@ -66,6 +66,8 @@ class Steps:
         if not self._data.exists() or "--clean" in flags:
             flags = (*flags, "--shards", str(FIRST_SHARDS))
             self.chain, self.shape = Chain(FIRST_SHARDS), Shape(slaves=2)
+        if "--min-epoch-ms" not in flags:
+            self.shape.min_epoch_ms = None
         self._cluster = RunningCluster(self._data, *flags)
         self._cluster.start()
 
