@@ -7,10 +7,10 @@ that happens is measured and limited.
 A call can need accounts of other shards, or old block hashes of the master. The slave passes such a query on, and
 its answer or error back. It never waits longer than a call may take, so a shard that is away can't keep a sandbox.
 
-Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn. If it has
-also computed for long, its process gets the lowest priority on the machine, unless it is the one call that keeps its
-priority (`calls.fair_queue`). A process can't raise its priority again, so this sandbox isn't reused, and a call that
-starves in it has to start over in another to get its priority back.
+Ordinary calls take milliseconds. A call that takes much longer may have to stop so that others get a turn, unless it
+has only waited for a core. If it has computed for long, its process gets the lowest priority on the machine, unless
+it is the one call that keeps its priority (`calls.fair_queue`). A process can't raise its priority again, so this
+sandbox isn't reused, and a call that starves in it has to start over in another to get its priority back.
 """
 
 from __future__ import annotations
@@ -40,6 +40,8 @@ from cluster.limits import (
     FORK_ORDER_BYTES,
     LONG_CALL_MS,
     LONG_COMPUTING_MS,
+    QUICK_CALL_MS,
+    QUICK_COMPUTING_MS,
     SCANNED_BYTES_MAX,
     START_TIMEOUT_MS,
     STARVING_MS,
@@ -95,7 +97,7 @@ class _CpuUse:
     """The CPU time of a process, counted from the first check. So quick calls don't pay for measuring."""
 
     def __init__(self, pid: int) -> None:
-        self.is_long = False
+        self.computed_ms = 0.0
         self.is_starving = False
         self._pid: Final = pid
         self._first_ms: float | None = None
@@ -108,7 +110,7 @@ class _CpuUse:
             used_ms = (times.user + times.system) * 1000
             if self._first_ms is None:
                 self._first_ms = used_ms
-            self.is_long = used_ms - self._first_ms >= LONG_COMPUTING_MS
+            self.computed_ms = used_ms - self._first_ms
             is_ready = process.status() == psutil.STATUS_RUNNING
             self.is_starving = is_ready and used_ms - self._last_ms < STARVING_MS
             self._last_ms = used_ms
@@ -123,6 +125,8 @@ class Sandbox(asyncio.Protocol):
         self.is_lost = False
         """Whether its process has ended."""
         self._is_lowered = False
+        self._awaits_slave = False
+        """Whether its call is waiting for rows, or for another process of the cluster."""
         self._chain: Final = chain
         self._ask_cluster: Final = ask
         self._number = 0
@@ -152,13 +156,16 @@ class Sandbox(asyncio.Protocol):
         work = asyncio.create_task(self._work(query, snapshot))
         end_ms, use = _now_ms() + time_ms, _CpuUse(self._pid)
         try:
-            while not await _is_done(work, min(LONG_CALL_MS, end_ms - _now_ms())):
+            if not await _is_done(work, min(QUICK_CALL_MS, time_ms)):
+                use.check()
+            while not (work.done() or await _is_done(work, min(LONG_CALL_MS, end_ms - _now_ms()))):
                 if _now_ms() >= end_ms:
                     raise Unavailable(WAITED_TOO_LONG)
-                if not may_go_on():
-                    return Stopped.FOR_OTHERS
                 use.check()
-                if not use.is_long:
+                is_slow_itself = self._awaits_slave or use.computed_ms >= QUICK_COMPUTING_MS
+                if is_slow_itself and not may_go_on():
+                    return Stopped.FOR_OTHERS
+                if use.computed_ms < LONG_COMPUTING_MS:
                     continue
                 if not has_priority():
                     self._lower()
@@ -220,10 +227,12 @@ class Sandbox(asyncio.Protocol):
         head, place = snapshot.get(HEAD_KEY) or b"", snapshot.get(PLACE_KEY) or b""
         said = await self._ask(SandboxTask(query, head, place))
         while isinstance(said, SandboxRead):
+            self._awaits_slave = True
             reply, worked_ms = await self._reply(snapshot, said)
             rest_ms = self._duty.rest_ms(worked_ms, _now_ms())
             if rest_ms:
                 await asyncio.sleep(rest_ms / 1000)
+            self._awaits_slave = False
             said = await self._ask(reply)
         if isinstance(said, SandboxReady):
             raise InvalidInput("a sandbox is ready once")

@@ -88,17 +88,24 @@ async def cancel(tasks: list[asyncio.Task[Any]]) -> None:
     await asyncio.gather(*tasks, return_exceptions=True)
 
 
-@pytest.mark.parametrize(("clients", "calls_each"), [(1, 20), (20, 2)])
-def test_clients_with_calls_that_never_end_do_not_keep_others_out(
-    clients: int, calls_each: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The calls wait for a silent shard, without any time limit. So no speed of the machine lets one end."""
+async def silent_shard(_query: object) -> Message:
+    return await asyncio.Future()
+
+
+@pytest.fixture
+def without_time_limits(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Calls for a silent shard never end, and no speed of the machine makes another call a long one."""
     monkeypatch.setattr(sandbox_module, "ASKING_TIMEOUT_MS", HOUR_MS)
+    monkeypatch.setattr(sandbox_module, "QUICK_COMPUTING_MS", HOUR_MS)
+    monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: 0)
     monkeypatch.setattr(calls_module, "wait_ms_of", lambda *_: HOUR_MS)
 
-    async def silent_shard(_query: object) -> Message:
-        return await asyncio.Future()
 
+@pytest.mark.usefixtures("without_time_limits")
+@pytest.mark.parametrize(("clients", "calls_each"), [(1, 20), (20, 2)])
+def test_clients_with_calls_that_never_end_do_not_keep_others_out(
+    clients: int, calls_each: int
+) -> None:
     async def scene(calls: Calls, shard: Any) -> None:
         greedy = [
             asyncio.create_task(calls.handle(shard, creation(READS_FAR, f"greedy {client}")))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import itertools
 import os
 import resource
 import signal
@@ -14,6 +13,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from cluster.limits import LONG_CALL_MS
 from cluster.slave import sandbox as sandbox_module
 from cluster.slave.sandbox import ForkServerLink, Sandbox, Stopped, fork_server
 from cluster.slave.sandbox_process import ForkServer
@@ -112,17 +112,19 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
     play(scene)
 
 
-def test_a_call_that_only_waits_keeps_its_priority() -> None:
+def test_a_call_that_only_waits_for_a_core_keeps_its_place_and_its_priority(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Otherwise it would have to wait for a place among the long calls, which others may keep for seconds."""
+    monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: 0)
+    monkeypatch.setattr(sandbox_module, "QUICK_COMPUTING_MS", sandbox_module.LONG_COMPUTING_MS)
+
     async def scene(sandbox: Sandbox, pid: int) -> None:
-        checks = itertools.count(1)
-
-        def wake_it_later() -> bool:
-            if next(checks) == 3:
-                os.kill(pid, signal.SIGCONT)
-            return True
-
         os.kill(pid, signal.SIGSTOP)
-        answer = await sandbox.handle(creation(SEVEN), fresh_store(), AMPLE_MS, wake_it_later, no)
+        asyncio.get_running_loop().call_later(
+            3.5 * LONG_CALL_MS / 1000, os.kill, pid, signal.SIGCONT
+        )
+        answer = await sandbox.handle(creation(SEVEN), fresh_store(), AMPLE_MS, no, no)
         assert isinstance(answer, CallResponse)
         assert sandbox.is_free, "a sandbox with the lowest priority isn't used again"
 
