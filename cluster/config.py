@@ -48,7 +48,7 @@ GATEWAY_PROCESSES_MAX: Final = 32
 
 _PORTS: Final = range(1, 65_536)
 _NAME: Final = re.compile(r"[^\x00-\x1f\x7f-\x9f]+")
-_ALL_ADDRESSES: Final = ("0.0.0.0", "::")  # noqa: S104 - they are only recognised
+ALL_ADDRESSES: Final = ("0.0.0.0", "::")  # noqa: S104 - they are only recognised
 
 
 class Endpoint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -381,12 +381,12 @@ def _check_ports(config: ClusterConfig) -> None:
     for name, host, port in _listeners(config):
         if port not in _PORTS:
             raise InvalidInput(f"{name} has port {port}, but a port is between 1 and {_PORTS[-1]}")
-        if _has_several_hosts(config) and (is_loopback(host) or host in _ALL_ADDRESSES):
+        if _has_several_hosts(config) and (is_loopback(host) or host in ALL_ADDRESSES):
             continue
         host = "127.0.0.1" if host == LOCALHOST else host
         for (other_host, other_port), other in users.items():
             if other_port == port and (
-                host == other_host or {host, other_host} & {*_ALL_ADDRESSES}
+                host == other_host or {host, other_host} & {*ALL_ADDRESSES}
             ):
                 raise InvalidInput(
                     f"{other} and {name} both have port {port}; give one of them another"

@@ -19,7 +19,7 @@ from typing import Final
 import aiohttp
 
 from cluster.bus.address_book import hosts_of
-from cluster.config import ClusterConfig, check_config, load_config
+from cluster.config import ALL_ADDRESSES, ClusterConfig, check_config, load_config
 from cluster.disk.durable import delete_file
 from cluster.driver import now_ms
 from cluster.etcd.certificates import certified_name
@@ -69,7 +69,7 @@ def _move(config: ClusterConfig, addresses: Addresses, lost: str, own: str | Non
         raise InvalidInput(f"{lost} is no host of this cluster; those are {known}")
     own = own or _address_towards(next(each for each in hosts.values() if each != lost))
     certified_name(own)
-    if not is_ours(own) or _is_wildcard(own):
+    if not is_ours(own) or own in ALL_ADDRESSES:
         raise InvalidInput(f"{own} is not an address of this machine; choose another --host")
     if is_loopback(own) and not all(map(is_loopback, hosts.values())):
         raise InvalidInput(f"the other hosts can't reach {own}; choose another --host")
@@ -141,7 +141,3 @@ def _address_towards(host: str) -> str:
     with socket.socket(family, kind) as probe:
         probe.connect(address)
         return str(probe.getsockname()[0])
-
-
-def _is_wildcard(host: str) -> bool:
-    return host in ("0.0.0.0", "::")  # noqa: S104 - they are only recognised
