@@ -175,6 +175,7 @@ def block_of(
         permissions=rules.permissions,
         spread_contracts=rules.spread_contracts,
         revision=rules.revision,
+        is_development=chain.is_development,
     )
 
 

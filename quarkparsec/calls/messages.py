@@ -71,6 +71,7 @@ class ChainParameters(msgspec.Struct, frozen=True, tag=True):
     first_block: int = 0
     well_known: frozenset[Recipient] = frozenset()
     limits: Limits = DEFAULT_LIMITS
+    is_development: bool = False
 
 
 def parameters_of(genesis: Genesis, limits: Limits = DEFAULT_LIMITS) -> ChainParameters:
@@ -83,6 +84,7 @@ def parameters_of(genesis: Genesis, limits: Limits = DEFAULT_LIMITS) -> ChainPar
         genesis.first_block,
         frozenset(genesis.well_known),
         limits,
+        genesis.development,
     )
 
 

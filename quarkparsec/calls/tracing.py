@@ -199,7 +199,8 @@ class _Replay:
             self._parties.catch_up(working, transaction)
         working.journal.begin_transaction(frame_key, transaction.named)
         working.borrowed.begin_loan(self._borrowed(due))
-        find_target(working, transaction, context)
+        if due.lane is not Lane.TRANSFERS:  # lane 3 has asked the target's home
+            find_target(working, transaction, context)
         terms = check(working, transaction, context, self._draft.gas_left)
         tracer = tracer_for(self._query.options)
         trial = trial._replace(out_of_time=self._out_of_time)

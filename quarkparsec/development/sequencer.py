@@ -151,6 +151,7 @@ class Sequencer:
     ) -> Sealed:
         """Pay the coinbase, and build the blocks."""
         parent = self._parent
+        self._send_row_credits()
         fees = Wei(parent.fees_pending + sum(each.tips for each in self._drafts.values()))
         paid = self._coinbase_shard() if fees else None
         participants = tuple(sorted(self._participants))
@@ -200,6 +201,14 @@ class Sequencer:
                     self._drafts[shard_id], WriteSet(self._position, self._position, tuple(copies))
                 )
         self._participants.update(by_shard)
+
+    def _send_row_credits(self) -> None:
+        """Do what lane 3 would. Only a chain that isn't for development leaves credits to the end of a block."""
+        for source, draft in sorted(self._drafts.items()):
+            for credit in draft.sent_row_credits:
+                arrived = self._draft_at(credit.need.shard_key).credits
+                arrived[source] = (*arrived.get(source, ()), credit)
+                self._participants.add(self._shard_of(credit.need.shard_key))
 
     def _coinbase_shard(self) -> ShardId:
         """The shard where the coinbase lives. Its home takes part, too, because only that can tell an audit so."""

@@ -76,10 +76,22 @@ class BlockContext(NamedTuple):
 
     contract_keys: ContractKeys = ContractKeys()
 
+    is_development: bool = False
+
     @property
     def checks_places(self) -> bool:
         """Whether every place that can change a result follows from the state (shard/lanes/frame_keys.py)."""
         return self.revision >= CHECKED_PLACES
+
+    @property
+    def asks_homes(self) -> bool:
+        """Whether a target under an explicit key must be known to be no contract (runners/named_targets.py)."""
+        return self.any_key and self.checks_places
+
+    @property
+    def credits_by_sender(self) -> bool:
+        """Whether a transaction's sender decides when its credits arrive, and not the shard that runs it."""
+        return self.checks_places and not self.is_development
 
     def may_delegate(self, account: Recipient) -> bool:
         """Whether an account's authorizations and its delegation count (EIP-7702). Both let it spend."""

@@ -2,31 +2,51 @@
 
 A user has a separate account under each key. But under `any_key`, a contract is the same under every key, and the
 shard of the named key may never have heard of it. So that shard asks the target's home before it pays its own entry.
-It needn't if the entry has a nonce, which only a user's has, or if the transaction has no gas to run any code.
+It needn't if the entry has a nonce, which only a user's has. For a transfer, lane 3 asks, and needs no lock.
 """
 
 from __future__ import annotations
 
-from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.state.account import delegate_of
+from quarkparsec.state.entry import Entry
+from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.types import Address, home_key, shard_of
+from quarkparsec.types import Address, Recipient, ShardKey, home_key, shard_of
 
 
 def may_miss_contract(transaction: Transaction, block: BlockContext, shard_count: int) -> bool:
     """Whether a transaction may be a call of a contract that the shard of its named key doesn't know."""
     to, key = transaction.to, transaction.to_key
-    if to is None or key is None or not (block.any_key and block.checks_places):
+    if to is None or key is None or not block.asks_homes:
         return False
     return (
-        transaction.gas_limit > TRANSACTION_GAS
-        and to != transaction.sender
+        to != transaction.sender
         and to not in PRECOMPILES[block.fork]
         and shard_of(key, shard_count) != shard_of(home_key(to), shard_count)
     )
+
+
+def is_contract(state: WorkingState, recipient: Recipient) -> bool:
+    """Whether the account that the running transaction sees is the same under every key. Raises KeysNeeded."""
+    found = state.journal.contracts.contract(recipient)
+    is_named = found.shard_key == state.borrowed.named.get(recipient)
+    return _is_contract(found, state.journal.code(recipient)) and (found.has_code or not is_named)
+
+
+def key_of_contract(home: ShardReader, recipient: Recipient) -> ShardKey | None:
+    """The key of the contract at an address that has its home in this shard; None if there is none."""
+    row = home.row(recipient)
+    return row.shard_key if _is_contract(row, home.code(row)) else None
+
+
+def _is_contract(account: Entry, code: bytes) -> bool:
+    """A contract without code can only be told from a user by its key, which isn't its home key."""
+    if account.has_code:
+        return delegate_of(code) is None
+    return account.nonce > 0 and account.shard_key != home_key(account.recipient)
 
 
 def find_target(state: WorkingState, transaction: Transaction, block: BlockContext) -> None:
@@ -42,7 +62,7 @@ def find_target(state: WorkingState, transaction: Transaction, block: BlockConte
     is_known = state.shard.row(to).nonce or state.runs_code(to)
     if not is_known and may_miss_contract(transaction, block, state.shard_count):
         borrowed.unname(to)
-        if state.journal.has_code(to) and delegate_of(state.journal.code(to)) is None:
+        if is_contract(state, to):
             return
     borrowed.name_again(Address(to, key))
 

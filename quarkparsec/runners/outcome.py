@@ -38,7 +38,7 @@ class Done(Struct, frozen=True, gc=False):
     abandoned_gas: Gas = Gas(0)
     """Only in the replay of an old block: what its entry says (`trial`)."""
     row_credits: tuple[RowCredit, ...] = ()
-    """What it adds to rows in other shards."""
+    """What it adds to rows when the block ends."""
     callees: tuple[Recipient, ...] = ()
     """The accounts that contracts have called, created or left their money to, in ascending order."""
 

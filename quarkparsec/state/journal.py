@@ -81,7 +81,7 @@ class Journal:
         self.originals: Final[dict[bytes, int]] = {}
         """recipient ‖ slot → the word before the transaction, for slots that it wrote (EIP-2200)."""
         self.row_credits: Final[dict[bytes, int]] = {}
-        """recipient ‖ slot → what the transaction adds to words that it can't read."""
+        """recipient ‖ slot → what the transaction adds to words when the block ends."""
         self.touched: Final[set[Recipient]] = set()
         """Accounts of which this transaction changed more than the storage, and didn't roll back (EIP-161)."""
         self.accessed: Final[set[bytes]] = set()
@@ -378,14 +378,23 @@ class Journal:
             self._set_word(entry, slot, entry.storage.get(slot), word)
         entry.loaded.update(words)
 
-    def credit_word(self, recipient: Recipient, slot: Slot, amount: int) -> None:
-        """Add to a word, modulo 2^256: now if it is at hand, and otherwise when the block ends."""
+    def credit_word_later(self, recipient: Recipient, slot: Slot, amount: int) -> None:
+        """Add to a word, modulo 2^256, when the block ends."""
         key = recipient + slot
-        if not self.accounts.has_word(recipient, slot):
-            before = self.row_credits.get(key)
-            self.undo.append((self.row_credits, key, before))
-            self.row_credits[key] = ((before or 0) + amount) & WORD_MAX
-            return
+        before = self.row_credits.get(key)
+        self.undo.append((self.row_credits, key, before))
+        self.row_credits[key] = ((before or 0) + amount) & WORD_MAX
+
+    def settle_credit(self, recipient: Recipient, slot: Slot) -> None:
+        """Add to a word now what the running transaction has left for the end of the block. Raises KeysNeeded."""
+        key = recipient + slot
+        if key in self.row_credits:
+            self.credit_word(recipient, slot, self.row_credits[key])
+            self.undo.append((self.row_credits, key, self.row_credits.pop(key)))
+
+    def credit_word(self, recipient: Recipient, slot: Slot, amount: int) -> None:
+        """Add to a word, modulo 2^256. Raises KeysNeeded."""
+        key = recipient + slot
         # Whoever pays for a credit pays the same whatever the word was. So there must be no refund for undoing it: it
         # counts as older than the transaction.
         original = self.originals.get(key)

@@ -237,7 +237,10 @@ class RolledBack(Struct, frozen=True, tag=True, array_like=True):
 
 
 class SentCredit(Struct, frozen=True, array_like=True):
-    """Money for an account. It is refused if the recipient is a contract."""
+    """Money for an account. It is refused if the recipient is a contract.
+
+    If the key is of another shard, it only asks the recipient's home for that refusal.
+    """
 
     recipient: RecipientField
     shard_key: ShardKeyField

@@ -109,7 +109,7 @@ CHANGES = {
     "set_storage to 0": lambda journal: journal.set_storage(CONTRACT, slot(1), 0),
     "set_storage anew": lambda journal: journal.set_storage(BOB, slot(2), 12),
     "credit_word": lambda journal: journal.credit_word(ALICE, slot(2), 12),
-    "credit_word elsewhere": lambda journal: journal.credit_word(away(1), slot(2), 12),
+    "credit_word_later": lambda journal: journal.credit_word_later(away(1), slot(2), 12),
     "set_transient_storage": lambda journal: journal.set_transient_storage(ALICE, slot(1), 3),
     "make_warm": lambda journal: journal.make_warm(ALICE),
 }

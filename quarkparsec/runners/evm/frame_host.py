@@ -123,11 +123,11 @@ class FrameHost:
         store(self._frame, self.contract, Slot(slot), word)
 
     def load_row(self, holder: Recipient, slot: Hash32) -> int:
-        row = self._row(holder, slot)
+        row = self._settled_row(holder, slot)
         return load(self._frame, row.account, row.slot)
 
     def store_row(self, holder: Recipient, slot: Hash32, word: int) -> None:
-        row = self._row(holder, slot)
+        row = self._settled_row(holder, slot)
         store(self._frame, row.account, row.slot, word)
 
     def credit_row(self, holder: Recipient, slot: Hash32, amount: int) -> None:
@@ -175,6 +175,12 @@ class FrameHost:
         """Pay for access to the account of a holder's rows, and find a row there."""
         row = row_of(self.contract, holder, slot, self._hash)
         charge_access(self._frame, row.account)
+        return row
+
+    def _settled_row(self, holder: Recipient, slot: Hash32) -> RowPlace:
+        """Like `_row`, with the running transaction's own credits added."""
+        row = self._row(holder, slot)
+        self._frame.state.journal.settle_credit(*row)
         return row
 
     def _hash(self, data: bytes) -> Hash32:

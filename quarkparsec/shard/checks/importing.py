@@ -17,7 +17,7 @@ the clock. There, that is refused only for a payment to an account that has neve
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping, Set
 from functools import lru_cache, partial
 from typing import Final, NoReturn
 
@@ -33,7 +33,11 @@ from quarkparsec.chain.rules import CHECKED_PLACES, ONLY_GAS_DECIDES
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.errors import InvalidBlock, InvalidInput, Rejected
-from quarkparsec.runners.named_targets import is_between_own_accounts, may_miss_contract
+from quarkparsec.runners.named_targets import (
+    is_between_own_accounts,
+    key_of_contract,
+    may_miss_contract,
+)
 from quarkparsec.runners.trial import abandonment_fault, is_given_up
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block
 from quarkparsec.shard.blocks.replay import Due, own_faults, run_lanes
@@ -65,6 +69,7 @@ from quarkparsec.types import (
     ShardId,
     Wei,
     home_key,
+    shard_of,
 )
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.epoch import GivenBlock, LaneEnded
@@ -108,6 +113,7 @@ class _Import:
         """Whether this is a development chain, whose user may set accounts, and send in anybody's name."""
         self._sent: list[Credit] = []
         """The money of lane 3."""
+        self._participants: Set[ShardId] = frozenset()
         self._contracts: set[Recipient] = set()
         """What the open leg has borrowed away from its home, and is taken for a contract."""
         self._last: Due | None = None
@@ -116,7 +122,8 @@ class _Import:
 
     def run(self, given: GivenBlock) -> BuiltBlock:
         state, draft = self._state, self._draft
-        legs, loans = _read_legs(tuple(given.legs.items()), state.shard_count)
+        legs, loans, paid_away = _read_legs(tuple(given.legs.items()), state.shard_count)
+        self._participants = legs.keys()
         entries = tuple(map(BodyEntry.from_item, rlp.decode_list(given.entries)))
         fees = Wei(rlp.scalar(rlp.decode(given.fees)))
         block = ShardBlock(Header.decode(given.header), entries, legs[state.shard_id], fees)
@@ -140,6 +147,7 @@ class _Import:
             loans.check_homes(draft.state, state.shard_id, _refuse)
         LegAgreement(legs, {state.shard_id: self._sent}, state.shard_count).check(_refuse)
         self._take_credits(block.legs)
+        self._check_payees(paid_away.get(state.shard_id, ()))
         built = build_block(state, draft, fees, self._opening)
         if built.block.legs != block.legs:
             _refuse("its transactions give other legs")
@@ -212,9 +220,12 @@ class _Import:
             to is None
             or transaction.authorizations
             or (transaction.data and to != transaction.sender)
-            or may_miss_contract(transaction, self._draft.context, self._state.shard_count)
         ):
             _blame(due, "is taken for a transfer, but is none")
+        count = self._state.shard_count
+        is_asked = may_miss_contract(transaction, self._draft.context, count)
+        if is_asked and shard_of(home_key(to), count) not in self._participants:
+            _blame(due, "pays under a shard key, but its recipient's home took no part")
         if frame_key != (home_key(to) if named is None else named):
             _blame(due, "pays under another shard key than its recipient's")
         self._sent.append(Credit(to, frame_key, Wei(transaction.value)))
@@ -261,8 +272,8 @@ class _Import:
 
     def _take_credits(self, legs: Legs) -> None:
         self._draft.credits = {each.source: each.credits for each in legs.credits}
-        for credit in (credit for each in legs.credits for credit in each.credits):
-            if isinstance(credit, Credit) and self._runs_code(credit.recipient):
+        for _, credit in _money(legs):
+            if self._runs_code(credit.recipient):
                 _refuse(f"a transfer pays contract {credit.recipient.hex()} without running it")
         if self._checks_places:
             self._check_keys_of_credits(legs)
@@ -270,14 +281,18 @@ class _Import:
     def _check_keys_of_credits(self, legs: Legs) -> None:
         """A shard has one entry for a recipient. Money for another key must not end there."""
         keys = CreditKeys(self._draft.state.shard)
-        arrived = [each for each in legs.credits if each.source != self._state.shard_id]
-        for credit in (credit for each in arrived for credit in each.credits):
-            if (
-                isinstance(credit, Credit)
-                and keys.of(credit.recipient, credit.shard_key) != credit.shard_key
-            ):
+        for source, credit in _money(legs):
+            recipient, key = credit.recipient, credit.shard_key
+            is_for_home = source == self._state.shard_id and key == home_key(recipient)
+            if not is_for_home and keys.of(recipient, key) != key:
+                _refuse(f"a transfer pays {recipient.hex()} under a key that it hasn't here")
+
+    def _check_payees(self, recipients: Iterable[Recipient]) -> None:
+        """Their home is here, and transfers have paid them in other shards, which may not know a contract."""
+        for recipient in recipients if self._draft.context.asks_homes else ():
+            if key_of_contract(self._draft.state.shard, recipient) is not None:
                 _refuse(
-                    f"a transfer pays {credit.recipient.hex()} under a key that it hasn't here"
+                    f"a transfer pays contract {recipient.hex()} under a key, without running it"
                 )
 
     def _runs_code(self, recipient: Recipient) -> bool:
@@ -288,10 +303,24 @@ class _Import:
 @lru_cache(maxsize=1)
 def _read_legs(
     encoded: tuple[tuple[ShardId, bytes], ...], shard_count: int
-) -> tuple[Mapping[ShardId, Legs], Loans]:
-    """Cached, because all shards of a slave need them."""
+) -> tuple[Mapping[ShardId, Legs], Loans, Mapping[ShardId, list[Recipient]]]:
+    """The legs, their loans, and by home, the recipients that transfers have paid in other shards.
+
+    Cached, because all shards of a slave need them.
+    """
     legs = {shard_id: Legs.from_item(rlp.decode(each)) for shard_id, each in encoded}
-    return legs, Loans(legs, shard_count)
+    paid_away: dict[ShardId, list[Recipient]] = {}
+    for shard_id, each in legs.items():
+        for _, credit in _money(each):
+            if (home := shard_of(home_key(credit.recipient), shard_count)) != shard_id:
+                paid_away.setdefault(home, []).append(credit.recipient)
+    return legs, Loans(legs, shard_count), paid_away
+
+
+def _money(legs: Legs) -> Iterator[tuple[ShardId, Credit]]:
+    """What transfers have paid to a shard, with the shards that it came from."""
+    for each in legs.credits:
+        yield from ((each.source, it) for it in each.credits if isinstance(it, Credit))
 
 
 def _check_form(leg: TicketLeg) -> None:

@@ -28,11 +28,12 @@ from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.frame_keys import key_before_revision_4, required_key
 from quarkparsec.shard.lanes.quarantine import Probation, Ruling
+from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.readers.borrowed import Lender
 from quarkparsec.state.sweeping import Piece
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, LockType, Recipient, ShardId, ShardKey
-from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, RowCredit
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, RowCredit
 
 
 class Extent(NamedTuple):
@@ -96,7 +97,7 @@ class BlockDraft:
         self.tickets: Final = TicketCounts()
         self.transfer_count = 0
         self._row_credits: Final[dict[bytes, int]] = {}
-        """recipient ‖ slot → what this block's transactions add to rows of other shards."""
+        """recipient ‖ slot → what this block's transactions add to rows when it ends."""
         self.credits: dict[ShardId, tuple[Credit | RowCredit, ...]] = {}
         """What other shards have sent."""
         self.witnesses: Final[set[ShardKey]] = set()
@@ -128,7 +129,7 @@ class BlockDraft:
 
     @property
     def sent_row_credits(self) -> tuple[RowCredit, ...]:
-        """What this block's transactions add to rows of other shards, one for each row."""
+        """What this block's transactions add to rows when it ends, one for each row."""
         return tuple([RowCredit.of(*credit) for credit in sorted(self._row_credits.items())])
 
     @property
@@ -257,14 +258,29 @@ class BlockDraft:
             and transaction.to
         ):
             return None  # most transactions, so they are spared the rest
-        rule = required_key if context.checks_places else key_before_revision_4
         state.borrowed.missing.begin(is_scouting=False)
         state.borrowed.begin_loan((), lender)
         try:
-            key = rule(state, transaction, context, had if usual_key is None else usual_key)
+            if context.checks_places:
+                key = required_key(state, transaction, context)
+            else:
+                guess = had if usual_key is None else usual_key
+                key = key_before_revision_4(state, transaction, context, guess)
         finally:
             state.borrowed.end_loan()
         return None if key == had else key
+
+    def needs_for_key(
+        self, transaction: Transaction, lender: Lender | None = None
+    ) -> tuple[Need, ...]:
+        """What `due_key` would lack after a run that has lacked other things. So the next run can have both."""
+        if transaction.to is not None and transaction.to not in self.context.everywhere:
+            return ()
+        try:
+            self.due_key(transaction, lender=lender)
+        except KeysNeeded as lacking:
+            return lacking.needs
+        return ()
 
     def defer(self, candidate: Candidate) -> None:
         """Leave a transaction to a later lane."""

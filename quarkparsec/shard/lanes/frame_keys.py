@@ -11,34 +11,29 @@ says what can be called, and it decides in which shard a named account is found.
     calls portable code, under any_key                        its sender's
     calls any other code                                      that of its target
 
-Everything is read through the journal, so lenders check it. Only the anchors that init code mentions aren't looked
-for in other shards, because a creation would then wait for the home of every number in its code. So an anchor counts
-if it has the key that the gateway has guessed.
+Everything is read through the journal, so lenders check it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
+from quarkparsec.chain import contract_keys
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.named_targets import is_contract
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.types import Recipient, ShardKey, home_key
+from quarkparsec.types import Recipient, ShardKey
 from quarkparsec.wire.borrowing import Need
 
 
 def required_key(
-    state: WorkingState, transaction: Transaction, block: BlockContext, guess: ShardKey
+    state: WorkingState, transaction: Transaction, block: BlockContext
 ) -> ShardKey | None:
-    """The key for the transaction that the journal has just run; None if any will do. Raises KeysNeeded.
-
-    `guess`: the key that it had before it took a route.
-    """
+    """The key for the transaction that the journal has just run; None if any will do. Raises KeysNeeded."""
     journal, to, named = state.journal, transaction.to, transaction.to_key
     if named is not None and not (block.any_key and _calls_contract(state, transaction, block)):
         return named
@@ -47,9 +42,7 @@ def required_key(
     if block.any_key and named is None and (key := requested_key(transaction)) is not None:
         return key
     if to is None or to in block.everywhere:
-        # Only the shard of the guess has its anchor.
-        is_routed = block.any_key and guess != journal.frame_key
-        return guess if is_routed else _chosen_key(state, transaction, block)
+        return _chosen_key(state, transaction, block)
     if _is_built_in(to, block) or not journal.has_code(to):
         return None
     if block.any_key and state.runs_with_caller(to):
@@ -60,7 +53,10 @@ def required_key(
 def key_before_revision_4(
     state: WorkingState, transaction: Transaction, block: BlockContext, guess: ShardKey
 ) -> ShardKey | None:
-    """Like `required_key`, in blocks that only keep a route from deciding where new contracts live."""
+    """Like `required_key`, in blocks that only keep a route from deciding where new contracts live.
+
+    `guess`: the key that the transaction had before it took a route.
+    """
     journal, to = state.journal, transaction.to
     if not (journal.newborn and to and transaction.from_key is None and block.runs_anywhere):
         return None
@@ -73,50 +69,41 @@ def key_before_revision_4(
 
 def _calls_contract(state: WorkingState, transaction: Transaction, block: BlockContext) -> bool:
     """Whether the target of a transaction with explicit keys is a contract, which is the same under every key."""
-    journal, to = state.journal, transaction.to
+    to = transaction.to
     if to is None or to in block.everywhere or _is_built_in(to, block):
         return False
-    if journal.has_code(to):
-        return delegate_of(journal.code(to)) is None
-    target = journal.contracts.contract(to)
-    is_elsewhere = target.shard_key not in (home_key(to), transaction.to_key)
-    return is_elsewhere and target.nonce > 0 and to != transaction.sender  # it has no code
+    return to != transaction.sender and is_contract(state, to)
 
 
 def _chosen_key(state: WorkingState, transaction: Transaction, block: BlockContext) -> ShardKey:
     lacking: list[Need] = []
+    listed = contract_keys.listed(transaction.access_list)
 
     def key_of_contract(recipient: Recipient) -> ShardKey | None:
         if recipient in block.everywhere or _is_built_in(recipient, block):
             return None
         try:
             found = state.journal.contracts.contract(recipient)
+            is_older = found.has_code and not found.created
+            counts = is_older and (recipient in listed or _is_anchor(state, recipient))
         except KeysNeeded as needed:  # go on, so that one more run has all of them
             lacking.extend(needed.needs)
             return None
-        return found.shard_key if found.has_code and not found.created else None
+        return found.shard_key if counts else None
 
-    anchors = _anchors(state, transaction, block)
-    key = block.contract_keys.choose(
-        transaction.sender, transaction.access_list, anchors, key_of_contract
-    )
+    keys, sender = block.contract_keys, transaction.sender
+    mentioned = [
+        each for each in keys.mentioned(transaction.to, transaction.data) if each != sender
+    ]
+    key = keys.choose(sender, transaction.access_list, mentioned, key_of_contract)
     if lacking:
         raise KeysNeeded(*lacking)
     return key
 
 
-def _anchors(
-    state: WorkingState, transaction: Transaction, block: BlockContext
-) -> Iterator[Recipient]:
-    """The anchors that a creation mentions, and that have the key of its frames."""
-    shard, key = state.shard, state.journal.frame_key
-    if key == home_key(transaction.sender):  # it gets that without any
-        return
-    for recipient in block.contract_keys.mentioned(transaction.to, transaction.data):
-        found = shard.contract(recipient)
-        is_beside = found is not None and found.shard_key == key
-        if found and is_beside and not (shard.is_portable(found) or shard.is_delegated(found)):
-            yield recipient
+def _is_anchor(state: WorkingState, contract: Recipient) -> bool:
+    """Whether an account with code only runs where it lives. Raises KeysNeeded."""
+    return not (state.runs_with_caller(contract) or delegate_of(state.journal.code(contract)))
 
 
 def _is_built_in(recipient: Recipient, block: BlockContext) -> bool:

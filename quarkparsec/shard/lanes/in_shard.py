@@ -52,7 +52,6 @@ from quarkparsec.ordering.supervisor import Supervisor
 from quarkparsec.ordering.timeline import Timeline
 from quarkparsec.ordering.worker import Worker
 from quarkparsec.runners.dispatch import execute
-from quarkparsec.runners.named_targets import may_miss_contract
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys
 from quarkparsec.shard.candidate import MISSES_MAX, Candidate, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
@@ -158,10 +157,17 @@ class Taker:
         """Give a call the key of the shard that is to execute it, and go on."""
         draft, transaction = self._draft, candidate.transaction
         to = transaction.to
-        if transaction.to_key is not None and may_miss_contract(
-            transaction, draft.context, self._shard_count
-        ):
-            candidate = replace(candidate, runs_code=True)  # lane 3 wouldn't ask the home
+        if transaction.to_key is not None and to is not None:
+            router = self._lane_router
+            home = router.home_to_ask(candidate) if router.is_transfer(candidate) else None
+            if home is not None and home not in router.present:
+                candidate = replace(candidate, runs_code=True)  # the payee's nonce may do instead
+            elif (
+                home is not None
+                and self._is_here(candidate)
+                and not draft.state.shard.row(to).nonce
+            ):
+                return self._defer(candidate)
         may_be_call = candidate.runs_code or self._is_here(candidate)
         if to is not None and may_be_call and draft.state.runs_code(to):
             if is_payment(label):
@@ -280,9 +286,11 @@ class Taker:
                 self._pin(undone, key)
                 return self._pass_over(transaction)
             outcome = NeedKeys(needs, outcome.gas_used)
-        elif draft.state.spread.spread_slots:
-            # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
-            self._hints.doubt_formulas(transaction)
+        else:
+            if draft.state.spread.spread_slots:
+                # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
+                self._hints.doubt_formulas(transaction)
+            outcome = NeedKeys(outcome.needs + draft.needs_for_key(transaction), outcome.gas_used)
         candidate = candidate.abandoned(outcome.gas_used, outcome.needs, self._time.abandon_run())
         draft.learn(candidate)
         if not self._lane_router.can_reach(outcome.needs):

@@ -5,6 +5,7 @@
     this shard, but it needs something of another one        2
     another shard, and it may run code there                 2
     another shard, and it runs no code there                 3
+    this shard, but only another one knows it to be a user   3
 
 A transaction that needs an absent shard waits in the pool.
 """
@@ -26,6 +27,8 @@ class LaneRouter(NamedTuple):
     shard_id: ShardId
     shard_count: int
     present: frozenset[ShardId]
+    asks_homes: bool = False
+    """Whether money under an explicit key needs the word of its payee's home (`runners.named_targets`)."""
 
     def shard_of_key(self, key: ShardKey) -> ShardId:
         """The shard that holds a shard key."""
@@ -73,14 +76,24 @@ class LaneRouter(NamedTuple):
         )
 
     def crosses(self, candidate: Candidate) -> bool:
-        """Whether lane 3 can send the transaction's money to another shard."""
-        return self.destination_of(candidate) != self.shard_id and self.is_transfer(candidate)
+        """Whether the transaction is a transfer for which lane 3 needs another shard."""
+        is_far = self.destination_of(candidate) != self.shard_id
+        return (is_far or self.home_to_ask(candidate) is not None) and self.is_transfer(candidate)
+
+    def home_to_ask(self, candidate: Candidate) -> ShardId | None:
+        """The shard besides its destination that has to confirm that a transfer's payee is no contract."""
+        transaction = candidate.transaction
+        to = transaction.to
+        if transaction.to_key is None or to is None or to == transaction.sender:
+            return None
+        home = self.shard_of_key(home_key(to))
+        return home if self.asks_homes and home != self.destination_of(candidate) else None
 
     def may_follow_transfer(self, candidate: Candidate) -> bool:
         """Whether lane 3 can take the transaction after a transfer of the same sender.
 
-        Within the shard, no destination checks the key of a credit. So only payments to a home account qualify. It
-        must be somebody else's, because the sender's next transaction wouldn't see the credit yet.
+        If it needs no other shard, only a payment to a home account qualifies. That must be somebody else's, because
+        the sender's next transaction wouldn't see the credit yet.
         """
         transaction = candidate.transaction
         is_for_home = transaction.to_key is None and not candidate.needs

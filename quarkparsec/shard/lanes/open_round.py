@@ -123,7 +123,9 @@ def begin_round(
         event.round,
         opening,
         draft,
-        LaneRouter(state.shard_id, event.shard_count, frozenset(event.present)),
+        LaneRouter(
+            state.shard_id, event.shard_count, frozenset(event.present), context.asks_homes
+        ),
         CandidateOrder(candidates, opening.order_seed, context.gas_limit * is_crowded),
         event.tickets,
         BlockTime(takes_heavy=event.takes_heavy, min_epoch_ms=min_epoch_ms),

@@ -98,4 +98,5 @@ def _context(
         spread_contracts=rules.spread_contracts,
         revision=rules.revision,
         contract_keys=ContractKeys.of(genesis),
+        is_development=genesis.development,
     )

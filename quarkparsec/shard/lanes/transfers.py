@@ -8,12 +8,15 @@ call, and waits for another epoch. Then the shard makes a new plan with a higher
 destinations of the old one. No refusal is ever forgotten, so the plans come to an end. When all destinations have
 accepted the last version, the lane has ended here, and the plan is carried out.
 
+A credit under an explicit key also goes to its recipient's home, as a question: only that knows of every contract
+(`runners.named_targets`). It refuses in the same way, and otherwise takes nothing.
+
 Debits and credits are only drafts until the root block of the epoch is durable. So both happen, or neither does.
 
 A transfer within this shard is part of the plan if it comes after one that leaves the shard. So each sender's nonces
 stay in order.
 
-The lane also sends row credits: what transactions of lanes 1 and 2 have added to rows of other shards (`chain.rows`).
+The lane also sends row credits: what transactions of lanes 1 and 2 have left to be added to rows (`chain.rows`).
 Nobody refuses them. A shard that must take part in the epoch although it gets nothing is sent an empty list.
 """
 
@@ -29,6 +32,7 @@ from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import Credit
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import RESEND_MS
+from quarkparsec.runners.named_targets import key_of_contract
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.transfer import debit, is_transfer
 from quarkparsec.runners.validity import GasLimitReached, check
@@ -82,7 +86,7 @@ class TransferLane:
         self._lane_router: Final = lane_router
         self._version = 0
         self._plan: dict[ShardId, list[_Planned]] = {}
-        """The credits for each destination, including this shard."""
+        """The credits for each destination, including this shard, and the questions for each home."""
         self._done: list[tuple[Candidate, Done]] = []
         """The planned transfers, in order."""
         self._gas_planned = 0
@@ -144,35 +148,39 @@ class TransferLane:
         if item.version < self._incoming.get(source, 0):
             return []
         self._incoming[source] = item.version
-        money = map(Credit.from_wire, item.credits)
+        owns = self._draft.state.shard.owns
+        money = [Credit.from_wire(credit) for credit in item.credits if owns(credit.shard_key)]
         self._draft.credits[source] = (*money, *item.row_credits)
         refused = [
-            RefusedCredit(index, self._key_of(credit))
+            RefusedCredit(index, key)
             for index, credit in enumerate(item.credits)
-            if self._is_refused(credit)
+            if (key := self._refusal(credit.recipient, credit.shard_key)) is not None
         ]
         return [(source, CreditsResponse(item.version, tuple(refused)))]
 
-    def _is_refused(self, credit: SentCredit) -> bool:
-        """Whether the recipient is a contract, or the account has another key than the credit."""
+    def _refusal(self, recipient: Recipient, key: ShardKey) -> ShardKey | None:
+        """The key under which a credit's transfer has to run as a call; None if this shard accepts the credit."""
+        state = self._draft.state
+        if not state.shard.owns(key):
+            return key_of_contract(state.shard, recipient)
+        found = self._keys.of(recipient, key)
         # A transfer may have waited in the pool while a new fork made its recipient a precompiled contract.
-        is_precompile = credit.recipient in PRECOMPILES[self._draft.context.fork]
-        runs_code = is_precompile or self._draft.state.runs_code(credit.recipient)
-        return runs_code or self._key_of(credit) != credit.shard_key
-
-    def _key_of(self, credit: SentCredit) -> ShardKey:
-        return self._keys.of(credit.recipient, credit.shard_key)
+        runs_code = recipient in PRECOMPILES[self._draft.context.fork] or state.runs_code(
+            recipient
+        )
+        return found if runs_code or found != key else None
 
     def _take_answer(self, now_ms: int, source: ShardId, item: CreditsResponse) -> list[Outgoing]:
         if item.refused and source in self._awaited:
             for refusal in item.refused:
-                refused = self._plan[source][refusal.index].transfer
-                call = replace(refused, frame_key=refusal.shard_key, runs_code=True)
-                self._calls[call.transaction.hash] = call
+                self._take_for_call(self._plan[source][refusal.index].transfer, refusal.shard_key)
             return self._make_plan(now_ms)
         self._awaited.discard(source)
         self._end_if_taken()
         return []
+
+    def _take_for_call(self, transfer: Candidate, key: ShardKey) -> None:
+        self._calls[transfer.transaction.hash] = replace(transfer, frame_key=key, runs_code=True)
 
     # --- the plan
 
@@ -200,7 +208,8 @@ class TransferLane:
         """Debit a transfer. Returns whether the sender's next one can follow."""
         transaction, frame_key = candidate.transaction, candidate.frame_key
         recipient = transaction.to
-        if recipient is None or not self._is_transfer(candidate, recipient):
+        home = None if transaction.to_key is None else self._lane_router.home_to_ask(candidate)
+        if recipient is None or not self._is_transfer(candidate, recipient, home):
             return False
         gas_left = self._draft.gas_left - self._gas_planned
         try:
@@ -213,16 +222,27 @@ class TransferLane:
         done = debit(self._draft.journal, transaction, terms)
         self._gas_planned += done.gas_used
         self._done.append((candidate, done))
-        credit = Credit(recipient, frame_key, Wei(transaction.value))
-        destination = self._lane_router.destination_of(candidate)
-        self._plan.setdefault(destination, []).append(_Planned(credit, candidate))
+        planned = _Planned(Credit(recipient, frame_key, Wei(transaction.value)), candidate)
+        self._plan.setdefault(self._lane_router.destination_of(candidate), []).append(planned)
+        if home is not None and home != self._lane_router.shard_id:
+            self._plan.setdefault(home, []).append(planned)
         return True
 
-    def _is_transfer(self, candidate: Candidate, recipient: Recipient) -> bool:
+    def _is_transfer(
+        self, candidate: Candidate, recipient: Recipient, home: ShardId | None
+    ) -> bool:
+        """Whether this shard has nothing against a transfer. `home`: the shard that is asked about the recipient."""
         transaction, lane_router = candidate.transaction, self._lane_router
         if transaction.hash in self._calls or not lane_router.is_transfer(candidate):
             return False
-        if lane_router.destination_of(candidate) != lane_router.shard_id:
+        here, destination = lane_router.shard_id, lane_router.destination_of(candidate)
+        if home is not None:
+            is_asked = here in (home, destination)
+            if is_asked and (key := self._refusal(recipient, candidate.frame_key)) is not None:
+                self._take_for_call(candidate, key)
+                return False
+            return home in lane_router.present
+        if destination != here:
             return True
         try:
             return is_transfer(self._draft.journal, transaction, recipient, self._draft.context)
@@ -250,8 +270,8 @@ class TransferLane:
         draft.invalid += self._invalid
         for call in self._calls.values():
             draft.learn(call)
-        own = tuple([planned.credit for planned in self._plan.get(here, ())])
-        if own:
+        money = [planned.credit for planned in self._plan.get(here, ())]
+        if own := (*money, *self._row_credits.get(here, ())):
             draft.credits[here] = own
 
 

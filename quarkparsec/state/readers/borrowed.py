@@ -192,6 +192,9 @@ class BorrowedReader:
             or self._shard.owns(home_key(recipient))
         )
 
+    def share_home(self, one: Recipient, other: Recipient) -> bool:
+        return (home_key(one) - home_key(other)) % self._shard.shard_count == 0
+
     def is_stand_in(self, recipient: Recipient) -> bool:
         return recipient in self._guessed
 

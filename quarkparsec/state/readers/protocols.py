@@ -42,6 +42,9 @@ class AccountReader(Protocol):
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
         """Whether a slot can be read without anything missing."""
 
+    def share_home(self, one: Recipient, other: Recipient) -> bool:
+        """Whether two recipients have their homes in the same shard."""
+
     def is_stand_in(self, recipient: Recipient) -> bool:
         """Whether an account in `entries` is only a guess."""
 

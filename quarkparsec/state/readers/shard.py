@@ -37,6 +37,7 @@ class ShardReader:
     def __init__(self, source: StateSource, place: Place) -> None:
         self.source: Final = source
         self.owns: Final = place.owns
+        self.shard_count: Final = place.shard_count
         self.entries: Final[dict[Recipient, Entry]] = {}
         """What transactions see: the loaded residents, and borrowed accounts until `uncover`."""
         self.codes: Final[dict[Hash32, bytes]] = {}

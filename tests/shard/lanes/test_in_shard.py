@@ -57,7 +57,8 @@ class Lane:
         self.scene.contract(DEPLOYER, CREATE2_DEPLOYER)
         context = self.scene.block._replace(gas_limit=Gas(gas_limit))
         self.draft = BlockDraft(self.scene.working, context)
-        self.lane_router = LaneRouter(HERE, SHARD_COUNT, EVERYBODY - set(map(ShardId, absent)))
+        present = EVERYBODY - set(map(ShardId, absent))
+        self.lane_router = LaneRouter(HERE, SHARD_COUNT, present, context.asks_homes)
         self.hints = Hints()
 
     def transaction(self, nonce: int, to: Recipient | None, **fields: Any) -> Transaction:
@@ -96,6 +97,18 @@ def test_transactions_run_in_order_and_the_receipts_add_up() -> None:
     assert lane.draft.receipts[1].cumulative_gas_used == lane.draft.gas_used
     assert lane.draft.tips == lane.draft.gas_used
     assert lane.scene.slot(CONTRACT, 0) == 1
+
+
+@pytest.mark.parametrize("has_sent", [False, True])
+def test_a_payment_under_a_key_needs_the_home_only_of_a_payee_that_has_never_sent(
+    has_sent,
+) -> None:
+    lane, payee = Lane(3), recipient(9, home=3)
+    lane.scene.state.put(payee, 1, nonce=int(has_sent), shard_key=4)
+    payment = lane.candidate(0, payee, value=3, key=4, from_key=0, to_key=4, gas_limit=21_000)
+    lane.run(payment)
+    assert bool(lane.included()) == has_sent
+    assert lane.waits(payment) != has_sent
 
 
 def test_a_transaction_that_does_not_fit_is_skipped_with_its_successors() -> None:

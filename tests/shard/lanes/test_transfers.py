@@ -230,7 +230,7 @@ class Alone:
         self.draft = BlockDraft(self.scene.working, self.scene.block)
         for candidate in candidates:
             self.draft.defer(candidate)
-        self.lane = TransferLane(self.draft, LaneRouter(HERE, 4, EVERYBODY))
+        self.lane = TransferLane(self.draft, LaneRouter(HERE, 4, EVERYBODY, True))
 
     def has_ended(self) -> bool:
         return self.lane.has_ended
@@ -285,6 +285,39 @@ def test_after_a_refusal_every_shard_of_the_old_plan_gets_the_new_one() -> None:
     (call,) = alone.draft.learned.values()
     assert (call.transaction.nonce, call.frame_key, call.runs_code) == (0, 0x12, True)
     assert alone.scene.working.changes() == {}
+
+
+def under_key(key: int, home: int) -> Alone:
+    transfer = Scene().transaction(recipient(1, home=home), value=1, from_key=0, to_key=key)
+    return Alone(Candidate(transfer, ShardKey(key)))
+
+
+@pytest.mark.parametrize(("key", "home", "asked"), [(2, 3, [2, 3]), (4, 3, [3]), (2, 0, [2])])
+def test_a_transfer_under_a_key_waits_for_the_home_of_its_payee(key, home, asked) -> None:
+    alone = under_key(key, home)
+    credit = lanes.SentCredit(recipient(1, home=home), key, to_amount(1))
+    assert alone.step(0) == [(shard, lanes.Credits(1, (credit,))) for shard in asked]
+    for shard in asked:
+        assert not alone.has_ended()
+        alone.step(1, (shard, lanes.CreditsResponse(1, ())))
+    assert alone.draft.transfer_count == 1
+
+
+def test_a_shard_that_is_the_home_of_a_contract_sends_no_money_to_its_other_keys() -> None:
+    alone = under_key(2, 0)
+    alone.scene.contract(recipient(1, home=0), COUNTER)
+    assert alone.step(0) == []
+    (call,) = alone.draft.learned.values()
+    assert (call.frame_key, call.runs_code, alone.draft.entries) == (0, True, [])
+
+
+def test_a_home_refuses_only_questions_about_contracts_and_takes_no_money() -> None:
+    alone, user, contract = Alone(), recipient(1, home=0), recipient(2, home=0)
+    alone.scene.contract(contract, COUNTER)
+    asked = [lanes.SentCredit(each, 2, to_amount(1)) for each in (user, contract)]
+    answer = lanes.CreditsResponse(1, (lanes.RefusedCredit(1, ShardKey(0)),))
+    assert alone.step(0, (3, lanes.Credits(1, tuple(asked)))) == [(3, answer)]
+    assert alone.draft.legs.credits == ()
 
 
 def test_repeated_answers_have_no_effect() -> None:

@@ -43,6 +43,8 @@ class Moved(NamedTuple):
     block: object
     receipts: list
     state: dict
+    late_credits: list
+    """What is added to rows when the block ends, so that a further transaction wouldn't see it."""
 
 
 def moves(court, scene):
@@ -58,7 +60,8 @@ def moves(court, scene):
     for lane, key, is_careless in product(
         (Lane.IN_SHARD, Lane.TICKETS, Lane.TRANSFERS), sorted(keys), ways
     ):
-        yield Move(lane, key, is_careless=is_careless, enlists_all=True)
+        for enlists_all in (True, False) if lane == Lane.TRANSFERS else (True,):
+            yield Move(lane, key, is_careless=is_careless, enlists_all=enlists_all)
     found = [(each, state.account(each)) for each in recipients for state in states]
     accounts = {Address(each, it.shard_key): it.has_code for each, it in found if it}
     for (address, has_code), key in product(accounts.items(), sorted({*range(count), honest})):
@@ -84,7 +87,12 @@ def moved(court, scene, move):
         sign(scene.genesis, sealed.root, bodies),
         receipts,
         without_garbage(state_in(stores), len(stores)),
+        late_credits_of(blocks),
     )
+
+
+def late_credits_of(bodies):
+    return [credit for body in bodies for credit in body.legs.row_credits]
 
 
 def without_garbage(state, shard_count):
@@ -122,6 +130,7 @@ class _Mover(Sequencer):
             if transaction.to is None:
                 raise Rejected("it has no payee")
             replay._run_transfer(self._draft_at(transaction.origin_key), signed)
+            self._participants.add(self._shard_of(transaction.origin_key))
             credit = Credit(transaction.to, key, transaction.value)
             self._draft_at(key).credits[self._shard_of(transaction.origin_key)] = (credit,)
 

@@ -29,6 +29,11 @@ HEIRLOOM = b"\x4e" * 16 + (1).to_bytes(4, "big")
 SPREAD_FACTORY = b"\x5f" * 16 + (1).to_bytes(4, "big")
 AWAY = b"\xa3" * 16 + (3).to_bytes(4, "big")
 """A ledger that lives under key 1, and has its home in shard 3."""
+FORWARDER = b"\xf0" * 16 + (1).to_bytes(4, "big")
+"""A contract in shard 1 that calls GOLD with its own input."""
+FORWARDS = assemble(
+    f"CALLDATASIZE 0 0 CALLDATACOPY 0 0 CALLDATASIZE 0 0 {int.from_bytes(GOLD)} GAS CALL"
+)
 TWICE, DELEGATING = user(2), user(2, 1)
 """Both have a second account under key 3."""
 MAKER = next(
@@ -94,6 +99,10 @@ def _accounts(call, pay):
     yield "a contract without code", call(MAKER, None, b"\0")
     yield "a payment to a contract without code", call(user(1), ledger_of(1), words(NO_CODE, 9))
     yield "a contract under another key", pay(user(0), AWAY, 2, 5, GAS)
+    yield "a contract under another key, without gas", pay(user(0), AWAY, 2, 5)
+    unaware = min({0, 2, 3} - {home_key(it) % 4 for it in (MAKER.recipient, NO_CODE)})
+    yield "a contract without code under another key", pay(user(1), NO_CODE, unaware, 5)
+    yield "a first payment within a key's shard", pay(user(0), user(1, 1).recipient, 4, 5)
     yield "portable code under a key", call(TWICE, GOLD, order("mint(uint256)", 9), key=3)
 
 
@@ -107,6 +116,9 @@ def _creations(call, _):
     )
     yield "the deployer", call(user(0), DEPLOYER, words(1) + ASKS_LEDGER, guess=1)
     yield "the deployer with a list", call(user(0), DEPLOYER, words(2) + ASKS_LEDGER, **listed)
+    mentions = CHILD + words(user(3).recipient, GOLD, ledger_of(2), ledger_of(1))
+    yield "a creation with mentions", call(user(0), None, mentions, guess=1)
+    yield "the deployer with mentions", call(user(0), DEPLOYER, words(3) + mentions)
     yield "a factory", call(user(0), factory_of(1), words(77, 1))
     yield "a spread factory", call(user(2), SPREAD_FACTORY, words(5, 0))
     yield "a call", call(user(0), relay_of(1), words(ledger_of(1), 0, 0))
@@ -117,6 +129,18 @@ def _creations(call, _):
             user(2, 1), relay_of(1), words(ledger_of(1), 0, 0), key=home_key(user(2, 1).recipient)
         ),
     )
+
+
+def _credits(call, _):
+    def transfer(shard_id):
+        return order("transfer(address,uint256)", user(shard_id, 1).recipient, 5)
+
+    yield "a mint", call(user(2), GOLD, order("mint(uint256)", 100))
+    yield "a credit for a neighbour", call(user(2), GOLD, transfer(2))
+    yield "a credit for another shard", call(user(2), GOLD, transfer(3))
+    yield "a mint for a relay", call(user(2), FORWARDER, order("mint(uint256)", 100))
+    yield "a credit for the relay's shard", call(user(2), FORWARDER, transfer(1))
+    yield "a credit for the sender's shard, through a relay", call(user(2), FORWARDER, transfer(2))
 
 
 def _halves(call, pay):
@@ -136,6 +160,7 @@ CHAINS = {
     "any_key": (4, {}, _creations),
     "same_key": (4, {"contract_calls": "same_key"}, _creations),
     "same_key, common": (4, {"contract_calls": "same_key", "contract_key": "common"}, _creations),
+    "credits": (4, {}, _credits),
     "a split": (2, {}, _halves),
 }
 
@@ -145,6 +170,7 @@ def genesis_for(shard_count, **fields):
     more = {
         HEIRLOOM: GenesisEntry(1, 1, 1_000, assemble("0 CALLDATALOAD SELFDESTRUCT"), {}),
         SPREAD_FACTORY: GenesisEntry(1, 1, 0, FACTORY, {}, Spread.STORAGE),
+        FORWARDER: GenesisEntry(1, 1, 0, FORWARDS, {}),
         AWAY: GenesisEntry(1, 1, 0, LEDGER, {}),
     }
     return replace(genesis, alloc=sum_up({**genesis.alloc.entries, **more}), **fields)

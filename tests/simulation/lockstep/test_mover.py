@@ -3,29 +3,37 @@
 from copy import copy
 from functools import cache
 
+import orjson
 import pytest
 
+from quarkparsec.calls.messages import parameters_of
+from quarkparsec.calls.tracing import trace_again
 from quarkparsec.chain.creation import create_address
 from quarkparsec.runners import dispatch
+from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.checks import importing, loans
 from quarkparsec.state.tables import account_key
 from quarkparsec.types import Address, Lane, home_key
+from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
 from tests.serializability.violation import Violation, require
 from tests.simulation.contracts import CHILD, words
 from tests.simulation.lockstep.cluster import Cluster, new_disks
-from tests.simulation.lockstep.mover import Move, moved, moves, without_garbage
+from tests.simulation.lockstep.forger import epoch_of
+from tests.simulation.lockstep.mover import Move, late_credits_of, moved, moves, without_garbage
 from tests.simulation.lockstep.place_scenes import (
     AWAY,
     DELEGATING,
+    MAKER,
     MONEY,
     NAMES,
     NO_CODE,
+    SPREAD_FACTORY,
     TWICE,
     genesis_for,
     scenes_of,
 )
-from tests.simulation.lockstep.scenes import GAS, Scene, user
+from tests.simulation.lockstep.scenes import GAS, GOLD, Scene, user
 from tests.simulation.lockstep.verdicts import Court, shown_of
 from tests.simulation.scenery import ledger_of
 
@@ -45,6 +53,7 @@ def forgeries(scene):
     right = (
         [shown_of(it) for _, it in follower.results(scene.block.root.number)],
         without_garbage(follower.state, len(follower.shards)),
+        late_credits_of(epoch_of(scene).bodies),
     )
     for move in moves(court, scene):
         if (made := moved(court, scene, move)) is not None:
@@ -87,6 +96,8 @@ KEYS = {
     "a creation that requests": (7, HOME, 0),
     "the deployer": (HOME, HOME, 0),
     "the deployer with a list": (1, 1, 1),
+    "a creation with mentions": (2, HOME, 0),
+    "the deployer with mentions": (2, HOME, 0),
     "a factory": (1, 1, 1),
     "a spread factory": (home_key(user(2).recipient), 1, 1),
 }
@@ -98,14 +109,15 @@ def test_the_shards_find_the_key_of_a_creation_whatever_the_gateway_has_guessed(
     assert tuple(entry_of(scene).frame_key for scene in scenes) == KEYS[name]
 
 
-@pytest.mark.parametrize(("guess", "key"), [(1, 1), (5, HOME), (2, HOME)])
-def test_a_creation_keeps_a_guessed_key_only_beside_a_contract_that_it_mentions(guess, key):
+@pytest.mark.parametrize("guess", [1, 5, 2, HOME])
+def test_a_creation_gets_the_key_of_the_first_anchor_that_it_mentions_whatever_the_guess(guess):
     genesis = genesis_for(4)
-    disks, data = new_disks(genesis), CHILD + words(ledger_of(1))
+    others = user(3).recipient, 7, GOLD, SPREAD_FACTORY
+    disks, data = new_disks(genesis), CHILD + words(*others, AWAY, ledger_of(2))
     candidate = Candidate(user(0).sign(0, None, 0, data, GAS), guess, True)
     scene = Scene(Cluster(genesis, disks), Cluster(genesis, disks, follows=True), [candidate])
-    assert entry_of(scene).frame_key == key
-    assert honest(scene).state[key % 4, account_key(create_address(user(0).recipient, 0))]
+    assert entry_of(scene).frame_key == 1
+    assert honest(scene).state[1, account_key(create_address(user(0).recipient, 0))]
 
 
 def test_money_for_a_key_reaches_a_users_account_there_and_a_contract_wherever_it_lives():
@@ -122,6 +134,53 @@ def test_money_for_a_key_reaches_a_users_account_there_and_a_contract_wherever_i
     assert account(chain, "a contract under another key", AWAY, 2) is None
     scene = scenes_of(chain)["portable code under a key"]
     assert honest(scene).results(scene.block.root.number)[0][1].gas_used > 30_000
+
+
+def test_a_payment_without_gas_reaches_a_contract_under_any_key():
+    chain, name = "keyed accounts", "a contract under another key, without gas"
+    scene = scenes_of(chain)[name]
+    ((_, receipt),) = honest(scene).results(scene.block.root.number)
+    assert receipt.status == 0
+    assert account(chain, name, AWAY, 2) is None
+    name = "a contract without code under another key"
+    assert account(chain, name, NO_CODE, home_key(MAKER.recipient) % 4).balance == 9 + 5
+
+
+@pytest.mark.parametrize("name", ["a payment to a key", "a first payment within a key's shard"])
+def test_a_payment_under_a_key_takes_no_ticket(name):
+    bodies = epoch_of(scenes_of("keyed accounts")[name]).bodies
+    assert [body.legs.transfer_count for body in bodies if body.entries] == [1]
+
+
+def test_a_first_payment_within_the_shard_of_its_key_can_be_traced():
+    scene = scenes_of("keyed accounts")["a first payment within a key's shard"]
+    root, follower = scene.block.root, honest(scene)
+    block = PastBlock(root.number, root.hash, 4, 0, participants=root.participants)
+    query = TraceTransactions(0, 4, block, 0, TraceOptions(), "")
+    chain, disk = parameters_of(scene.genesis), follower.disks[0].snapshot()
+    (trace,) = trace_again(chain, disk, None, query, lambda: False).traces
+    assert orjson.loads(trace.json)["gas"] == 21_000
+
+
+@pytest.mark.parametrize(
+    ("name", "late"),
+    [
+        ("a credit for a neighbour", 0),
+        ("a credit for another shard", 1),
+        ("a credit for the relay's shard", 1),
+        ("a credit for the sender's shard, through a relay", 0),
+    ],
+)
+def test_only_a_credit_outside_the_senders_shard_waits_for_the_end_of_the_block(name, late):
+    assert len(late_credits_of(epoch_of(scenes_of("credits")[name]).bodies)) == late
+
+
+def test_credits_that_depend_on_the_executing_shard_are_noticed(monkeypatch):
+    scene = copy(scenes_of("credits")["a credit for another shard"])
+    honest(scene)
+    monkeypatch.setattr(BlockContext, "credits_by_sender", False)
+    with pytest.raises(Violation, match="accepted with a false result"):
+        judge(scene)
 
 
 @pytest.mark.parametrize("chain", ["keyed accounts", "a split"])
@@ -158,6 +217,7 @@ PLANTS = {
     "a call may have any key": (KEY, "same_key", "a call"),
     "a creation may have any key": (KEY, "same_key, common", "a creation"),
     "a list decides nothing": (KEY, "any_key", "the deployer with a list"),
+    "a mention decides nothing": (KEY, "any_key", "a creation with mentions"),
     "a named key decides nothing": (KEY, KEYED, "a payment to a key"),
     "a nonce makes a contract": (HOMES, KEYED, "a user with a second account"),
     "a new nonce makes a sender": (
@@ -177,9 +237,14 @@ PLANTS = {
         "a contract under another key",
     ),
     "lane 3 may miss a contract": (
+        (importing, "key_of_contract"),
+        KEYED,
+        "a contract under another key, without gas",
+    ),
+    "lane 3 needn't ask the home": (
         (importing, "may_miss_contract"),
         KEYED,
-        "a contract under another key",
+        "a contract under another key, without gas",
     ),
     "a call may pay its sender": (
         (importing, "is_between_own_accounts"),

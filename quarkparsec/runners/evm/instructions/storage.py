@@ -63,14 +63,25 @@ def credit(frame: Frame, account: Recipient, slot: Slot, amount: int) -> None:
 
     The price is always that of a new word, because nobody looks whether there is one. With a lower one, all shards
     together could bury a single one in new words.
+
+    It is made at once if the account has its home in the same shard as the sender, or if the transaction uses the
+    word in another way, too. Otherwise it waits for the end of the block, wherever the transaction runs. Before
+    revision 4, and on a development chain, it is made at once if the executing shard has the word or can get it.
     """
     if frame.msg.is_static:
         raise WriteProtection
-    journal = frame.state.journal
-    if journal.make_warm(account + slot):
-        frame.consume_gas(COLD_SLOT_GAS)
-    frame.consume_gas(SET_GAS)
-    journal.credit_word(account, slot, amount)
+    world, journal = frame.state, frame.state.journal
+    is_cold = journal.make_warm(account + slot)
+    frame.consume_gas(SET_GAS + COLD_SLOT_GAS * is_cold)
+    if world.block.credits_by_sender:
+        is_used = not (is_cold or account + slot in journal.row_credits)
+        is_now = is_used or journal.accounts.share_home(account, world.origin)
+    else:
+        is_now = journal.accounts.has_word(account, slot)
+    if is_now:
+        journal.credit_word(account, slot, amount)
+    else:
+        journal.credit_word_later(account, slot, amount)
 
 
 def tload(frame: Frame) -> None:

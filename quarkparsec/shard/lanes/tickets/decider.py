@@ -196,7 +196,8 @@ class Decider:
             if due_key is None and not lacking:
                 return self._judge(task, ticket, loan, outcome, wounds)
         else:
-            due_key, lacking = None, outcome.needs
+            due_key = None
+            lacking = outcome.needs + self._draft.needs_for_key(task.transaction, loan)
         self._draft.journal.rollback(0)
         task.unpaid_ms += self._time.abandon_run(is_repeated=task.is_likely_unpaid)
         if due_key is not None:

@@ -80,7 +80,7 @@ class FetchingLoan(Loan):
         return super().account(recipient, found.shard_key if found else shard_key)
 
     def has_word(self, recipient: Recipient, slot: Slot) -> bool:
-        """Any word can be fetched, so a turn sends no row credits.
+        """Any word can be fetched, so before revision 4 a turn sends no row credits.
 
         The transaction might read the row later. It would miss its own credit then, and a replay would not.
         """
