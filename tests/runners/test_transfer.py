@@ -53,7 +53,11 @@ def test_a_payee_with_another_home_is_only_paid_here_under_an_explicit_key() -> 
     assert isinstance(outcome, NeedKeys)
     places = {(need.recipient, need.shard_key) for need in outcome.needs}
     assert places == {(ELSEWHERE, home_key(ELSEWHERE))}
-    stage.execute(ELSEWHERE, value=3, from_key=KEY, to_key=OTHER_KEY, gas_limit=21_000)
+    keyed = {"value": 3, "from_key": KEY, "to_key": OTHER_KEY, "gas_limit": 21_000}
+    assert isinstance(stage.outcome(ELSEWHERE, **keyed), NeedKeys), "it may be a contract"
+    stage = scene()
+    stage.state.put(ELSEWHERE, 0, nonce=1, shard_key=home_key(ELSEWHERE))  # left by a split
+    stage.execute(ELSEWHERE, **keyed)
     change = stage.working.changes()[ELSEWHERE].account
     assert change is not None
     assert (change.balance, change.shard_key) == (3, OTHER_KEY)

@@ -136,7 +136,8 @@ def at_key(key: int, **rest: Any) -> dict[str, Any]:
 def test_the_account_with_the_signed_key_pays() -> None:
     stage = Scene(shard_count=2)
     stage.state.put(SENDER, ETHER, nonce=5, shard_key=4)
-    assert stage.execute(key=ShardKey(4), **at_key(4, value=1, gas_limit=21_000)).status == 1
+    stage.state.put(FAR, 0, nonce=1, shard_key=1)  # only a user leaves a nonce behind
+    assert stage.execute(key=ShardKey(4), **at_key(4, value=1)).status == 1
     assert stage.entry(FAR).shard_key == 4
 
 

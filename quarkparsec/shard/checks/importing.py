@@ -288,7 +288,7 @@ class _Import:
                 _refuse(f"a transfer pays {recipient.hex()} under a key that it hasn't here")
 
     def _check_payees(self, recipients: Iterable[Recipient]) -> None:
-        """Their home is here, and transfers have paid them in other shards, which may not know a contract."""
+        """Check the recipients whose home is here, and that transfers have paid in other shards."""
         for recipient in recipients if self._draft.context.asks_homes else ():
             if key_of_contract(self._draft.state.shard, recipient) is not None:
                 _refuse(

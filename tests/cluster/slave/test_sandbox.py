@@ -115,7 +115,7 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
 def test_a_call_that_only_waits_for_a_core_keeps_its_place_and_its_priority(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Otherwise it would have to wait for a place among the long calls, which others may keep for seconds."""
+    """A call that loses its place waits among the long calls, which others may keep busy for seconds."""
     monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: 0)
     monkeypatch.setattr(sandbox_module, "QUICK_COMPUTING_MS", sandbox_module.LONG_COMPUTING_MS)
 
