@@ -244,8 +244,10 @@ class Shards:
         """Make one block on every shard. Returns the result of a transaction in it."""
         self.epoch += 1
         here = frozenset(self.states)
-        neighbours = {each: LaneRouter(each, self.count, here) for each in here}
         context = self.context()
+        neighbours = {
+            each: LaneRouter(each, self.count, here, context.asks_homes) for each in here
+        }
         drafts = {
             shard_id: _Draft(context.working_state(state, state.place), context)
             for shard_id, state in sorted(self.states.items())

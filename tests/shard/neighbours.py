@@ -282,7 +282,10 @@ class Neighbours:
         here = tuple(map(ShardId, present))
         drafts = self._run_in_shard(transactions, here, turn)
         network = Shuffling(random or Random(0), lost, repeated, delay_ms)
-        neighbourhoods = {each: LaneRouter(each, SHARD_COUNT, frozenset(here)) for each in here}
+        asks = self.context().asks_homes
+        neighbourhoods = {
+            each: LaneRouter(each, SHARD_COUNT, frozenset(here), asks) for each in here
+        }
         tickets: dict[ShardId, Lane] = {
             each: TicketLane(
                 drafts[each],
@@ -324,7 +327,7 @@ class Neighbours:
             stale = self.hints[shard_id].stale if len(here) == SHARD_COUNT else None
             draft = BlockDraft(context.working_state(state, state.place, stale), context)
             draft.has_turn = shard_id == turn
-            lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here))
+            lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here), context.asks_homes)
             hints = self.hints[shard_id]
             run_in_shard(draft, pools[shard_id], lane_router, BlockTime(), hints)
             drafts[shard_id] = draft
