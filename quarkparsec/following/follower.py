@@ -13,7 +13,7 @@ from typing import Final
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import upgrade_advice
-from quarkparsec.chain.signed import SignedBlock, rules_after
+from quarkparsec.chain.signed import SignedBlock, is_appointed, rules_after
 from quarkparsec.following.evidence import Evidence, invalid_block
 from quarkparsec.following.signed_chain import SignedChain
 from quarkparsec.following.sources import PAUSE_MS_MAX, Answer, Request, Sources, nearest
@@ -99,14 +99,16 @@ class Follower:
     def begin_exchange(self, now_ms: int, url: str, answer: Answer) -> Hash32 | None:
         """The tenure of a source, if it is time to exchange proofs with it.
 
-        There is no need while the source's own blocks are bringing its tenure.
+        There is no need while the source's own blocks are bringing its tenure. But an appointment doesn't wait for
+        its import, which may stall: the deposed producer gives receipts until it is told.
         """
         theirs = answer.tenure
         if theirs in (None, self.tenure) or now_ms < self._exchange_ms.get(url, now_ms):
             return None
         if answer.packed and not answer.is_other and not self._role.tenures.ahead:
             return None
-        if any(each.root.hash == theirs for each in self._importer.waiting):
+        waiting = [each.root for each in self._importer.waiting]
+        if any(each.hash == theirs for each in waiting) and not any(map(is_appointed, waiting)):
             return None
         self._exchange_ms[url] = now_ms + PAUSE_MS_MAX
         return theirs

@@ -102,6 +102,20 @@ class Appointments(Stage):
         self._connect("C", "A")
         assert self._recover() == 1
 
+    def a_follower_cannot_import_the_appointment(self):
+        """C gets B's first block while its shards are away. It has to tell A all the same."""
+        self._depose_unnoticed(sources=["the past of C"])
+        for shard in self.clusters["C"].shards.values():
+            shard.crash(power_cut=False)
+        self._connect("C", "BA")
+        self.run_for(10_000)
+        assert self.nodes["C"].chain.head_number() < max(self._made).block
+        require(self.nodes["A"].machine.role.follows, "nobody tells the deposed producer")
+        for shard_id, shard in self.clusters["C"].shards.items():
+            shard.start()
+            self.clusters["C"].master.step(LinkUp(shard_id))
+        assert self._recover() == 1
+
     def _depose_unnoticed(self, sources):
         """Appoint B, and let A go on. `sources`: those of C."""
         self._resume()
