@@ -39,6 +39,7 @@ from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.effects import Effects
 from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.limits import RANGE_UNSIGNED_MAX
 from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.following.tenures import Tenures
 from quarkparsec.root.store import ROLE_ROW, RootStore
@@ -266,10 +267,7 @@ class Role:
             raise Rejected("this cluster has no key to produce with")
         if self._importer.early is None:  # blocks from the future may wait for years
             self._check_is_idle()
-        if head.number and self._chain.signature(head.number) is None:
-            raise Rejected(
-                f"no source has sent the signature that vouches for block {head.number}"
-            )
+        self._check_is_vouched_for(head)
         tenures = self.tenures
         if tenures.lost_from(head) and self.candidate == tenures.own.producer:
             raise Rejected(
@@ -329,6 +327,24 @@ class Role:
             raise Rejected(
                 "this cluster is still importing blocks; try again when it has them all"
             )
+
+    def _check_is_vouched_for(self, head: RootBlock) -> None:
+        """Others take the blocks before an appointment only with their own producer's signature.
+
+        It comes with the last block of a range, so it is missing after an interrupted import or a rewind.
+        """
+        numbers = range(head.number, max(-1, head.number - RANGE_UNSIGNED_MAX - 1), -1)
+        last = next((each for each in numbers if not each or self._chain.signature(each)), None)
+        if last == head.number:
+            return
+        reason = f"no source has sent the signature that vouches for block {head.number}"
+        is_own = rules_after(self._genesis, head).producer in self.keys
+        if last is None or last < self._chain.oldest() or is_own:
+            raise Rejected(reason)
+        raise Rejected(
+            f"{reason}. Follow a cluster that has later blocks, appoint another one, or stop this one and run "
+            f"`quarkparsec rewind {last}`, which loses the receipts after that block"
+        )
 
     def _store(self, **changes: Any) -> None:
         self._stored = replace(self._stored, **changes)
