@@ -66,10 +66,11 @@ async def _nothing():
 GOES_ON = Appointments.a_follower_goes_on_with_the_deposed_producer
 KNOWS = Appointments.a_follower_knows_of_the_heir_but_reaches_only_the_deposed_producer
 STALLS = Appointments.a_follower_cannot_import_the_appointment
+UNSIGNED = Appointments.an_heir_lacks_the_signature_of_its_last_block
 
 
 @pytest.mark.parametrize("seed", plants.SEEDS)
-@pytest.mark.parametrize("script", [GOES_ON, KNOWS, STALLS])
+@pytest.mark.parametrize("script", [GOES_ON, KNOWS, STALLS, UNSIGNED])
 def test_a_scripted_appointment_leaves_one_producer(script, seed):
     script(Appointments(seed, lags=False))
 

@@ -2,7 +2,7 @@
 
 A produces. B and C follow it, and each other, and may be behind. The owner appoints B, and in every other run then C,
 which may not have heard of B. Meanwhile processes crash and links break. Once the faults have ended, an operator
-rewinds each cluster that has lost blocks.
+rewinds each cluster that has lost blocks. The faults pause for an heir that can't be appointed while they last.
 
 - The tenure that a cluster has stored never falls.
 - A healthy cluster has the blocks of the highest appointment that it has stored.
@@ -11,7 +11,7 @@ rewinds each cluster that has lost blocks.
 - In the end, the last appointed producer alone produces, and all have its blocks and its state.
 """
 
-from contextlib import suppress
+import re
 from dataclasses import replace as with_fields
 
 from msgspec.structs import replace
@@ -33,6 +33,8 @@ from tests.simulation.faults import Faults
 
 HEARTBEAT_MS = 500
 CHECK_MS = 100
+PATIENCE_MS = 30_000
+"""How long the owner tries to appoint an heir amid faults."""
 
 
 class Appointments(Stage):
@@ -81,9 +83,13 @@ class Appointments(Stage):
                 self._restart("A", self.random.randint(1, 6_000))
             self._appoint(heir)
         self.run_for(self.random.randint(100, 8_000))
-        self.faults = Faults()
-        self.network.heal()
+        self._end_faults()
         return self._recover()
+
+    def _end_faults(self):
+        self.faults = Faults()
+        for each in (self, *self.clusters.values()):
+            each.network.heal()
 
     # --- scripts, which need no lag
 
@@ -116,6 +122,18 @@ class Appointments(Stage):
             self.clusters["C"].master.step(LinkUp(shard_id))
         assert self._recover() == 1
 
+    def an_heir_lacks_the_signature_of_its_last_block(self):
+        """C ends within a range of A's lost blocks, whose rest nobody will send. It is appointed after B."""
+        for name, last in (("B", 2), ("C", 3)):  # the past has come in ranges of two blocks
+            del self.nodes[f"the past of {name}"].blocks[2:]
+            self._rewind(name, last)
+        self._depose_unnoticed(sources="B")
+        assert "`quarkparsec rewind 2`" in self._ask_to_appoint("C")
+        self._appoint("C")
+        self._connect("C", "AB")
+        self._recover()
+        assert self._winner == "C"
+
     def _depose_unnoticed(self, sources):
         """Appoint B, and let A go on. `sources`: those of C."""
         self._resume()
@@ -144,7 +162,30 @@ class Appointments(Stage):
             self.watch(self.now_ms + after_ms, master.start)
 
     def _appoint(self, name):
-        master, count = self.clusters[name].master, len(self._made)
+        count, end_ms = len(self._made), self.now_ms + PATIENCE_MS
+
+        def is_done():
+            self._ask_to_appoint(name)
+            return len(self._made) > count
+
+        self.run(lambda: is_done() or self.now_ms >= end_ms)
+        if len(self._made) > count:
+            return
+        # Faults may keep its master from its shards for any time, and then it never ends its import.
+        faults, end_ms = self.faults, self.now_ms + 10_000
+        self._end_faults()
+        self.run(lambda: is_done() or self.now_ms >= end_ms)
+        if len(self._made) == count:
+            refusal = self._ask_to_appoint(name)
+            advice = re.search(r"`quarkparsec rewind (\d+)`", refusal)
+            require(advice, f"an heir can't be appointed: {refusal}")
+            require(self.nodes[name].status.lost_from, "an heir must drop blocks that aren't lost")
+            self._rewind(name, int(advice[1]))
+            self.run(is_done)
+        self.faults = faults
+
+    def _ask_to_appoint(self, name):
+        """Returns the refusal, or ""."""
 
         def appoint(machine):
             role = machine.role
@@ -154,12 +195,11 @@ class Appointments(Stage):
                 return machine.request(self.now_ms, role.appoint, machine.head, signature)
             return []
 
-        def is_done():
-            with suppress(Rejected):
-                master.do(appoint)
-            return len(self._made) > count
-
-        self.run(is_done)
+        try:
+            self.clusters[name].master.do(appoint)
+        except Rejected as refusal:
+            return str(refusal)
+        return ""
 
     @property
     def _winner(self):
