@@ -293,8 +293,8 @@ def _accepts_old_credits(
     return _TAKE_CREDITS(self, source, item)
 
 
-def _accepts_everything(*_: object) -> bool:
-    return False
+def _accepts_everything(*_: object) -> None:
+    """Refuses no credit."""
 
 
 def _ends_without_answers(self: TransferLane) -> None:
@@ -354,7 +354,7 @@ PATCHES: Final[dict[str, Patch]] = {
     "debits twice": Patch(TransferLane, "_make_plan", _debits_twice),
     "accepts old answers": Patch(TransferLane, "_hear", _accepts_old_answers),
     "accepts old credits": Patch(TransferLane, "_take_credits", _accepts_old_credits),
-    "accepts everything": Patch(TransferLane, "_is_refused", _accepts_everything),
+    "accepts everything": Patch(TransferLane, "_refusal", _accepts_everything),
     "ends without answers": Patch(TransferLane, "_end_if_taken", _ends_without_answers),
     "gives stand-ins the home key": Patch(BorrowedReader, "find", _gives_stand_ins_the_home_key),
     "answers before commits arrive": Patch(Batcher, "_answer", _answers_before_commits_arrive),

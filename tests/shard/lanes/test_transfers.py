@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from random import Random
 from typing import Any
 
@@ -213,6 +214,31 @@ def test_random_transfers_arrive_once(wishes: list[tuple[int, int, int]], seed: 
             expected[made.sender] -= made.value + place.receipt.gas_used * PRICE
             expected[to] += made.value
     assert {at: shards.balance(at) for at in targets} == expected
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_random_payments_under_keys_reach_users_there_and_contracts_where_they_live(seed) -> None:
+    random, contracts = Random(seed), [contract_at(key) for key in range(4)]
+    shards = Neighbours(
+        dict.fromkeys(contracts, b"\0"), balances={(SIGNER, home_key(SIGNER)): ETHER}
+    )
+    users = [recipient(7, home=home) for home in range(4)]
+    expected, waiting = Counter({(each, home_key(each)): ETHER for each in contracts}), []
+    for nonce in range(16):
+        to, shard_id, value = random.choice(users + contracts), random.randrange(4), 2**nonce
+        waiting.append(native(nonce, to, shard_id, value))
+        expected[to, home_key(to) if to in contracts else shard_id] += value
+    candidates = [Candidate(each, each.to_key) for each in waiting]
+    for _ in range(2 * len(waiting)):
+        settled = shards.run(*candidates, random=random, lost=0.2, repeated=0.2)
+        learned = {each.transaction.hash: each for each in settled.learned}
+        left = [each for each in candidates if not settled.places(each.transaction)]
+        if not (candidates := [learned.get(each.transaction.hash, each) for each in left]):
+            break
+    found = Counter(
+        {(to, at): shards.balance(to, at) for to in users + contracts for at in range(4)}
+    )
+    assert +found == expected
 
 
 # --- one lane alone
