@@ -280,14 +280,15 @@ def _wanted(open_round: OpenRound) -> set[int]:
     wanted = {int(Lane.TRANSFERS)} if sends else set[int]()
     if any(takes_tickets(row, open_round.lane_router) for row in rows):
         wanted.add(Lane.TICKETS)
-    if any(_ends_with_transfers(row, open_round.lane_router) for row in rows):
+    if any(_has_transfers(row, open_round.lane_router) for row in rows):
         wanted.add(Lane.TRANSFERS)
     return wanted
 
 
-def _ends_with_transfers(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:
+def _has_transfers(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:
+    """Whether lane 3 can take a sender's next transaction, or its last ones once lane 2 has run the others."""
     last = takewhile(lane_router.may_follow_transfer, reversed(row))
-    return any(map(lane_router.crosses, last))
+    return not takes_tickets(row, lane_router) or any(map(lane_router.crosses, last))
 
 
 def _reached(open_round: OpenRound) -> set[ShardId]:
