@@ -28,12 +28,11 @@ from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.frame_keys import key_before_revision_4, required_key
 from quarkparsec.shard.lanes.quarantine import Probation, Ruling
-from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.readers.borrowed import Lender
 from quarkparsec.state.sweeping import Piece
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, LockType, Recipient, ShardId, ShardKey
-from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, RowCredit
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, RowCredit
 
 
 class Extent(NamedTuple):
@@ -269,18 +268,6 @@ class BlockDraft:
         finally:
             state.borrowed.end_loan()
         return None if key == had else key
-
-    def needs_for_key(
-        self, transaction: Transaction, lender: Lender | None = None
-    ) -> tuple[Need, ...]:
-        """What `due_key` would lack after a run that has lacked other things. So the next run can have both."""
-        if transaction.to is not None and transaction.to not in self.context.everywhere:
-            return ()
-        try:
-            self.due_key(transaction, lender=lender)
-        except KeysNeeded as lacking:
-            return lacking.needs
-        return ()
 
     def defer(self, candidate: Candidate) -> None:
         """Leave a transaction to a later lane."""

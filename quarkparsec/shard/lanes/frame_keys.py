@@ -25,8 +25,9 @@ from quarkparsec.runners.named_targets import is_contract
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.types import Recipient, ShardKey
+from quarkparsec.types import Recipient, ShardKey, home_key
 from quarkparsec.wire.borrowing import Need
 
 
@@ -48,6 +49,30 @@ def required_key(
     if block.any_key and state.runs_with_caller(to):
         return transaction.origin_key
     return journal.key_of_code(to)
+
+
+def likely_lookups(
+    shard: ShardReader, transaction: Transaction, block: BlockContext
+) -> tuple[Need, ...]:
+    """The accounts that `required_key` will probably want for a creation, so that its first run can have them."""
+    to, keys = transaction.to, block.contract_keys
+    if not (block.checks_places and (to is None or to in keys.deployers)):
+        return ()
+    if transaction.to_key is not None or requested_key(transaction) is not None:
+        return ()
+    needs, listed = [], contract_keys.listed(transaction.access_list)
+    for recipient in (*listed, *keys.mentioned(to, transaction.data)):
+        if recipient in block.everywhere or _is_built_in(recipient, block):
+            continue
+        found = shard.contract(recipient)
+        if recipient == transaction.sender:
+            if recipient in listed:
+                break
+        elif found is None:
+            needs.append(Need(recipient, home_key(recipient)))
+        elif not (shard.is_portable(found) or shard.is_delegated(found)):
+            break
+    return tuple(needs)
 
 
 def key_before_revision_4(

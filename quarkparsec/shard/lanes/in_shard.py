@@ -286,11 +286,9 @@ class Taker:
                 self._pin(undone, key)
                 return self._pass_over(transaction)
             outcome = NeedKeys(needs, outcome.gas_used)
-        else:
-            if draft.state.spread.spread_slots:
-                # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
-                self._hints.doubt_formulas(transaction)
-            outcome = NeedKeys(outcome.needs + draft.needs_for_key(transaction), outcome.gas_used)
+        elif draft.state.spread.spread_slots:
+            # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
+            self._hints.doubt_formulas(transaction)
         candidate = candidate.abandoned(outcome.gas_used, outcome.needs, self._time.abandon_run())
         draft.learn(candidate)
         if not self._lane_router.can_reach(outcome.needs):

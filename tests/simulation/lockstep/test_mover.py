@@ -13,6 +13,7 @@ from quarkparsec.runners import dispatch
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.checks import importing, loans
+from quarkparsec.shard.lanes.tickets.decider import Decider
 from quarkparsec.state.tables import account_key
 from quarkparsec.types import Address, Lane, home_key
 from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
@@ -118,6 +119,16 @@ def test_a_creation_gets_the_key_of_the_first_anchor_that_it_mentions_whatever_t
     scene = Scene(Cluster(genesis, disks), Cluster(genesis, disks, follows=True), [candidate])
     assert entry_of(scene).frame_key == 1
     assert honest(scene).state[1, account_key(create_address(user(0).recipient, 0))]
+
+
+def test_a_creation_runs_once_although_its_mentions_are_in_other_shards(monkeypatch):
+    genesis, runs, run = genesis_for(4), [], Decider._run
+    monkeypatch.setattr(Decider, "_run", lambda *each: runs.append(each) or run(*each))
+    data = CHILD + words(*(user(each).recipient for each in range(4)), 10**18 + 1)
+    creation = Candidate(MAKER.sign(0, None, 0, data, GAS), home_key(MAKER.recipient), True)
+    producer = Cluster(genesis, new_disks(genesis))
+    producer.send([creation])
+    assert len(producer.results(1)) == len(runs) == 1
 
 
 def test_money_for_a_key_reaches_a_users_account_there_and_a_contract_wherever_it_lives():

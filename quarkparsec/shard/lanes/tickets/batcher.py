@@ -25,6 +25,7 @@ from quarkparsec.broker.broker import Broker
 from quarkparsec.broker.lock_table import LockTable, Verdict
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.frame_keys import likely_lookups
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
 from quarkparsec.shard.lanes.tickets.hints import HINT_NEEDS_MAX, Hints
@@ -195,6 +196,10 @@ class Batcher:
         hints = [self._hints.of(member.task.transaction) for member in members]
         for hint in {id(each): each for each in hints}.values():
             wanted.suggest(hint)
+        shard, context = self._draft.state.shard, self._draft.context
+        for transaction in [member.task.transaction for member in members]:
+            if transaction.to is None or transaction.to in context.everywhere:
+                wanted.suggest(likely_lookups(shard, transaction, context))
         if self._last_missed is not None:  # the others are often like it
             wanted.suggest(self._last_missed.known_needs()[:HINT_NEEDS_MAX])
         return members, wanted

@@ -47,7 +47,8 @@ from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
 
 _NOT_A_CALL: Final = (
-    "no account under the named key: the sender has another key there, or no longer delegates"
+    "no account under key %#010x: the sender has another key in that shard, "
+    "or the delegation that it has called there is gone"
 )
 
 
@@ -196,8 +197,7 @@ class Decider:
             if due_key is None and not lacking:
                 return self._judge(task, ticket, loan, outcome, wounds)
         else:
-            due_key = None
-            lacking = outcome.needs + self._draft.needs_for_key(task.transaction, loan)
+            due_key, lacking = None, outcome.needs
         self._draft.journal.rollback(0)
         task.unpaid_ms += self._time.abandon_run(is_repeated=task.is_likely_unpaid)
         if due_key is not None:
@@ -217,7 +217,7 @@ class Decider:
         if transaction.to_key is not None and is_between_own_accounts(
             state, transaction, self._draft.context
         ):
-            return Failed(_NOT_A_CALL, True)
+            return Failed(_NOT_A_CALL % transaction.to_key, True)
         loan.begin(task.places)
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
         origin_key = transaction.origin_key
