@@ -32,6 +32,7 @@ from functools import partial
 from typing import Any, Final, Protocol, cast
 
 from cluster.bus.complaints import Complaints
+from cluster.bus.knocking import FarEnd, far_end
 from cluster.bus.open_requests import OpenRequests
 from cluster.bus.tcp_counters import TcpCounters
 from cluster.bus.tls import Tunnel
@@ -133,6 +134,8 @@ class Connection(asyncio.Protocol):
         self._session: Final = session
         self._tunnel: Final = tunnel
         self._address = ""
+        self.far_end: FarEnd | None = None
+        """Where the peer is, unless that is on this machine."""
         self._handler: Final = handler
         self._transport: asyncio.Transport | None = None
         self._counters: Final = TcpCounters()
@@ -208,6 +211,7 @@ class Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
         self._address, *_ = transport.get_extra_info("peername") or ("",)
+        self.far_end = far_end(transport)
         self._write(self._session.bytes_to_send())
         self._timer = self._loop.call_later(HANDSHAKE_TIMEOUT_MS / 1000, self._handshake_timeout)
 

@@ -9,6 +9,10 @@ committed before. etcd's reads work the same way (ReadIndex).
 
 Requests wait only for a while after a master's last answer. But a gateway that was paused itself couldn't ask. So
 that while begins again when it goes on.
+
+A single master is never replaced, but on another machine it may go on without the gateway. So its answer counts
+only for a few seconds. If it is down, its last block stays the latest. The gateway then knocks at its port, and takes
+each refusal for an answer. That ends with the first gap, because the master may have made blocks in it.
 """
 
 from __future__ import annotations
@@ -18,8 +22,9 @@ import contextlib
 from typing import Final
 
 from cluster.bus.connection import Connection
+from cluster.bus.knocking import FarEnd, is_refused
 from cluster.driver import awake_or_asleep_ms
-from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS
+from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, SILENCE_MS
 from quarkparsec.errors import Unavailable
 from quarkparsec.wire.root_queries import Lease, ReadLease
 
@@ -40,6 +45,10 @@ class LeaseTracker:
         self._has_single_master: Final = has_single_master
         self._until_ms = 0
         """When the last lease ends. For a single master, whose lease has no end: when it was asked for."""
+        self._far_end: FarEnd | None = None
+        """Where a single master is, if that is on another machine."""
+        self._refused_ms = 0
+        """When the last knock began that has shown a single master to be down."""
         self._asked = 0
         """How many questions have been sent."""
         self._answered = 0
@@ -75,8 +84,11 @@ class LeaseTracker:
             self._look_at_clock()
 
     def holds(self) -> bool:
-        """Whether no other master can lead than the one that was asked last."""
-        return self._has_single_master or awake_or_asleep_ms() < self._until_ms
+        """Whether no blocks can be made that this process doesn't hear of."""
+        if not self._has_single_master:
+            return awake_or_asleep_ms() < self._until_ms
+        # A firewall that rejects packets causes refusals, too, but only after the bus has waited for this long.
+        return self._far_end is None or awake_or_asleep_ms() < self._known_ms + SILENCE_MS
 
     async def until_renewed(self) -> None:
         """Wait for the answer to a question that hasn't been sent yet, unless no master has answered for a while.
@@ -87,7 +99,7 @@ class LeaseTracker:
         for _ in range(1 + PAUSES_MAX):
             self._look_at_clock()
             resumed_ms = self._resumed_ms
-            left_ms = max(self._until_ms, resumed_ms) + MASTER_RESTART_MS - awake_or_asleep_ms()
+            left_ms = max(self._known_ms, resumed_ms) + MASTER_RESTART_MS - awake_or_asleep_ms()
             if left_ms <= 0:
                 return
             self._is_wanted.set()
@@ -100,18 +112,32 @@ class LeaseTracker:
             if self._resumed_ms == resumed_ms:
                 return
 
+    def meet(self, master: Connection) -> None:
+        """Note which master is asked next. Call it before that one names its latest block."""
+        self._far_end = master.far_end if self._has_single_master else None
+
     async def keep_asking(self, master: Connection) -> None:
-        """Ask a master regularly, and at once if somebody waits, until the task is cancelled."""
-        while True:
+        """Ask a master regularly, and at once if somebody waits, until the task is cancelled.
+
+        Once the connection is lost, this returns, or knocks at the port of a single master on another machine.
+        """
+        while self._far_end is not None or not master.lost.is_set():
             self._is_wanted.clear()
             try:
-                await self._ask(master)
+                if self._far_end is not None and master.lost.is_set():
+                    await self._knock(self._far_end)
+                else:
+                    await self._ask(master)
             except Unavailable:
                 await asyncio.sleep(LEASE_RENEWAL_MS / 1000)
                 continue
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(LEASE_RENEWAL_MS / 1000):
                     await self._is_wanted.wait()
+
+    @property
+    def _known_ms(self) -> int:
+        return max(self._until_ms, self._refused_ms)
 
     def _look_at_clock(self) -> None:
         if self._looked_ms is not None:
@@ -122,9 +148,25 @@ class LeaseTracker:
     async def _ask(self, master: Connection) -> None:
         self._asked += 1
         began_ms = awake_or_asleep_ms()
-        answer = await master.request(ReadLease(), timeout_ms=2 * LEASE_RENEWAL_MS)
+        timeout_ms = SILENCE_MS if self._has_single_master else 2 * LEASE_RENEWAL_MS
+        answer = await master.request(ReadLease(), timeout_ms)
         if isinstance(answer, Lease):
             self._until_ms = began_ms + (0 if self._has_single_master else answer.left_ms)
-            self._answered, self.gateways = self._asked, answer.gateways
-            self._has_answer.set()
-            self._has_answer = asyncio.Event()
+            self.gateways = answer.gateways
+            self._take_answer()
+
+    async def _knock(self, port: FarEnd) -> None:
+        """Find out that a single master is still down. Raises Unavailable if that isn't sure."""
+        self._asked += 1
+        began_ms = awake_or_asleep_ms()
+        if not (self.holds() and await is_refused(port) and self.holds()):
+            raise Unavailable("the master may be running")
+        self._refused_ms = began_ms
+        # At first, requests wait for its restart.
+        if began_ms >= self._until_ms + MASTER_RESTART_MS:
+            self._take_answer()
+
+    def _take_answer(self) -> None:
+        self._answered = self._asked
+        self._has_answer.set()
+        self._has_answer = asyncio.Event()

@@ -87,7 +87,7 @@ class RootTracker:
         self.master = ""
         """The name of the last master that led."""
         self._following: asyncio.Task[None] | None = None
-        """What asks the connected master for notices and leases. asyncio itself doesn't keep its tasks."""
+        """What asks the last master for notices and leases. asyncio itself doesn't keep its tasks."""
         self._trouble = TroubleChanged("", {})
         self._away: Collection[ShardId] | None = None
         """The shards that are away, if the master has said so since it was connected."""
@@ -134,10 +134,12 @@ class RootTracker:
                 self._following.cancel()
 
     def check_led(self) -> None:
-        """Raise Unavailable if another master may have committed blocks that this gateway hasn't heard of."""
+        """Raise Unavailable if a master may have committed blocks that this gateway hasn't heard of."""
         if not self._lease.holds():
             raise Unavailable(
-                "no master leads the chain at present, so its latest block isn't known"
+                "the master can't be reached, so the chain's latest block isn't known"
+                if len(self._masters) == 1
+                else "no master leads the chain at present, so its latest block isn't known"
             )
         if self._missed and self._lacks(self._missed):
             raise Unavailable(f"the master hasn't told this gateway of block {self._missed} yet")
@@ -245,6 +247,9 @@ class RootTracker:
     def met(self, master: Connection) -> None:
         self._connection, self.master = master, master.peer.name
         self._is_connected.set()
+        self._lease.meet(master)
+        if self._following is not None:
+            self._following.cancel()
         self._following = asyncio.get_running_loop().create_task(self._follow(master))
 
     async def handle(self, connection: Connection, message: Message) -> Message:
@@ -282,8 +287,6 @@ class RootTracker:
     def lost(self, master: Connection) -> None:
         self._connection = self._away = None
         self._is_connected.clear()
-        if self._following is not None:
-            self._following.cancel()
 
     # --- within
 

@@ -1,0 +1,38 @@
+"""Whether a peer on another machine is down, or only can't be reached.
+
+A machine refuses connections to a port on which nobody listens. A broken network answers nothing, and neither does a
+machine that is off.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from quarkparsec.jsonrpc.policy import is_loopback
+
+KNOCK_MS: Final = 1_000
+"""How long a knock waits for an answer. After that, TCP would send it again anyway."""
+
+FarEnd = tuple[str, int]
+"""An IP address of another machine, and a port."""
+
+
+def far_end(transport: asyncio.BaseTransport) -> FarEnd | None:
+    """The other end of a connection; None if it is on this machine, so that no network can come between."""
+    own, other = transport.get_extra_info("sockname"), transport.get_extra_info("peername")
+    if not own or not other or own[0] == other[0] or is_loopback(other[0]):
+        return None
+    return other[0], other[1]
+
+
+async def is_refused(end: FarEnd) -> bool:
+    """Whether a machine says that nobody listens on a port."""
+    loop = asyncio.get_running_loop()
+    try:
+        async with asyncio.timeout(KNOCK_MS / 1000):
+            transport, _ = await loop.create_connection(asyncio.Protocol, *end)
+    except OSError as error:  # a timeout is one, too
+        return isinstance(error, ConnectionRefusedError)
+    transport.abort()
+    return False
