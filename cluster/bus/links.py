@@ -17,7 +17,7 @@ from cluster.limits import REQUEST_TIMEOUT_MS
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.root.failover.packet_loss import PacketLoss, Packets
 from quarkparsec.root.topology import SlavePlace, Topology
-from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.envelope import Beat, Message
 from quarkparsec.wire.session import Peer, Role
 
 TimeoutOf = Callable[[Message], int]
@@ -87,12 +87,16 @@ class SlaveLinks:
     """A link to each slave, except from a slave to itself."""
 
     def __init__(
-        self, credentials: Credentials, timeout_ms: TimeoutOf = _usual_timeout_ms
+        self,
+        credentials: Credentials,
+        timeout_ms: TimeoutOf = _usual_timeout_ms,
+        loss: PacketLoss | None = None,
     ) -> None:
+        """`loss` has what this process has seen on earlier connections."""
         self._timeout_ms: Final = timeout_ms
         self._credentials: Final = credentials
         self._reached: Final[dict[str, _Reach]] = {}
-        self._loss: Final = PacketLoss()
+        self._loss: Final = loss or PacketLoss()
 
     def follow(self, topology: Topology) -> None:
         """Add and remove links to match this topology."""
@@ -114,6 +118,11 @@ class SlaveLinks:
     def unreachable(self) -> tuple[str, ...]:
         """The slaves that aren't connected now."""
         return tuple(name for name, reach in self._reached.items() if not reach.link.connected)
+
+    def beat(self) -> None:
+        """Send each slave a packet that means nothing, but can be lost."""
+        for reach in self._reached.values():
+            reach.link.notify(Beat())
 
     def look_for_losses(self) -> tuple[str, ...]:
         """The slaves behind lossy links. Call it about once a second."""

@@ -177,9 +177,11 @@ class Etcd:
         member = status["header"]["member_id"]
         return member, status.get("leader") == member
 
-    def is_leader(self) -> bool:
-        """Whether the member that answers leads the others. Raises Unavailable."""
-        return self.identify()[1]
+    def other_members(self) -> list[str]:
+        """The ids of the members with a vote, except the one that answers. Raises Unavailable."""
+        answer = self.request("cluster/member/list", {}, ETCD_TIMEOUT_MS)
+        voters = {each["ID"] for each in answer.get("members", []) if not each.get("isLearner")}
+        return sorted(voters - {answer["header"]["member_id"]})
 
     def move_leader(self, member: str) -> None:
         """Let the member with this id lead. Only the leading member does that. Raises Unavailable, Rejected."""

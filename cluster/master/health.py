@@ -22,9 +22,10 @@ from cluster.config import ClusterConfig
 from cluster.driver import now_ms
 from cluster.limits import REPORT_MS, SCRAPE_RELAY_MS
 from cluster.master.etcd import Access, Etcd
+from cluster.master.loss_watch import LossWatch
 from cluster.metrics.measuring import measure_peer
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.root.failover.packet_loss import PacketLoss
+from quarkparsec.root.failover.leader_transfer import hosts_to_avoid
 from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch
@@ -50,8 +51,12 @@ class HealthMonitor:
         master: str,
         access: Access | None = None,
         before: MemberStatus = NOBODY,
+        watch: LossWatch | None = None,
     ) -> None:
-        """`access`: how to reach etcd, if there is one. `before`: what the last leading master said."""
+        """`access`: how to reach etcd, if there is one. `before`: what the last leading master said.
+
+        `watch`: the losses that this master has seen so far.
+        """
         self._tracker: Final = HealthTracker(now_ms(), before)
         self._master: Final = ProcessId("master", master)
         etcd = [] if config.etcd is None else config.etcd.names
@@ -64,7 +69,7 @@ class HealthMonitor:
         """Who has reported over each connection. A replaced host that returns has the names of its successor."""
         self.hear_of_links: Final = self._tracker.hear_of_links
         self._host: Final = config.master(master).host
-        self._loss: Final = PacketLoss()
+        self._watch: Final = watch or LossWatch()
         self._own_member = ""
         """The id of etcd's member on this host, if there is one."""
         self._avoided: Set[str] = frozenset()
@@ -116,12 +121,16 @@ class HealthMonitor:
 
     def is_lossy(self, connection: Connection) -> bool:
         """Whether the way to a slave loses packets. Ask at each of its reports."""
-        self._loss.hear(now_ms(), connection.peer.name, connection.take_packets())
-        return connection.peer.name in self._loss.lossy
+        self._watch.loss.hear(now_ms(), connection.peer.name, connection.take_packets())
+        return connection.peer.name in self._watch.loss.lossy
 
-    def avoid(self, hosts: Set[str]) -> None:
-        """From now on, etcd's leader should be on none of these hosts."""
-        self._avoided = hosts
+    def avoid(self, topology: Topology, lossy: Set[str]) -> None:
+        """Keep etcd's leader away from lossy links: those of these connected slaves, and those seen before.
+
+        A slave behind one may need seconds to connect to a new leading master.
+        """
+        self._watch.topology = topology
+        self._avoided = hosts_to_avoid(topology, self._watch.lossy() | lossy)
 
     def tick(self, topology: Topology) -> bool:
         """See who is there now. Returns whether anything has changed since the last look."""

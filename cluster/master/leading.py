@@ -44,7 +44,7 @@ from quarkparsec.gateway.resubmission import Clearings
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
-from quarkparsec.root.failover.leader_transfer import Reach, hosts_to_avoid, reach_of
+from quarkparsec.root.failover.leader_transfer import Reach, reach_of
 from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import (
@@ -350,7 +350,7 @@ class Master:
         self._rule_orders.tick()
         self._signing.tick()
         self._poller.tick()
-        self._health.avoid(hosts_to_avoid(self._topology, self.reach, self._eligibility.lossy))
+        self._health.avoid(self._topology, self._eligibility.lossy)
         if self._health.tick(self._topology):
             self._tell_gateways(self._health.latest)
         loop = asyncio.get_running_loop()

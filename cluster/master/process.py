@@ -25,6 +25,7 @@ from cluster.master.etcd_log import Deposed, EtcdLog, LogStore
 from cluster.master.health import HealthMonitor
 from cluster.master.leadership import Leadership
 from cluster.master.leading import Master
+from cluster.master.loss_watch import LossWatch
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import Damaged, DiskFull, InvalidInput
@@ -87,10 +88,14 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                 )
                 if access is None:
                     check_alone(database)
-                    work = _lead(identity, name, database, meter, begun)
+                    works = [_lead(identity, name, database, meter, begun)]
                 else:
-                    work = _take_turns(identity, name, database, access, meter, begun)
-                await until_one_ends([work, _prune(database)])
+                    watch = LossWatch()
+                    works = [
+                        _take_turns(identity, name, database, access, meter, begun, watch),
+                        watch.run(access, identity.config.master(name).host),
+                    ]
+                await until_one_ends([*works, _prune(database)])
         except DiskFull as full:
             log.error("%s", _standstill(full))
             begun.set()
@@ -139,13 +144,14 @@ async def _take_turns(
     access: Access,
     meter: MasterMeter,
     begun: asyncio.Event,
+    watch: LossWatch,
 ) -> None:
     """Be a standby until this master leads, then lead until another one may. Raises all errors but Deposed."""
     transfer = LeaderTransfer(name)
     while True:
-        with closing(Standby(identity, name, database, access, meter, transfer)) as standby:
+        with closing(Standby(identity, name, database, access, meter, transfer, watch)) as standby:
             leadership = await standby.until_leading()
-        health = HealthMonitor(identity.config, name, access, standby.link.heard)
+        health = HealthMonitor(identity.config, name, access, standby.link.heard, watch)
         etcd = Etcd(standby.access)
         store = LogStore(database, EtcdLog(etcd, identity.genesis.hash), leadership.claim)
         try:

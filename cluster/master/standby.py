@@ -6,7 +6,8 @@ do at each moment is decided by `quarkparsec/root/failover/master_failover.py`, 
 `quarkparsec/root/log_replayer.py`.
 
 A master whose disk is nearly full would have to refuse new work. So it waits for a while before it takes over, and
-another one may be faster.
+another one may be faster. So does one whose host loses packets: if etcd's leader is there, too, it would always be
+the fastest.
 
 A standby also stays connected to all slaves. If it reaches more of them than the leading master, it asks to lead
 (`quarkparsec/root/failover/leader_transfer.py`).
@@ -35,6 +36,7 @@ from cluster.limits import REPORT_MS
 from cluster.master.etcd import Access, Etcd
 from cluster.master.etcd_log import EtcdLog
 from cluster.master.leadership import Leadership
+from cluster.master.loss_watch import LossWatch
 from cluster.master.slave_probe import SlaveProbe
 from cluster.metrics.master_meter import MasterMeter
 from quarkparsec.errors import DiskFull, InvalidInput, Rejected, Unavailable, answer_of
@@ -57,7 +59,7 @@ STANDBY_POLL_MS: Final = 100
 """How often a master that doesn't lead looks for new entries while there are some."""
 
 GIVE_WAY_MS: Final = 3_000
-"""How long a master whose disk is nearly full lets others take over, once nobody leads. They need a second."""
+"""How long a master with a full disk or a lossy host lets others take over, once nobody leads. They need a second."""
 
 log = logging.getLogger("standby")
 
@@ -75,12 +77,14 @@ class Standby:
         access: Access,
         meter: MasterMeter,
         transfer: LeaderTransfer | None = None,
+        watch: LossWatch | None = None,
     ) -> None:
-        """`transfer` has what this master remembers of its earlier terms."""
+        """`transfer` and `watch` have what this master remembers of its earlier terms."""
         self._identity: Final = identity
         self._name: Final = name
         self._transfer: Final = transfer or LeaderTransfer(name)
-        self._probe: Final = SlaveProbe(identity.credentials(Role.GATEWAY, name), database)
+        asking = identity.credentials(Role.GATEWAY, name)
+        self._probe: Final = SlaveProbe(asking, database, watch or LossWatch())
         self._etcd: Final = Etcd(access.beginning_with(identity.config.master(name).host))
         self._log: Final = EtcdLog(self._etcd, identity.genesis.hash)
         is_first = identity.config.masters[0].name == name
@@ -143,8 +147,10 @@ class Standby:
             await self._compare_reach(state)
         elif not self._transfer.may_take_over(state.transferee):
             self._say("another master with a better network may lead")
-        elif self._lets_others_lead():
+        elif self._is_newly_vacant() and shortage(self._folder):
             self._say("another master with more room on its disk may lead")
+        elif self._is_newly_vacant() and self._probe.has_own_loss():
+            self._say("another master that loses fewer packets may lead")
         elif (leadership := await self._take_over()) is not None:
             return leadership
         is_quiet, self._last = state.last == self._last, state.last
@@ -161,10 +167,10 @@ class Standby:
             me = Transferee(self._name, reach)
             await self._do(lambda: self._log.ask_to_lead(me, state.transferee))
 
-    def _lets_others_lead(self) -> bool:
-        """Whether this master has too little room, and others may still take over."""
+    def _is_newly_vacant(self) -> bool:
+        """Whether others may still take over, now that nobody leads."""
         self._vacant_ms = now_ms() if self._vacant_ms is None else self._vacant_ms
-        return now_ms() < self._vacant_ms + GIVE_WAY_MS and bool(shortage(self._folder))
+        return now_ms() < self._vacant_ms + GIVE_WAY_MS
 
     async def _take_over(self) -> Leadership | None:
         """Become the leading master, unless another one is faster, or has written more meanwhile."""

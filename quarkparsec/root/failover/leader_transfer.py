@@ -91,11 +91,18 @@ def reach_of(topology: Topology, connected: Set[str], lossy: Set[str] = frozense
     return Reach(quorums(members), quorums(members - lossy), len(members))
 
 
-def hosts_to_avoid(topology: Topology, reach: Reach, lossy: Set[str]) -> set[str]:
+def is_own_loss(topology: Topology, lossy: Set[str]) -> bool:
+    """Whether a master with lossy links to these slaves is itself on the bad host: they lead to most hosts."""
+    return 2 * len(_hosts_of(topology, lossy)) > len({each.host for each in topology.slaves}) > 1
+
+
+def hosts_to_avoid(topology: Topology, lossy: Set[str]) -> set[str]:
     """The hosts on which etcd's own leader would slow every commit. None, if the master's own link is the bad one."""
-    if reach.good_quorums < reach.quorums:
-        return set()
-    return {each.host for each in topology.slaves if each.name in lossy}
+    return set() if is_own_loss(topology, lossy) else _hosts_of(topology, lossy)
+
+
+def _hosts_of(topology: Topology, slaves: Set[str]) -> set[str]:
+    return {each.host for each in topology.slaves if each.name in slaves}
 
 
 class LeaderTransfer:

@@ -47,3 +47,8 @@ class PacketLoss:
             self.lossy.discard(peer)
         elif min(count, lost) >= LOSSY_LOOKS:
             self.lossy.add(peer)
+
+    def age(self, now_ms: int) -> None:
+        """Forget old losses, also of peers that aren't looked at any more."""
+        for peer in sorted(self.lossy):
+            self.hear(now_ms, peer, Packets())

@@ -290,13 +290,15 @@ def test_the_member_that_leads_lets_another_one_lead(etcd: RunningEtcd) -> None:
     with ExitStack() as stack:
         accesses = (etcd.access._replace(endpoints=(each,)) for each in etcd.access.endpoints)
         members = [stack.enter_context(closing(Etcd(each))) for each in accesses]
-        heir = next(each for each in members if not each.is_leader())
+        heir = next(each for each in members if not each.identify()[1])
+        others = sorted(each.identify()[0] for each in members if each is not heir)
+        assert heir.other_members() == others
 
         def has_moved() -> bool:
             with suppress(Rejected, Unavailable):  # a busy machine may cause an election meanwhile
-                for leader in filter(Etcd.is_leader, members):
+                for leader in (each for each in members if each.identify()[1]):
                     leader.move_leader(heir.identify()[0])
-                return heir.is_leader()
+                return heir.identify()[1]
             return False
 
         wait_for(has_moved, "the other member doesn't lead")

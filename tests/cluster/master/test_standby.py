@@ -18,6 +18,7 @@ from cluster.identity import Identity
 from cluster.master.etcd import Etcd, delete, load_access
 from cluster.master.etcd_log import EtcdLog
 from cluster.master.log_tools import leave_log, refill_log
+from cluster.master.loss_watch import LossWatch
 from cluster.master.process import run_master
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.root.genesis import open_root_chain
@@ -25,6 +26,7 @@ from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.types import Epoch, Hash32
 from tests.chain.blocks import header, root_block, summary
 from tests.cluster.free_port import free_port
+from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import ANSWER_MS, RunningEtcd
 from tests.cluster.steady_loop import run_steadily
@@ -225,5 +227,27 @@ def test_one_master_goes_on_alone_and_others_can_join_it_again(
                     caplog, "copying the root chain from the leading master", "following master-0"
                 )
         assert len(blocks(identity, "master-1")) == 11
+
+    run_steadily(scene())
+
+
+@pytest.mark.usefixtures("_lasting_lease")
+def test_a_master_whose_host_loses_packets_lets_others_take_over_first(
+    identity: Identity, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    watch = LossWatch()
+    monkeypatch.setattr(watch, "has_own_loss", lambda: True)
+    monkeypatch.setattr(watch, "run", lambda *_: asyncio.Event().wait())
+    monkeypatch.setattr("cluster.master.process.LossWatch", lambda: watch)
+    monkeypatch.setattr("cluster.master.standby.GIVE_WAY_MS", 10**9)
+
+    async def scene() -> None:
+        async with running(identity, "master-0"):
+            said = await until_logged(caplog, "another master that loses fewer packets may lead")
+            assert "leads in term" not in said
+            monkeypatch.setattr("cluster.master.standby.GIVE_WAY_MS", 0)
+            await until_logged(caplog, "master-0 leads in term")
+            watch.topology = None
+            await until(lambda: watch.topology is not None)  # it goes on with the same watch
 
     run_steadily(scene())

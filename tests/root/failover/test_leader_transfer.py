@@ -9,6 +9,7 @@ from quarkparsec.root.failover.leader_transfer import (
     Reach,
     Transferee,
     hosts_to_avoid,
+    is_own_loss,
     reach_of,
 )
 from quarkparsec.root.topology import SlavePlace, first_topology
@@ -73,8 +74,21 @@ def test_a_master_that_has_given_way_backs_off_unless_shards_lack_their_quorum()
 
 
 def test_etcds_leader_avoids_a_lossy_host_unless_the_master_is_on_that():
-    assert hosts_to_avoid(TOPOLOGY, WHOLE, {"c"}) == {"c.example"}
-    assert hosts_to_avoid(TOPOLOGY, LOSSY, {"b", "c"}) == set()
+    assert hosts_to_avoid(TOPOLOGY, {"c"}) == {"c.example"}
+    assert hosts_to_avoid(TOPOLOGY, {"b", "c"}) == set()
+
+
+def test_a_master_blames_its_own_host_only_for_losses_towards_most_of_several_hosts():
+    def blames(hosts, lossy):
+        places = [SlavePlace(str(index), host, index + 1) for index, host in enumerate(hosts)]
+        return is_own_loss(first_topology(places, 4, 1), {*lossy})
+
+    assert blames("abc", "12")
+    assert blames("abcde", "123")
+    assert not blames("abcde", "12")
+    assert not blames("abbc", "12")
+    assert not blames("ab", "1")
+    assert not blames("b", "0")
 
 
 def test_a_transferee_is_read_as_it_was_written():

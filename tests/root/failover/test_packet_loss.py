@@ -35,3 +35,13 @@ def test_an_idle_link_is_found_by_its_beats():
 )
 def test_other_losses_do_not_count(looks):
     assert not any(verdicts(looks))
+
+
+def test_a_peer_that_is_gone_does_not_stay_lossy():
+    loss = PacketLoss()
+    for second in range(3):
+        loss.hear(1_000 * second, "ann", FIFTH)
+    loss.age(LOSS_WINDOW_MS)
+    assert loss.lossy == {"ann"}
+    loss.age(2_000 + LOSS_WINDOW_MS)
+    assert not loss.lossy

@@ -84,6 +84,6 @@ def _other(name: str, old: str) -> str:
 def _leads(endpoint: Endpoint) -> bool:
     with closing(Etcd(Access((endpoint,), None, None))) as etcd:
         try:
-            return etcd.is_leader()
+            return etcd.identify()[1]
         except Unavailable:
             return False
