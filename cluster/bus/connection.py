@@ -32,8 +32,8 @@ from functools import partial
 from typing import Any, Final, Protocol, cast
 
 from cluster.bus.complaints import Complaints
-from cluster.bus.knocking import FarEnd, far_end
 from cluster.bus.open_requests import OpenRequests
+from cluster.bus.port_probe import FarEnd, far_end
 from cluster.bus.tcp_counters import TcpCounters
 from cluster.bus.tls import Tunnel
 from cluster.driver import now_ms

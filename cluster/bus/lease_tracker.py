@@ -11,7 +11,7 @@ Requests wait only for a while after a master's last answer. But a gateway that 
 that while begins again when it goes on.
 
 A single master is never replaced, but on another machine it may go on without the gateway. So its answer counts
-only for a few seconds. If it is down, its last block stays the latest. The gateway then knocks at its port, and takes
+only for a few seconds. If it is down, its last block stays the latest. The gateway then probes its port, and takes
 each refusal for an answer. That ends with the first gap, because the master may have made blocks in it.
 """
 
@@ -22,7 +22,7 @@ import contextlib
 from typing import Final
 
 from cluster.bus.connection import Connection
-from cluster.bus.knocking import FarEnd, is_refused
+from cluster.bus.port_probe import FarEnd, is_refused
 from cluster.driver import awake_or_asleep_ms
 from cluster.limits import LEASE_RENEWAL_MS, MASTER_RESTART_MS, SILENCE_MS
 from quarkparsec.errors import Unavailable
@@ -48,7 +48,7 @@ class LeaseTracker:
         self._far_end: FarEnd | None = None
         """Where a single master is, if that is on another machine."""
         self._refused_ms = 0
-        """When the last knock began that has shown a single master to be down."""
+        """When the last probe began that has shown a single master to be down."""
         self._asked = 0
         """How many questions have been sent."""
         self._answered = 0
@@ -119,13 +119,13 @@ class LeaseTracker:
     async def keep_asking(self, master: Connection) -> None:
         """Ask a master regularly, and at once if somebody waits, until the task is cancelled.
 
-        Once the connection is lost, this returns, or knocks at the port of a single master on another machine.
+        Once the connection is lost, this returns, or probes the port of a single master on another machine.
         """
         while self._far_end is not None or not master.lost.is_set():
             self._is_wanted.clear()
             try:
                 if self._far_end is not None and master.lost.is_set():
-                    await self._knock(self._far_end)
+                    await self._probe(self._far_end)
                 else:
                     await self._ask(master)
             except Unavailable:
@@ -155,7 +155,7 @@ class LeaseTracker:
             self.gateways = answer.gateways
             self._take_answer()
 
-    async def _knock(self, port: FarEnd) -> None:
+    async def _probe(self, port: FarEnd) -> None:
         """Find out that a single master is still down. Raises Unavailable if that isn't sure."""
         self._asked += 1
         began_ms = awake_or_asleep_ms()

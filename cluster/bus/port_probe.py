@@ -11,8 +11,8 @@ from typing import Final
 
 from quarkparsec.jsonrpc.policy import is_loopback
 
-KNOCK_MS: Final = 1_000
-"""How long a knock waits for an answer. After that, TCP would send it again anyway."""
+PROBE_MS: Final = 1_000
+"""How long a probe waits for an answer. After that, TCP would send it again anyway."""
 
 FarEnd = tuple[str, int]
 """An IP address of another machine, and a port."""
@@ -30,7 +30,7 @@ async def is_refused(end: FarEnd) -> bool:
     """Whether a machine says that nobody listens on a port."""
     loop = asyncio.get_running_loop()
     try:
-        async with asyncio.timeout(KNOCK_MS / 1000):
+        async with asyncio.timeout(PROBE_MS / 1000):
             transport, _ = await loop.create_connection(asyncio.Protocol, *end)
     except OSError as error:  # a timeout is one, too
         return isinstance(error, ConnectionRefusedError)
