@@ -23,6 +23,7 @@ from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pas
 from quarkparsec.calls.fair_queue import FairQueue
 from quarkparsec.calls.messages import (
     ChainParameters,
+    SandboxDone,
     SandboxQuery,
     SandboxResponse,
     parameters_of,
@@ -169,6 +170,9 @@ class Calls:
             with self._sandbox(is_long=self._queue.is_long(turn)) as sandbox:
                 snapshot, time_ms = shard.store.snapshot(), end_ms - _now_ms()
                 answer = await sandbox.handle(query, snapshot, time_ms, may_go_on, has_priority)
+            if isinstance(answer, SandboxDone):
+                self._queue.has_computed(turn, answer.computed_ms, _now_ms())
+                return answer.response
             if answer is not Stopped.STARVING:
                 return answer
 

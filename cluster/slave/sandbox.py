@@ -53,10 +53,10 @@ from quarkparsec.calls.messages import (
     Get,
     GetWords,
     PassedOn,
+    SandboxDone,
     SandboxQuery,
     SandboxRead,
     SandboxReady,
-    SandboxResponse,
     SandboxTask,
     Scan,
     Scanned,
@@ -144,7 +144,7 @@ class Sandbox(asyncio.Protocol):
         time_ms: float,
         may_go_on: Callable[[], bool],
         has_priority: Callable[[], bool],
-    ) -> SandboxResponse | Stopped:
+    ) -> SandboxDone | Stopped:
         """Answer a query from a snapshot.
 
         While that takes long, `may_go_on` is asked at intervals. Once it has computed for long, so is `has_priority`.
@@ -223,7 +223,7 @@ class Sandbox(asyncio.Protocol):
             self._is_lowered = True
             fork_server().lower(self._number)
 
-    async def _work(self, query: SandboxQuery, snapshot: Reader) -> SandboxResponse:
+    async def _work(self, query: SandboxQuery, snapshot: Reader) -> SandboxDone:
         head, place = snapshot.get(HEAD_KEY) or b"", snapshot.get(PLACE_KEY) or b""
         said = await self._ask(SandboxTask(query, head, place))
         while isinstance(said, SandboxRead):

@@ -36,6 +36,7 @@ from quarkparsec.calls.dispatch import CallQuery, run_query, time_ms_of
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
+    SandboxDone,
     SandboxRead,
     SandboxReady,
     SandboxResponse,
@@ -83,7 +84,9 @@ class SandboxProcess:
             while isinstance(chain, ChainParameters) and isinstance(
                 task := self._receive(), SandboxTask
             ):
-                self._send(self._handle(chain, task))
+                began_s = time.process_time()
+                response = self._handle(chain, task)
+                self._send(SandboxDone(response, (time.process_time() - began_s) * 1000))
 
     def _handle(self, chain: ChainParameters, task: SandboxTask) -> SandboxResponse:
         reader = RemoteReader(task, self._known, self._ask)

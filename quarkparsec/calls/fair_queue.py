@@ -1,8 +1,12 @@
 """Fair queueing: decides which client's call runs next, so that no client can keep out the others.
 
 - The client whose long calls have recently used the least time goes first. Quick calls don't count, and all clients
-  with little use are equal. Among equals, the client with the fewest waiting calls goes first, and then the one that
-  has called last. So a crowd of new clients doesn't delay the calls that come after it.
+  with little use are equal.
+- Among equals, three orders choose in rotation, because each alone would let some call wait without end:
+    1. The client with the fewest waiting calls, and then the one that has called last. So a crowd of new clients
+       doesn't delay the calls that come after it.
+    2. The client whose calls, quick ones too, have recently computed least. So cheap calls overtake costly ones.
+    3. The oldest call. So no call waits for more than three calls for each one that came before it.
 - The calls of one client run in the order in which they came. Otherwise, the first ones could wait for ever.
 - Long calls never take all places, so quick ones start soon, however many clients have long ones. The calls of a
   client that has recently used a lot are assumed to be long, and those of other clients to be quick.
@@ -25,6 +29,7 @@ import math
 from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass
+from itertools import cycle
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from quarkparsec.limits import (
@@ -44,7 +49,7 @@ class _Use(NamedTuple):
 
 
 class RecentUse:
-    """How much time each client's long calls have used recently."""
+    """How much time each client has used recently."""
 
     def __init__(self) -> None:
         self._uses: Final[dict[str, _Use]] = {}
@@ -107,6 +112,10 @@ class FairQueue(Generic[Call]):
         self._waiting: Final[dict[Call, _Turn]] = {}
         self._running: Final[dict[Call, _Turn]] = {}
         self._use: Final = RecentUse()
+        """The time for which long calls have had their places."""
+        self._computed: Final = RecentUse()
+        """The CPU time of all calls."""
+        self._orders: Final = cycle((_latest_caller, self._cheapest_caller, _earliest_caller))
 
     def enter(self, client: str, call: Call, *, is_long: bool = False) -> Call | None:
         """Add a call. If the queue is full, returns the call that is dropped for it, which may be the same."""
@@ -133,10 +142,10 @@ class FairQueue(Generic[Call]):
         }
         if not ready:
             return None
-        counts = Counter(ready.values())
-        client = min(
-            reversed(ready.values()), key=lambda each: (self._use_ms(each, now_ms), counts[each])
-        )
+        uses_ms = {client: self._use_ms(client, now_ms) for client in set(ready.values())}
+        least_ms = min(uses_ms.values())
+        equals = [client for client in ready.values() if uses_ms[client] == least_ms]
+        client = next(self._orders)(equals, now_ms)
         call = next(each for each, caller in ready.items() if caller == client)
         turn = self._running[call] = self._waiting.pop(call)
         turn.is_long = self._is_long(turn, now_ms)
@@ -170,6 +179,10 @@ class FairQueue(Generic[Call]):
         rivals = (each for each in self._running.values() if each.wants_priority)
         return turn is min(rivals, key=lambda each: each.use_before_ms)
 
+    def has_computed(self, call: Call, computed_ms: float, now_ms: float) -> None:
+        """Count the CPU time of a running call. Its time on the clock would mostly show how busy the cores are."""
+        self._computed.add(self._running[call].client, computed_ms, now_ms)
+
     def ended(self, call: Call, now_ms: float) -> None:
         """Free the places of a call that has ended."""
         turn = self._running.pop(call)
@@ -177,6 +190,9 @@ class FairQueue(Generic[Call]):
         if turn.is_long:
             self._count(turn, now_ms)
             self._long_places.leave(turn.client)
+
+    def _cheapest_caller(self, callers: list[str], now_ms: float) -> str:
+        return min(reversed(callers), key=lambda each: self._computed.of(each, now_ms))
 
     def _is_long(self, turn: _Turn, now_ms: float) -> bool:
         """Whether a call is long, or has to be assumed so."""
@@ -189,3 +205,12 @@ class FairQueue(Generic[Call]):
     def _count(self, turn: _Turn, now_ms: float) -> None:
         self._use.add(turn.client, now_ms - turn.counted_until_ms, now_ms)
         turn.counted_until_ms = now_ms
+
+
+def _latest_caller(callers: list[str], _now_ms: float) -> str:
+    """The last of the clients with the fewest waiting calls. `callers` has the client of each call, oldest first."""
+    return min(reversed(callers), key=Counter(callers).__getitem__)
+
+
+def _earliest_caller(callers: list[str], _now_ms: float) -> str:
+    return callers[0]

@@ -12,7 +12,7 @@
     Response or Failure   ─>
                         <─    ReadRootHashes       for each block hash that the shard no longer has
     RootHashes, Failure ─>
-                        <─    the query's answer, or a Failure
+                        <─    SandboxDone          with the query's answer, or a Failure
 
 A sandbox has one task at a time, and asks one query at a time.
 """
@@ -172,4 +172,13 @@ ToSandbox = (
 SandboxResponse = (
     CallResponse | CallResponses | AccessesResponse | Simulated | Traces | StorageWords | Failure
 )
-FromSandbox = SandboxReady | SandboxRead | SandboxResponse
+
+
+class SandboxDone(msgspec.Struct, frozen=True, tag=True):
+    """The end of a task, and the CPU time that it has taken."""
+
+    response: SandboxResponse
+    computed_ms: float
+
+
+FromSandbox = SandboxReady | SandboxRead | SandboxDone

@@ -48,13 +48,61 @@ def test_the_client_whose_long_calls_used_the_least_time_goes_first() -> None:
     assert order == ["b2", "c2", "a2"]
 
 
-def test_among_light_clients_fewer_calls_and_then_later_callers_go_first() -> None:
+def test_among_light_clients_the_latest_the_cheapest_and_the_earliest_go_in_rotation() -> None:
     some = queue("b1", "c1", "a1", "a2", places=1)
     order = begun(some)
     while len(order) < 4:
         some.ended(order[-1], 0)
         order += begun(some)
-    assert order == ["c1", "b1", "a1", "a2"]
+    assert order == ["c1", "a1", "b1", "a2"]
+
+
+def waits_of_busy_clients(costs_ms: dict[str, float], starts: int) -> dict[str, list[int]]:
+    """Each client calls again as soon as another call has started. For how many others each call has waited."""
+    some, entered = FairQueue[str](1, 1), dict.fromkeys(costs_ms, 0)
+    for client in costs_ms:
+        some.enter(client, client)
+    waits, last = {client: [] for client in costs_ms}, None
+    for start in range(starts):
+        (client,) = begun(some, start)
+        waits[client].append(start - entered.pop(client))
+        if last is not None:
+            some.enter(last, last)
+            entered[last] = start + 1
+        some.has_computed(client, costs_ms[client], start)
+        some.ended(client, start)
+        last = client
+    for client, start in entered.items():
+        waits[client].append(starts - start)
+    return waits
+
+
+@pytest.mark.parametrize("own_ms", [1, 10, 90])
+def test_no_call_starves_behind_the_quick_calls_of_busy_clients(own_ms: int) -> None:
+    costs_ms = {"first": own_ms} | {f"busy {number}": 10 for number in range(16)}
+    waits = waits_of_busy_clients(costs_ms, 1_000)
+    assert max(map(max, waits.values())) <= 3 * len(costs_ms)
+
+
+def test_cheap_calls_overtake_the_costly_ones_of_busy_clients() -> None:
+    costs_ms = {"cheap": 1} | {f"busy {number}": 50 for number in range(16)}
+    _while_all_are_new, *waits = waits_of_busy_clients(costs_ms, 1_000)["cheap"]
+    assert max(waits[5:]) <= 2
+
+
+def test_a_crowd_of_new_clients_does_not_delay_a_known_one() -> None:
+    some = queue("a1", places=1)
+    begun(some)
+    some.has_computed("a1", 90, 0)
+    some.ended("a1", 0)
+    for number in range(100):
+        some.enter(f"new {number}", f"new {number}")
+    some.enter("a", "a2")
+    order = []
+    for _ in range(3):
+        order += begun(some)
+        some.ended(order[-1], 0)
+    assert "a2" in order
 
 
 def test_one_client_leaves_a_place_to_the_others() -> None:

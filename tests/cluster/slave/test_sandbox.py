@@ -58,9 +58,9 @@ def fork_server_pid() -> int:
 async def ask(sandbox: Sandbox, init_code: bytes, time_ms: int = AMPLE_MS) -> int:
     """Run init code and return its output as a number."""
     answer = await sandbox.handle(creation(init_code), fresh_store(), time_ms, yes, no)
-    assert isinstance(answer, CallResponse)
-    assert not answer.error
-    return int.from_bytes(answer.output, "big")
+    assert isinstance(answer.response, CallResponse)
+    assert not answer.response.error
+    return int.from_bytes(answer.response.output, "big")
 
 
 def play(scene: Callable[[Sandbox, int], Awaitable[None]]) -> None:
@@ -104,7 +104,7 @@ def test_an_endless_call_gets_a_low_priority_and_times_out() -> None:
         answer = await sandbox.handle(creation(ENDLESS), fresh_store(), AMPLE_MS, yes, no)
         starved = Failure("Unavailable", WAITED_TOO_LONG)  # on busy cores, at its low priority
         aborted = "execution aborted (timeout = 2s); the node's --rpc.evmtimeout is 2s"
-        assert answer in (Failure("Rejected", aborted), starved)
+        assert answer.response in (Failure("Rejected", aborted), starved)
         assert time.monotonic() - began >= DEFAULT_LIMITS.call_time_ms / 1000
         assert os.getpriority(os.PRIO_PROCESS, pid) > ordinary > 0
         assert not sandbox.is_free
@@ -125,7 +125,8 @@ def test_a_call_that_only_waits_for_a_core_keeps_its_place_and_its_priority(
             3.5 * LONG_CALL_MS / 1000, os.kill, pid, signal.SIGCONT
         )
         answer = await sandbox.handle(creation(SEVEN), fresh_store(), AMPLE_MS, no, no)
-        assert isinstance(answer, CallResponse)
+        assert isinstance(answer.response, CallResponse)
+        assert answer.computed_ms < LONG_CALL_MS, "the pause isn't computing"
         assert sandbox.is_free, "a sandbox with the lowest priority isn't used again"
 
     play(scene)

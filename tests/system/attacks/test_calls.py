@@ -7,8 +7,9 @@ import statistics
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
+import orjson
 import pytest
 
 from tests.patience import PATIENCE_S, wait_for
@@ -35,8 +36,10 @@ MODEXP = (
     f"0 NOT 96 MSTORE 7 {96 + SIZE} MSTORE8 0 NOT {97 + SIZE} MSTORE 0 NOT {65 + 2 * SIZE} MSTORE "
     f"0 0 {97 + 2 * SIZE} 0 5 GAS STATICCALL"
 )
-GREEDY_ADDRESSES = 16
-"""Attackers. Each always has one long estimate running."""
+GREEDY_ADDRESSES = 32
+"""Attackers. Each always has one long estimate running. Far more than end beside a quick call in other sandboxes."""
+NEWCOMER = "127.0.0.3"
+"""An honest client against which the calls of other tests don't count."""
 HONEST_CALLS = 20
 
 ATTACKS = {
@@ -44,6 +47,16 @@ ATTACKS = {
     "a slow precompiled contract": MODEXP,
     "endless reading": "0 JUMPDEST DUP1 BALANCE POP 1 ADD 2 JUMP",
 }
+
+
+def post_from(source: str, port: int, body: bytes) -> bytes:
+    """Send a request from a network address, and return the answer."""
+    connection = http.client.HTTPConnection(
+        "127.0.0.1", port, PATIENCE_S, source_address=(source, 0)
+    )
+    with closing(connection):
+        connection.request("POST", "/", body, {"Content-Type": JSON})
+        return connection.getresponse().read()
 
 
 @contextmanager
@@ -56,12 +69,7 @@ def calls_under_way(
 
     def work(source: str) -> None:
         while not stop.is_set():
-            connection = http.client.HTTPConnection(
-                "127.0.0.1", port, PATIENCE_S, source_address=(source, 0)
-            )
-            connection.request("POST", "/", body, {"Content-Type": JSON})
-            connection.getresponse().read()
-            connection.close()
+            post_from(source, port, body)
             ended.append(source)
 
     threads = [
@@ -95,12 +103,13 @@ def test_blocks_and_other_estimates_continue(target: Target, program: str) -> No
 def test_long_estimates_of_many_clients_do_not_delay_quick_calls(target: Target) -> None:
     """If all clients took turns, a quick call would wait for an estimate of each of the others."""
     greedy = [f"127.0.8.{number}" for number in range(1, GREEDY_ADDRESSES + 1)]
-    endless = ATTACKS["an endless loop"]
+    endless, quick = ATTACKS["an endless loop"], request("eth_call", [{"data": "0x00"}, "latest"])
     with calls_under_way(target.port, endless, "eth_estimateGas", greedy) as ended:
-        wait_for(lambda: ended, "no estimate ends")
+        wait_for(lambda: set(ended) == set(greedy), "a client's estimate never ends")
         overtaken_by = []
         for _ in range(HONEST_CALLS):
             before = len(ended)
-            assert target.request("eth_call", {"data": "0x00"}, "latest")["result"] == "0x"
+            answer = orjson.loads(post_from(NEWCOMER, target.port, quick))
+            assert answer.get("result") == "0x", answer
             overtaken_by.append(len(ended) - before)
     assert statistics.median(overtaken_by) < GREEDY_ADDRESSES // 4
