@@ -209,7 +209,7 @@ class TransferLane:
         transaction, frame_key = candidate.transaction, candidate.frame_key
         recipient = transaction.to
         home = None if transaction.to_key is None else self._lane_router.home_to_ask(candidate)
-        if recipient is None or not self._is_transfer(candidate, recipient, home):
+        if recipient is None or not self._admit(candidate, recipient, home):
             return False
         gas_left = self._draft.gas_left - self._gas_planned
         try:
@@ -228,10 +228,11 @@ class TransferLane:
             self._plan.setdefault(home, []).append(planned)
         return True
 
-    def _is_transfer(
-        self, candidate: Candidate, recipient: Recipient, home: ShardId | None
-    ) -> bool:
-        """Whether this shard has nothing against a transfer. `home`: the shard that is asked about the recipient."""
+    def _admit(self, candidate: Candidate, recipient: Recipient, home: ShardId | None) -> bool:
+        """Whether this shard has nothing against a transfer. One that it finds to be a call is kept as such.
+
+        `home`: the shard that is asked about the recipient.
+        """
         transaction, lane_router = candidate.transaction, self._lane_router
         if transaction.hash in self._calls or not lane_router.is_transfer(candidate):
             return False

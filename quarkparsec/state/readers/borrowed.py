@@ -22,7 +22,16 @@ from quarkparsec.state.copies import facts_of, has_changed, returned_copy
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.readers.stand_ins import StandIns
-from quarkparsec.types import RECIPIENT_BYTES, Address, Hash32, Recipient, ShardKey, Slot, home_key
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    Address,
+    Hash32,
+    Recipient,
+    ShardKey,
+    Slot,
+    home_key,
+    shard_of,
+)
 from quarkparsec.wire.borrowing import EntryCopy
 
 
@@ -193,7 +202,8 @@ class BorrowedReader:
         )
 
     def share_home(self, one: Recipient, other: Recipient) -> bool:
-        return (home_key(one) - home_key(other)) % self._shard.shard_count == 0
+        count = self._shard.shard_count
+        return shard_of(home_key(one), count) == shard_of(home_key(other), count)
 
     def is_stand_in(self, recipient: Recipient) -> bool:
         return recipient in self._guessed
