@@ -123,6 +123,16 @@ class SourcePoller:
 
     # --- sources
 
+    async def _fetch_signatures(self, url: str, client: SourceClient) -> None:
+        """Ask a source for the signatures that this cluster lacks. If it lacks them too, its blocks may be good."""
+        for number in self._follower.missing_signatures(now_ms(), url):
+            try:
+                packed = await client.call(bytes, "qp_getSignedRoot", number)
+                signature = self._follower.read_signature(number, packed)
+                self._driver.run(partial(self._follower.take_signature, now_ms(), signature))
+            except QuarkparsecError as error:
+                log.debug("%s sends no signature of block %d: %s", client.name, number, error)
+
     async def _keep_asking(self, url: str) -> None:
         client, said = SourceClient(url), ""
         try:
@@ -162,6 +172,7 @@ class SourcePoller:
             )
             if tenure := follower.begin_exchange(now_ms(), url, answer):
                 await self._exchange(client, tenure)
+            await self._fetch_signatures(url, client)
             read = partial(read_answer, self._genesis, self._trusted, tip, request, answer)
             found = (
                 read()

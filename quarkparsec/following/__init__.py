@@ -11,10 +11,11 @@ In the order in which a block travels, first at its source and then at a followe
 
 Beside that way:
 
-    tenure_exchange   how clusters tell each other who produces now
-    producers         who may sign which block, for whoever doesn't have all blocks
-    snap_sync         the state at a recent block, for a follower that doesn't begin at genesis
-    urls              the URLs of sources, and how they are shown without their secrets
+    tenure_exchange      how clusters tell each other who produces now
+    missing_signatures   what a follower still needs to pass on the blocks before an appointment
+    producers            who may sign which block, for whoever doesn't have all blocks
+    snap_sync            the state at a recent block, for a follower that doesn't begin at genesis
+    urls                 the URLs of sources, and how they are shown without their secrets
 
 Whatever fails authentication is rubbish, and says something only about the source that sent it. The producer answers
 for what passes. The master and the shards execute that (`root.following`, `shard.checks`), and an invalid block is

@@ -2,7 +2,7 @@
 
 The caller does the I/O. For each source, it waits until `due_ms`, sends `request`, passes the answer through
 `sources.read_answer`, and reports with `take` or `fail`. Before that, it exchanges tenures with the source if
-`begin_exchange` says so. After evidence, nothing more is asked or imported.
+`begin_exchange` says so, and fetches the `missing_signatures`. After evidence, nothing more is asked or imported.
 """
 
 from __future__ import annotations
@@ -13,8 +13,9 @@ from typing import Final
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import upgrade_advice
-from quarkparsec.chain.signed import SignedBlock, is_appointed, rules_after
+from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, rules_after
 from quarkparsec.following.evidence import Evidence, invalid_block
+from quarkparsec.following.missing_signatures import MissingSignatures
 from quarkparsec.following.signed_chain import SignedChain
 from quarkparsec.following.sources import PAUSE_MS_MAX, Answer, Request, Sources, nearest
 from quarkparsec.root.clock.warnings import FOLLOWER_WAITS
@@ -24,7 +25,7 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Effect, Refuted
 from quarkparsec.root.store import RootStore
 from quarkparsec.store import Reader
-from quarkparsec.types import Hash32
+from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.network import NetworkStatus, TenureStatus
 
 
@@ -56,6 +57,7 @@ class Follower:
         self._sources = Sources(now_ms, (), 0)
         self._exchange_ms: Final[dict[str, int]] = {}
         """By source, when tenures may be exchanged again."""
+        self._missing: Final = MissingSignatures(genesis, reader)
 
     def update(self, now_ms: int) -> bool:
         """Follow a change of the role. Returns whether it or `urls` has changed, so that all requests are void."""
@@ -112,6 +114,18 @@ class Follower:
             return None
         self._exchange_ms[url] = now_ms + PAUSE_MS_MAX
         return theirs
+
+    def missing_signatures(self, now_ms: int, url: str) -> list[Epoch]:
+        """The blocks of this cluster for whose signed root blocks a source is asked now."""
+        return self._missing.to_ask(now_ms, url, self._role.tenures.own.appointment)
+
+    def read_signature(self, number: Epoch, packed: bytes) -> BlockSignature:
+        """The missing signature in a source's signed root block. Raises InvalidInput, Corrupt."""
+        return self._missing.read(number, packed)
+
+    def take_signature(self, now_ms: int, signature: BlockSignature) -> list[Effect]:
+        """Store what `read_signature` has returned. This is a step of the machine."""
+        return self._machine.request(now_ms, self._importer.keep_signature, signature)
 
     @property
     def hears_strangers(self) -> bool:

@@ -158,6 +158,9 @@ class SignedChain:
         follow."""
         last = self.chain.last_signature()
         for block in blocks:
-            is_importing = self._follows and (last is None or block.number > last.number)
-            if not is_importing and (reason := self.obstacle(block)):
+            if last is not None and block.number < last.number:
+                raise Unavailable(
+                    f"this node lacks the signature that vouches for block {block.number}"
+                )
+            if not self._follows and (reason := self.obstacle(block)):
                 raise Unavailable(reason)

@@ -302,7 +302,7 @@ def forget_signatures_batch(reader: Reader, head: Epoch) -> WriteBatch:
 
 
 def copied_signatures(encoded: Iterable[bytes]) -> WriteBatch:
-    """The rows of signatures from another database. Raises Corrupt."""
+    """The rows of signatures from another database. The last signature stays as it is. Raises Corrupt."""
     found = filter(None, map(_signature_in, encoded))
     return {_SIGNED + _encode(each.number): each.encode() for each in found}
 

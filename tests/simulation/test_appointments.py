@@ -56,6 +56,10 @@ PLANTED = {
         [(node._Distant, "show", lambda *_: _nothing())],
         "nobody tells",
     ),
+    "fetches no missing signature": (
+        [(Follower, "missing_signatures", lambda *_: [])],
+        "can't pass on",
+    ),
 }
 
 
@@ -67,10 +71,11 @@ GOES_ON = Appointments.a_follower_goes_on_with_the_deposed_producer
 KNOWS = Appointments.a_follower_knows_of_the_heir_but_reaches_only_the_deposed_producer
 STALLS = Appointments.a_follower_cannot_import_the_appointment
 UNSIGNED = Appointments.an_heir_lacks_the_signature_of_its_last_block
+REWOUND = Appointments.a_follower_is_rewound_into_a_range
 
 
 @pytest.mark.parametrize("seed", plants.SEEDS)
-@pytest.mark.parametrize("script", [GOES_ON, KNOWS, STALLS, UNSIGNED])
+@pytest.mark.parametrize("script", [GOES_ON, KNOWS, STALLS, UNSIGNED, REWOUND])
 def test_a_scripted_appointment_leaves_one_producer(script, seed):
     script(Appointments(seed, lags=False))
 
@@ -81,6 +86,7 @@ def test_a_planted_bug_about_tenures_is_found(name, seed, monkeypatch):
     patches, reason = PLANTED[name]
     for each in patches:
         monkeypatch.setattr(*each)
-    script = KNOWS if name == "imports from a deposed producer" else GOES_ON
+    scripts = {"imports from a deposed producer": KNOWS, "fetches no missing signature": REWOUND}
+    script = scripts.get(name, GOES_ON)
     with pytest.raises(Violation, match=reason):
         script(Appointments(seed, lags=False))

@@ -22,7 +22,7 @@ from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import EMPTY_LISTS, ListRoots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
-from quarkparsec.chain.signed import SignedBlock, is_bound
+from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_bound
 from quarkparsec.codec import rlp
 from quarkparsec.effects import Effects
 from quarkparsec.errors import InvalidInput
@@ -32,7 +32,7 @@ from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.following.successor import check_successor, plan_of, stated_load
 from quarkparsec.root.membership import Membership
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
-from quarkparsec.root.store import block_batch, signature_batch
+from quarkparsec.root.store import block_batch, copied_signatures, signature_batch
 from quarkparsec.store import WriteBatch
 from quarkparsec.types import ShardId, Wei
 from quarkparsec.wire.amounts import from_amount
@@ -148,6 +148,10 @@ class Importer:
         for given in islice(self._queue, last.number + 1 - self._queue[0].root.number):
             rows |= block_batch(given.root) | signature_batch(given.signature)
         return rows
+
+    def keep_signature(self, signature: BlockSignature) -> None:
+        """Store the signature of a block that was imported without one."""
+        self._effects.persist(copied_signatures([signature.encode()]), sync=True)
 
     def committed(self, head: RootBlock) -> None:
         """The blocks up to `head` are durable."""

@@ -9,9 +9,11 @@ rewinds each cluster that has lost blocks. The faults pause for an heir that can
 - A cluster commits no block that contradicts an appointment which it has stored.
 - A deposed producer hears of it from those that have followed it.
 - In the end, the last appointed producer alone produces, and all have its blocks and its state.
+- Then a new cluster could get those blocks from any of them.
 """
 
 import re
+from contextlib import suppress
 from dataclasses import replace as with_fields
 
 from msgspec.structs import replace
@@ -19,7 +21,9 @@ from msgspec.structs import replace
 from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.chain.signed import is_appointed
 from quarkparsec.crypto.signatures import hash_message, sign_hash
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.following.signed_chain import SignedChain
+from quarkparsec.limits import RANGE_BLOCKS_MAX
 from quarkparsec.root.following.tenures import Appointment, Tenures
 from quarkparsec.root.states import LinkUp
 from quarkparsec.shard.blocks.store import BlockStore
@@ -134,6 +138,16 @@ class Appointments(Stage):
         self._recover()
         assert self._winner == "C"
 
+    def a_follower_is_rewound_into_a_range(self):
+        """B has the past up to block 3, and its signature. C's range with that block ends with a lost one."""
+        del self.nodes["the past of B"].blocks[3:]
+        self._rewind("B", 2)
+        self.run(lambda: self.nodes["B"].chain.signature(3))
+        self._depose_unnoticed(sources="B")
+        assert self.nodes["C"].chain.signature(3) is None
+        self._connect("A", "B")
+        assert self._recover() == 2
+
     def _depose_unnoticed(self, sources):
         """Appoint B, and let A go on. `sources`: those of C."""
         self._resume()
@@ -240,6 +254,7 @@ class Appointments(Stage):
         for name in others:
             require(self.nodes[name].machine.role.follows, "there are two producers")
             self._compare(self.clusters[name], self.clusters[self._winner], goal.number)
+            self._check_passes_on(self.nodes[name], goal.number)
         return rewound
 
     def _rewind(self, name, number):
@@ -293,6 +308,21 @@ class Appointments(Stage):
                     is_writing or node.machine.role.appointed or self._has(node, known),
                     "a healthy cluster shows a lower tenure",
                 )
+
+    def _check_passes_on(self, node, last):
+        def passes_on():
+            chain, first = (
+                SignedChain(self.genesis, node.cluster.master.disk, node.machine.role),
+                1,
+            )
+            with suppress(Unavailable):
+                while first <= last and (blocks := chain.roots(first, RANGE_BLOCKS_MAX).blocks):
+                    first += len(blocks)
+            return first > last
+
+        end_ms = self.now_ms + 10_000
+        self.run(lambda: passes_on() or self.now_ms >= end_ms)
+        require(passes_on(), "a follower can't pass on its blocks")
 
     def _compare(self, ours, theirs, last):
         for shard_id, process in ours.shards.items():

@@ -46,7 +46,7 @@ def finish(coroutine):
 
 
 class _Distant:
-    """A source in an exchange of tenures. Each request and each answer may be lost."""
+    """A source that is asked for tenures or signatures. Each request and each answer may be lost."""
 
     def __init__(self, stage, asker, url):
         self._stage, self._name, self._source = stage, asker.name, stage.nodes[url]
@@ -60,6 +60,10 @@ class _Distant:
         if self._source.follower.hears_strangers:
             await self._source.show(succession)
         self._travel()
+
+    def signed_root(self, number):
+        self._travel()
+        return without_bodies(finish(read_roots(self._source, number, 1)))
 
     def _travel(self):
         if self._source.machine is None or self._stage.network.is_lost(
@@ -224,6 +228,9 @@ class Node:
         if tenure := follower.begin_exchange(now_ms, url, answer):
             with suppress(Unavailable):
                 finish(exchange(self, follower.tenure, _Distant(self._stage, self, url), tenure))
+        for number in follower.missing_signatures(now_ms, url):
+            with suppress(Unavailable, InvalidInput):
+                self._fetch_signature(url, number)
         try:
             found = read_answer(self._genesis, self._trusted, tip, request, answer)
         except InvalidInput as rubbish:
@@ -234,6 +241,13 @@ class Node:
             self._accuse(found)
         else:
             self.cluster.master.do(lambda _: follower.take(now_ms, url, request, answer, found))
+
+    def _fetch_signature(self, url, number):
+        packed = _Distant(self._stage, self, url).signed_root(number)
+        signature = self.follower.read_signature(number, packed)
+        self.cluster.master.do(
+            lambda _: self.follower.take_signature(self._stage.now_ms, signature)
+        )
 
     def _accuse(self, evidence):
         if evidence is not None:

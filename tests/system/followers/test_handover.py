@@ -1,10 +1,13 @@
 """The chain changes hands: on purpose, after a loss, and after a restore."""
 
+from base64 import b64decode
+
 import pytest
 import requests
 from eth_account import Account
 
 from cluster.following.keys import add_key
+from quarkparsec.following.block_range import BlockRange
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.followers.clusters import (
     BOB,
@@ -146,6 +149,29 @@ def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_r
                 catch_up(each, heir)
                 assert network_of(each)["lostFrom"] is None
             succeeds(old, "audit", "--all")
+
+
+def test_a_follower_that_is_rewound_into_a_range_can_be_the_only_source_of_a_new_one(tmp_path):
+    owner = Account.create()
+    (tmp_path / "owner").write_text(owner.key.to_0x_hex())
+    signer = add_key(tmp_path / "chain.producer.key")
+    chain = devnet_with(tmp_path, owner=owner.address, producer=f"0x{signer.hex()}")
+    with cluster_in(tmp_path, "old", *chain) as old, follower_of(old, tmp_path) as heir:
+        pay_at(old)
+        common = catch_up(heir, old)
+    ahead = follower_of(old, tmp_path, "--follow", heir.url, name="ahead")
+    with old:  # after a restart, it no longer has the range that the heir has got
+        pay_at(old)
+        with ahead:
+            catch_up(ahead, old)
+            signed = BlockRange.unpack(b64decode(ahead.rpc("qp_getSignedRoot", common)))
+            assert len(signed.roots) == 2, "only the signature of a lost block vouches for it"
+    with heir:
+        succeeds(heir, "handover", "--owner-key", str(tmp_path / "owner"), "--force")
+        wait_for(lambda: head_of(heir) > common, "no block records the appointment")
+        succeeds(ahead, "rewind", str(common))
+        with ahead, follower_of(ahead, tmp_path, name="new") as new:
+            catch_up(new, heir)
 
 
 def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to(tmp_path):
