@@ -297,14 +297,12 @@ FOLLOW_INTERVAL_MS: Final = 50
 QUICK_CALL_MS: Final = 10
 """The CPU time of a call is measured once it has taken so long."""
 
-QUICK_COMPUTING_MS: Final = 30
-"""A call that has used less CPU time, and isn't waiting for data, is only slow because the cores are busy."""
-
 LONG_CALL_MS: Final = 100
 """Twenty times an ordinary call. A call that takes longer is a long one, and is checked at this interval."""
 
-LONG_COMPUTING_MS: Final = 50
-"""A long call that has used so much CPU time may lose its priority. Waiting doesn't count."""
+LONG_COMPUTING_MS: Final = 80
+"""The CPU time that shows by then on idle cores. A call that has used less, and isn't waiting for data, is only slow
+because the cores are busy. It counts as quick, and keeps its priority."""
 
 STARVING_MS: Final = 20
 """A call starves if it is ready to run, but has got less CPU time since the last check."""

@@ -17,11 +17,12 @@ from functools import cached_property, partial
 from time import monotonic, process_time
 from typing import TYPE_CHECKING, Final
 
-from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, SANDBOXES_MAX
+from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, REQUEST_TIMEOUT_MS, SANDBOXES_MAX
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_on
 from quarkparsec.calls.fair_queue import FairQueue
 from quarkparsec.calls.messages import (
+    WAITED_TOO_LONG,
     ChainParameters,
     SandboxDone,
     SandboxQuery,
@@ -114,7 +115,10 @@ class Calls:
 
     async def handle(self, shard: OpenShard, query: SandboxQuery) -> Message:
         """Answer from the state of the requested epoch. Raises the sandbox's errors, and Unavailable."""
-        time_ms = wait_ms_of(query, self._chain.limits) + CALL_GRACE_MS
+        limits = self._chain.limits
+        time_ms = wait_ms_of(query, limits) + CALL_GRACE_MS
+        # Just before the gateway gives up, which would blame the slave.
+        last_ms = _now_ms() + REQUEST_TIMEOUT_MS + limits.extra_wait_ms - CALL_GRACE_MS
         await shard.reached(query.environment.epoch)
         if isinstance(query, ReadOnlyCall) and (
             small := await self._on_loop.answer(shard.store, query)
@@ -122,8 +126,8 @@ class Calls:
             return small
         is_long = False
         while True:
-            async with self._turn(query.client, is_long=is_long) as turn:
-                answer = await self._run(turn, shard, query, _now_ms() + time_ms)
+            async with self._turn(query.client, last_ms, is_long=is_long) as turn:
+                answer = await self._run(turn, shard, query, min(_now_ms() + time_ms, last_ms))
             if not isinstance(answer, Stopped):
                 return raise_failure(answer)
             is_long = True
@@ -141,19 +145,20 @@ class Calls:
         return LoopCalls(self._chain, self._ask)
 
     @asynccontextmanager
-    async def _turn(self, client: str, *, is_long: bool) -> AsyncIterator[Turn]:
-        """Wait for a turn, and keep it while the context lasts. Raises Unavailable."""
-        turn: Turn = asyncio.get_running_loop().create_future()
+    async def _turn(self, client: str, last_ms: float, *, is_long: bool) -> AsyncIterator[Turn]:
+        """Wait for a turn until `last_ms`, and keep it while the context lasts. Raises Unavailable."""
+        loop = asyncio.get_running_loop()
+        turn: Turn = loop.create_future()
         displaced = self._queue.enter(client, turn, is_long=is_long)
-        if displaced is not None and not displaced.done():
-            displaced.set_exception(
-                Unavailable("too many calls are waiting, try again in a moment")
-            )
+        if displaced is not None:
+            _refuse(displaced, "too many calls are waiting, try again in a moment")
         self._start_next()
+        timer = loop.call_later((last_ms - _now_ms()) / 1000, _refuse, turn, WAITED_TOO_LONG)
         try:
             await turn
             yield turn
         finally:
+            timer.cancel()
             if turn.cancelled() or turn.exception() is not None:
                 self._queue.withdraw(turn)
             else:
@@ -179,7 +184,7 @@ class Calls:
     def _start_next(self) -> None:
         """Start the calls that may run now."""
         while (turn := self._queue.next(_now_ms())) is not None:
-            if turn.done():  # cancelled a moment ago
+            if turn.done():  # cancelled or refused a moment ago
                 self._queue.ended(turn, _now_ms())
             else:
                 turn.set_result(None)
@@ -211,6 +216,12 @@ class Calls:
     def _end(self, sandbox: Sandbox) -> None:
         self._sandboxes.discard(sandbox)
         sandbox.end()
+
+
+def _refuse(turn: Turn, reason: str) -> None:
+    """Give a call an error, unless it has started."""
+    if not turn.done():
+        turn.set_exception(Unavailable(reason))
 
 
 def _now_ms() -> float:

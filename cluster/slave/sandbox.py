@@ -41,7 +41,6 @@ from cluster.limits import (
     LONG_CALL_MS,
     LONG_COMPUTING_MS,
     QUICK_CALL_MS,
-    QUICK_COMPUTING_MS,
     SCANNED_BYTES_MAX,
     START_TIMEOUT_MS,
     STARVING_MS,
@@ -162,10 +161,10 @@ class Sandbox(asyncio.Protocol):
                 if _now_ms() >= end_ms:
                     raise Unavailable(WAITED_TOO_LONG)
                 use.check()
-                is_slow_itself = self._awaits_slave or use.computed_ms >= QUICK_COMPUTING_MS
-                if is_slow_itself and not may_go_on():
+                has_computed = use.computed_ms >= LONG_COMPUTING_MS
+                if (has_computed or self._awaits_slave) and not may_go_on():
                     return Stopped.FOR_OTHERS
-                if use.computed_ms < LONG_COMPUTING_MS:
+                if not has_computed:
                     continue
                 if not has_priority():
                     self._lower()

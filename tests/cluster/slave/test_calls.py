@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from cluster.limits import SANDBOXES_MAX
+from cluster.limits import CALL_GRACE_MS, SANDBOXES_MAX
 from cluster.slave import calls as calls_module
 from cluster.slave import sandbox as sandbox_module
 from cluster.slave.calls import Calls
@@ -96,7 +96,8 @@ async def silent_shard(_query: object) -> Message:
 def without_time_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     """Calls for a silent shard never end, and no speed of the machine makes another call a long one."""
     monkeypatch.setattr(sandbox_module, "ASKING_TIMEOUT_MS", HOUR_MS)
-    monkeypatch.setattr(sandbox_module, "QUICK_COMPUTING_MS", HOUR_MS)
+    monkeypatch.setattr(sandbox_module, "LONG_COMPUTING_MS", HOUR_MS)
+    monkeypatch.setattr(calls_module, "REQUEST_TIMEOUT_MS", HOUR_MS)
     monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: 0)
     monkeypatch.setattr(calls_module, "wait_ms_of", lambda *_: HOUR_MS)
 
@@ -117,6 +118,25 @@ def test_clients_with_calls_that_never_end_do_not_keep_others_out(
             assert await number(calls, shard, "honest") == 7
         assert not any(task.done() for task in greedy)
         await cancel(greedy)
+
+    play(scene, silent_shard)
+
+
+@pytest.mark.usefixtures("without_time_limits")
+def test_a_call_that_gets_no_turn_in_time_is_told_why(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scene(calls: Calls, shard: Any) -> None:
+        stuck = [
+            asyncio.create_task(calls.handle(shard, creation(READS_FAR, "greedy")))
+            for _ in range(2 * SANDBOXES_MAX)
+        ]
+        await asyncio.sleep(0)
+        with monkeypatch.context() as patch:
+            patch.setattr(calls_module, "REQUEST_TIMEOUT_MS", CALL_GRACE_MS + 50)
+            with pytest.raises(Unavailable, match="the cores are busy"):
+                await calls.handle(shard, creation(READS_FAR, "greedy"))
+        assert not any(task.done() for task in stuck)
+        assert await number(calls, shard, "honest") == 7
+        await cancel(stuck)
 
     play(scene, silent_shard)
 

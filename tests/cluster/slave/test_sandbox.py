@@ -117,7 +117,6 @@ def test_a_call_that_only_waits_for_a_core_keeps_its_place_and_its_priority(
 ) -> None:
     """A call that loses its place waits among the long calls, which others may keep busy for seconds."""
     monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: 0)
-    monkeypatch.setattr(sandbox_module, "QUICK_COMPUTING_MS", sandbox_module.LONG_COMPUTING_MS)
 
     async def scene(sandbox: Sandbox, pid: int) -> None:
         os.kill(pid, signal.SIGSTOP)
