@@ -17,12 +17,12 @@ from cluster.following.signing import Signing
 from cluster.following.source_client import SourceClient
 from cluster.identity import Identity
 from quarkparsec.chain.signed import SignedBlock
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.following.block_range import range_bytes_max
 from quarkparsec.following.evidence import Evidence
 from quarkparsec.following.follower import Follower
 from quarkparsec.following.sources import NAME_BYTES, introduction, read_answer
-from quarkparsec.following.tenure_exchange import exchange
+from quarkparsec.following.tenure_exchange import exchange, tell
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
 from quarkparsec.store import Reader
@@ -182,6 +182,9 @@ class SourcePoller:
         except QuarkparsecError as error:
             follower.fail(now_ms(), url, explained(error))
             self._wake()
+            if not isinstance(error, Unavailable) and follower.asks_for_proof(now_ms(), url):
+                with contextlib.suppress(QuarkparsecError):  # the first error says more
+                    await tell(SourcePeer(client, self._genesis), self, follower.tenure)
             await client.close()
             return explained(error)
         if isinstance(found, Evidence):

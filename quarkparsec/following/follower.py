@@ -2,7 +2,8 @@
 
 The caller does the I/O. For each source, it waits until `due_ms`, sends `request`, passes the answer through
 `sources.read_answer`, and reports with `take` or `fail`. Before that, it exchanges tenures with the source if
-`begin_exchange` says so, and fetches the `missing_signatures`. After evidence, nothing more is asked or imported.
+`begin_exchange` says so, and fetches the `missing_signatures`. After a refusal, it fetches the source's proof if
+`asks_for_proof` says so. After evidence, nothing more is asked or imported.
 """
 
 from __future__ import annotations
@@ -114,6 +115,16 @@ class Follower:
             return None
         self._exchange_ms[url] = now_ms + PAUSE_MS_MAX
         return theirs
+
+    def asks_for_proof(self, now_ms: int, url: str) -> bool:
+        """Whether to ask a source for its tenure's proof, after it has refused blocks or sent some that don't fit.
+
+        This cluster's own blocks may be the cause: if they are lost, no source will ever send the next one.
+        """
+        is_due = now_ms >= self._exchange_ms.get(url, now_ms)
+        if is_due:
+            self._exchange_ms[url] = now_ms + PAUSE_MS_MAX
+        return is_due
 
     def missing_signatures(self, now_ms: int, url: str) -> list[Epoch]:
         """The blocks of this cluster for whose signed root blocks a source is asked now."""

@@ -160,7 +160,7 @@ class SignedChain:
         for block in blocks:
             if last is not None and block.number < last.number:
                 raise Unavailable(
-                    f"this node lacks the signature that vouches for block {block.number}"
+                    f"the node that was asked lacks the signature that vouches for block {block.number}"
                 )
             if not self._follows and (reason := self.obstacle(block)):
                 raise Unavailable(reason)

@@ -35,10 +35,14 @@ class Peer(Protocol):
 
 async def exchange(ours: Peer, our_tenure: Hash32, theirs: Peer, their_tenure: Hash32) -> None:
     """Bring two peers to the higher of their tenures. Raises their errors."""
-    async for succession in proof_of(theirs, our_tenure):
-        await ours.show(succession)
-    async for succession in proof_of(ours, their_tenure):
-        await theirs.show(succession)
+    await tell(theirs, ours, our_tenure)
+    await tell(ours, theirs, their_tenure)
+
+
+async def tell(teller: Peer, listener: Peer, listener_tenure: Hash32) -> None:
+    """Show one peer the successions of another that it may lack. Raises their errors."""
+    async for succession in proof_of(teller, listener_tenure):
+        await listener.show(succession)
 
 
 async def proof_of(peer: Peer, known: Hash32) -> AsyncIterator[SignedBlock]:

@@ -56,6 +56,10 @@ PLANTED = {
         [(node._Distant, "show", lambda *_: _nothing())],
         "nobody tells",
     ),
+    "asks for no proof after a refusal": (
+        [(Follower, "asks_for_proof", lambda *_: False)],
+        "nobody tells",
+    ),
     "fetches no missing signature": (
         [(Follower, "missing_signatures", lambda *_: [])],
         "can't pass on",
@@ -72,10 +76,11 @@ KNOWS = Appointments.a_follower_knows_of_the_heir_but_reaches_only_the_deposed_p
 STALLS = Appointments.a_follower_cannot_import_the_appointment
 UNSIGNED = Appointments.an_heir_lacks_the_signature_of_its_last_block
 REWOUND = Appointments.a_follower_is_rewound_into_a_range
+RETURNS = Appointments.the_deposed_producer_returns_when_the_heir_has_more_blocks
 
 
 @pytest.mark.parametrize("seed", plants.SEEDS)
-@pytest.mark.parametrize("script", [GOES_ON, KNOWS, STALLS, UNSIGNED, REWOUND])
+@pytest.mark.parametrize("script", [GOES_ON, KNOWS, STALLS, UNSIGNED, REWOUND, RETURNS])
 def test_a_scripted_appointment_leaves_one_producer(script, seed):
     script(Appointments(seed, lags=False))
 
@@ -86,7 +91,11 @@ def test_a_planted_bug_about_tenures_is_found(name, seed, monkeypatch):
     patches, reason = PLANTED[name]
     for each in patches:
         monkeypatch.setattr(*each)
-    scripts = {"imports from a deposed producer": KNOWS, "fetches no missing signature": REWOUND}
+    scripts = {
+        "imports from a deposed producer": KNOWS,
+        "asks for no proof after a refusal": RETURNS,
+        "fetches no missing signature": REWOUND,
+    }
     script = scripts.get(name, GOES_ON)
     with pytest.raises(Violation, match=reason):
         script(Appointments(seed, lags=False))

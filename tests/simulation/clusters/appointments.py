@@ -148,6 +148,17 @@ class Appointments(Stage):
         self._connect("A", "B")
         assert self._recover() == 2
 
+    def the_deposed_producer_returns_when_the_heir_has_more_blocks(self):
+        """Nobody follows A any more. It asks B for its next block, and gets one that doesn't fit."""
+        self._depose_unnoticed(sources="B")
+        first, heir = self.clusters["A"].master, self.nodes["B"]
+        last = self.nodes["A"].machine.head.number
+        first.crash(power_cut=False)
+        self.run(lambda: heir.chain.head_number() > last + 1)
+        self.nodes["A"].settings = self.nodes["A"].settings._replace(sources=("B",))
+        first.start()
+        assert self._recover() == 1
+
     def _depose_unnoticed(self, sources):
         """Appoint B, and let A go on. `sources`: those of C."""
         self._resume()

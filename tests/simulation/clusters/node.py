@@ -14,7 +14,7 @@ from quarkparsec.following.follower import Follower
 from quarkparsec.following.range_assembly import read_range, read_roots, without_bodies
 from quarkparsec.following.signed_chain import SignedChain
 from quarkparsec.following.sources import Answer, read_answer
-from quarkparsec.following.tenure_exchange import exchange, pack_succession, read_succession
+from quarkparsec.following.tenure_exchange import exchange, pack_succession, read_succession, tell
 from quarkparsec.queries.shard import Shard
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.following.role import NetworkSettings
@@ -66,9 +66,8 @@ class _Distant:
         return without_bodies(finish(read_roots(self._source, number, 1)))
 
     def _travel(self):
-        if self._source.machine is None or self._stage.network.is_lost(
-            self._name, self._source.name
-        ):
+        is_running = isinstance(self._source, Node) and self._source.machine is not None
+        if not is_running or self._stage.network.is_lost(self._name, self._source.name):
             raise Unavailable("no answer")
 
 
@@ -236,6 +235,9 @@ class Node:
         except InvalidInput as rubbish:
             self.complaints.append(str(rubbish))
             follower.fail(now_ms, url, str(rubbish))
+            if follower.asks_for_proof(now_ms, url):
+                with suppress(Unavailable):
+                    finish(tell(_Distant(self._stage, self, url), self, follower.tenure))
             return
         if isinstance(found, Evidence):
             self._accuse(found)

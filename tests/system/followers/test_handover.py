@@ -1,5 +1,6 @@
 """The chain changes hands: on purpose, after a loss, and after a restore."""
 
+import json
 from base64 import b64decode
 
 import pytest
@@ -8,6 +9,7 @@ from eth_account import Account
 
 from cluster.following.keys import add_key
 from quarkparsec.following.block_range import BlockRange
+from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.followers.clusters import (
     BOB,
@@ -27,6 +29,7 @@ from tests.system.followers.clusters import (
     succeeds,
     wait_for_more,
 )
+from tests.system.followers.sources import changing, source
 from tests.system.processes.json_rpc import JsonRpc, Refused
 from tests.system.processes.operator import Operator
 
@@ -95,12 +98,17 @@ def test_the_owner_appoints_a_follower_once_the_producer_is_lost(tmp_path):
         assert network_of(other)["producer"] == network_of(heir)["candidate"]
 
 
-def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_rewind(tmp_path):
+def chain_with_owner(folder):
+    """The flags for a new chain, and the command with which its owner appoints a cluster."""
     owner = Account.create()
-    (tmp_path / "owner").write_text(owner.key.to_0x_hex())
-    appoint = "handover", "--owner-key", str(tmp_path / "owner")
-    signer = add_key(tmp_path / "chain.producer.key")
-    chain = devnet_with(tmp_path, owner=owner.address, producer=f"0x{signer.hex()}")
+    (folder / "owner").write_text(owner.key.to_0x_hex())
+    signer = add_key(folder / "chain.producer.key")
+    chain = devnet_with(folder, owner=owner.address, producer=f"0x{signer.hex()}")
+    return chain, ("handover", "--owner-key", str(folder / "owner"))
+
+
+def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_rewind(tmp_path):
+    chain, appoint = chain_with_owner(tmp_path)
     with (
         cluster_in(tmp_path, "old", *chain) as old,
         follower_of(old, tmp_path, name="heir") as heir,
@@ -152,10 +160,7 @@ def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_r
 
 
 def test_a_follower_that_is_rewound_into_a_range_can_be_the_only_source_of_a_new_one(tmp_path):
-    owner = Account.create()
-    (tmp_path / "owner").write_text(owner.key.to_0x_hex())
-    signer = add_key(tmp_path / "chain.producer.key")
-    chain = devnet_with(tmp_path, owner=owner.address, producer=f"0x{signer.hex()}")
+    chain, appoint = chain_with_owner(tmp_path)
     with cluster_in(tmp_path, "old", *chain) as old, follower_of(old, tmp_path) as heir:
         pay_at(old)
         common = catch_up(heir, old)
@@ -167,11 +172,42 @@ def test_a_follower_that_is_rewound_into_a_range_can_be_the_only_source_of_a_new
             signed = BlockRange.unpack(b64decode(ahead.rpc("qp_getSignedRoot", common)))
             assert len(signed.roots) == 2, "only the signature of a lost block vouches for it"
     with heir:
-        succeeds(heir, "handover", "--owner-key", str(tmp_path / "owner"), "--force")
+        succeeds(heir, *appoint, "--force")
         wait_for(lambda: head_of(heir) > common, "no block records the appointment")
         succeeds(ahead, "rewind", str(common))
         with ahead, follower_of(ahead, tmp_path, name="new") as new:
             catch_up(new, heir)
+
+
+def having_pruned(url):
+    """An `answer` that asks a real node for everything but blocks."""
+
+    def answer(request):
+        if request["method"] == "qp_getSignedBlocks":
+            error = {"code": PRUNED_HISTORY, "message": "pruned history unavailable"}
+            yield json.dumps({"id": request["id"], "error": error}).encode()
+        else:
+            yield from changing(url)(request)
+
+    return answer
+
+
+@pytest.mark.parametrize("passing_on", [changing, having_pruned])
+def test_a_deposed_producer_is_told_so_although_the_heir_has_more_blocks(tmp_path, passing_on):
+    chain, appoint = chain_with_owner(tmp_path)
+    with cluster_in(tmp_path, "old", *chain) as old:
+        with follower_of(old, tmp_path) as heir:
+            pay_at(old)
+            common = catch_up(heir, old)
+        pay_at(old)
+    with heir, source(passing_on(heir.url)) as url:
+        succeeds(heir, *appoint, "--force")
+        wait_for(lambda: head_of(heir) > common, "no block records the appointment")
+        pay_at(heir, 2)
+        with cluster_in(tmp_path, "old", "--follow", url) as old:
+            lost_from = wait_for(lambda: network_of(old)["lostFrom"], "it isn't told")
+    assert int(lost_from, 16) == common + 1
+    succeeds(old, "rewind")
 
 
 def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to(tmp_path):
