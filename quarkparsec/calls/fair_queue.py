@@ -2,11 +2,12 @@
 
 - The client whose long calls have recently used the least time goes first. Quick calls don't count, and all clients
   with little use are equal.
-- Among equals, three orders choose in rotation, because each alone would let some call wait without end:
+- Among equals, three orders choose, because each alone would let some call wait without end. They get equal shares
+  of the time in the places for quick calls, so one costly call weighs as much as many cheap ones.
     1. The client with the fewest waiting calls, and then the one that has called last. So a crowd of new clients
        doesn't delay the calls that come after it.
     2. The client whose calls, quick ones too, have recently computed least. So cheap calls overtake costly ones.
-    3. The oldest call. So no call waits for more than three calls for each one that came before it.
+    3. The oldest call. So no call waits more than about three times as long as it would in a plain queue.
 - The calls of one client run in the order in which they came. Otherwise, the first ones could wait for ever.
 - Long calls never take all places, so quick ones start soon, however many clients have long ones. The calls of a
   client that has recently used a lot are assumed to be long, and those of other clients to be quick.
@@ -29,7 +30,6 @@ import math
 from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass
-from itertools import cycle
 from typing import Final, Generic, NamedTuple, TypeVar
 
 from quarkparsec.limits import (
@@ -41,6 +41,9 @@ from quarkparsec.limits import (
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 
 Call = TypeVar("Call", bound=Hashable)
+
+_START_MS: Final = 1
+"""What any call counts against its order, so that the orders also alternate among long calls."""
 
 
 class _Use(NamedTuple):
@@ -79,6 +82,8 @@ class _Turn:
     use_before_ms: float = 0
     """For a running call: the client's use when it began."""
     wants_priority: bool = False
+    order: int = 0
+    """For a running call: the index of the order that has chosen it."""
 
 
 class _Places:
@@ -114,8 +119,10 @@ class FairQueue(Generic[Call]):
         self._use: Final = RecentUse()
         """The time for which long calls have had their places."""
         self._computed: Final = RecentUse()
-        """The CPU time of all calls."""
-        self._orders: Final = cycle((_latest_caller, self._cheapest_caller, _earliest_caller))
+        """The CPU time of the calls that were answered."""
+        self._orders: Final = _latest_caller, self._cheapest_caller, _earliest_caller
+        self._shares_ms: Final = [0.0] * len(self._orders)
+        """By order, the time that its calls have taken while they counted as quick, and `_START_MS` for each."""
 
     def enter(self, client: str, call: Call, *, is_long: bool = False) -> Call | None:
         """Add a call. If the queue is full, returns the call that is dropped for it, which may be the same."""
@@ -145,11 +152,13 @@ class FairQueue(Generic[Call]):
         uses_ms = {client: self._use_ms(client, now_ms) for client in set(ready.values())}
         least_ms = min(uses_ms.values())
         equals = [client for client in ready.values() if uses_ms[client] == least_ms]
-        client = next(self._orders)(equals, now_ms)
+        order = self._shares_ms.index(min(self._shares_ms))
+        self._shares_ms[order] += _START_MS
+        client = self._orders[order](equals, now_ms)
         call = next(each for each, caller in ready.items() if caller == client)
         turn = self._running[call] = self._waiting.pop(call)
         turn.is_long = self._is_long(turn, now_ms)
-        turn.counted_until_ms = now_ms
+        turn.order, turn.counted_until_ms = order, now_ms
         turn.use_before_ms = self._use_ms(client, now_ms)
         self._places.take(turn.client)
         if turn.is_long:
@@ -163,6 +172,7 @@ class FairQueue(Generic[Call]):
     def may_go_on(self, call: Call, now_ms: float) -> bool:
         """Whether a call that wasn't quick may continue for as long again. Otherwise it has to stop."""
         turn = self._running[call]
+        self._count_share(turn, now_ms)
         self._count(turn, now_ms)
         if not turn.is_long and self._long_places.have_room_for(turn.client):
             self._long_places.take(turn.client)
@@ -187,12 +197,16 @@ class FairQueue(Generic[Call]):
         """Free the places of a call that has ended."""
         turn = self._running.pop(call)
         self._places.leave(turn.client)
+        self._count_share(turn, now_ms)
         if turn.is_long:
             self._count(turn, now_ms)
             self._long_places.leave(turn.client)
 
     def _cheapest_caller(self, callers: list[str], now_ms: float) -> str:
-        return min(reversed(callers), key=lambda each: self._computed.of(each, now_ms))
+        def cost_ms(client: str) -> float:
+            return self._computed.of(client, now_ms) + self._use.of(client, now_ms)
+
+        return min(reversed(callers), key=cost_ms)
 
     def _is_long(self, turn: _Turn, now_ms: float) -> bool:
         """Whether a call is long, or has to be assumed so."""
@@ -201,6 +215,10 @@ class FairQueue(Generic[Call]):
     def _use_ms(self, client: str, now_ms: float) -> float:
         """A client's recent use. It is the same for all that have little."""
         return max(self._use.of(client, now_ms), LIGHT_USE_MS_MAX)
+
+    def _count_share(self, turn: _Turn, now_ms: float) -> None:
+        if not turn.is_long:
+            self._shares_ms[turn.order] += now_ms - turn.counted_until_ms
 
     def _count(self, turn: _Turn, now_ms: float) -> None:
         self._use.add(turn.client, now_ms - turn.counted_until_ms, now_ms)

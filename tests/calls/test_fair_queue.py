@@ -90,6 +90,31 @@ def test_cheap_calls_overtake_the_costly_ones_of_busy_clients() -> None:
     assert max(waits[5:]) <= 2
 
 
+def test_a_client_with_cheap_calls_gets_its_share_of_the_time_and_not_only_of_the_calls() -> None:
+    costs_ms = {"cheap": 10} | {f"costly {number}": 400 for number in range(5)}
+    some, now_ms, used_ms = FairQueue[str](1, 1), 0, Counter()
+    for client in costs_ms:
+        some.enter(client, client)
+    while now_ms < 100_000:
+        (client,) = begun(some, now_ms)
+        now_ms += costs_ms[client]
+        used_ms[client] += costs_ms[client]
+        some.has_computed(client, costs_ms[client] / 10, now_ms)  # the cores are busy
+        some.ended(client, now_ms)
+        some.enter(client, client)
+    assert used_ms["cheap"] > now_ms / 20, "with a third of the calls, it would have an eightieth"
+
+
+def test_a_call_that_was_never_answered_does_not_make_its_client_the_cheapest() -> None:
+    some = queue("a1", places=1)
+    begun(some)
+    assert some.may_go_on("a1", 200)
+    some.ended("a1", 200)
+    for call in ("b1", "a2"):
+        some.enter(call[0], call)
+    assert begun(some, 200) == ["b1"]
+
+
 def test_a_crowd_of_new_clients_does_not_delay_a_known_one() -> None:
     some = queue("a1", places=1)
     begun(some)
