@@ -35,6 +35,14 @@ def run(scene: Callable[[LiveCluster, str], Coroutine[Any, Any, None]]) -> None:
     run_steadily(serve())
 
 
+async def shake_hands(url: str, headers: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """A plain connection that has asked for a WebSocket with these further headers."""
+    reader, writer = await asyncio.open_connection("127.0.0.1", int(url.rpartition(":")[2]))
+    upgrade = "Host: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket"
+    writer.write(f"GET / HTTP/1.1\r\n{upgrade}\r\n{headers}\r\n\r\n".encode())
+    return reader, writer
+
+
 def test_requests_and_batches_are_answered_as_over_http() -> None:
     async def scene(cluster: LiveCluster, url: str) -> None:
         calls = [
@@ -131,9 +139,15 @@ def test_a_message_that_is_too_large_closes_the_socket() -> None:
         async with calling(url) as caller:
             await caller.socket.send_bytes(b" " * (RPC_BODY_BYTES_MAX - 1))
             assert (await caller.hear())["error"]["code"] == -32700
-            await caller.socket.send_bytes(b" " * (RPC_BODY_BYTES_MAX + 1))
-            closing = await caller.socket.receive(timeout=PATIENCE_S)
-            assert (closing.type, closing.data) == (aiohttp.WSMsgType.CLOSE, 1009)
+        reader, writer = await shake_hands(url, f"Sec-WebSocket-Version: 13\r\n{NONCE}")
+        await reader.readuntil(b"\r\n\r\n")
+        # Only the last fragment exceeds the limit. A client that was still sending would see a reset instead.
+        mask, size = bytes(4), RPC_BODY_BYTES_MAX - 1
+        first = b"\x02\xff" + size.to_bytes(8, "big") + mask + b" " * size
+        writer.write(first + b"\x80\x82" + mask + b"  ")
+        closing = await reader.readexactly(4)
+        assert (closing[0] & 0x0F, int.from_bytes(closing[2:])) == (aiohttp.WSMsgType.CLOSE, 1009)
+        writer.close()
 
     run(scene)
 
@@ -174,10 +188,7 @@ def test_odd_handshakes_are_not_logged(
     headers: str, status: bytes, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def scene(cluster: LiveCluster, url: str) -> None:
-        port = int(url.rpartition(":")[2])
-        reader, writer = await asyncio.open_connection("127.0.0.1", port)
-        upgrade = "Host: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket"
-        writer.write(f"GET / HTTP/1.1\r\n{upgrade}\r\n{headers}\r\n\r\n".encode())
+        reader, writer = await shake_hands(url, headers)
         assert (await reader.readline()).split()[1] == status
         writer.close()
 
