@@ -1,30 +1,44 @@
-"""Predicts the storage words that a call reads, from those that another call of the same function has read.
+"""Formulas that predict the accounts and slots of a call, from those of another call of the same function.
 
-Most of what differs between two such calls are accounts and slots of mappings. A compiler puts the value for a key at
-the slot `keccak256(key ‖ position)`, and in a mapping of mappings the position is such a hash itself. So a slot is a
-formula over words of the call:
+A compiler puts the value for a key at the slot `keccak256(key ‖ position)`, and a router finds a pool at the address
+that CREATE2 has given it. So most of what a call uses is a formula over its sender, its target and its data:
 
-    allowance(owner, spender) of the token T    T, slot keccak(spender ‖ keccak(owner ‖ 2))
+    allowance(owner, spender) of a token    the slot keccak(spender ‖ keccak(owner ‖ 2))
+    the pair of the tokens a and b          the account keccak(0xff ‖ factory ‖ keccak(min(a, b) ‖ max(a, b)) ‖ …)
 
-The formulas are found with the help of the words that the first call has hashed. The places of rows (`chain.rows`)
-are such formulas, too.
+The `Finder` gets the formulas from the *preimages* of one call: the inputs of the hashes that it has computed.
+Whatever it can't explain, it takes for a constant. A formula is a guess, so a wrong one must cost only time.
+
+The formulas of a function share a list of numbered values, so nothing is hashed twice.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.chain.rows import row_account
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, Recipient
 
-_ARGUMENTS_MAX: Final = 16
-_MAPPING_DEPTH_MAX: Final = 3
-_STRUCT_WORDS: Final = 8
+PREIMAGE_BYTES_MAX: Final = 128
+"""Longer inputs of a hash are messages rather than the names of slots or accounts."""
+
+PREIMAGES_MAX: Final = 512
+"""The preimages of one call in which the finder searches."""
+
+_DEPTH_MAX: Final = 6
+"""Hashes within hashes: a mapping of mappings of mappings, whose keys are addresses of pools."""
+_STRUCT_WORDS: Final = 16
 """How many words after a hash may belong to the same value."""
-_SMALL: Final = 2**64
-"""Smaller words are positions of variables rather than accounts."""
+_ARGUMENTS_MAX: Final = 32
+"""The arguments that are recognized although they are small numbers, or packed with other bytes."""
+_WORD: Final = 32
+_PADDING: Final = bytes(_WORD - RECIPIENT_BYTES)
+_SMALL: Final = bytes(24)
+"""A word that begins like this is a position or a number rather than an account."""
+_DATA_START: Final = 2 * RECIPIENT_BYTES
 
 
 class Called(Protocol):
@@ -34,117 +48,272 @@ class Called(Protocol):
     def sender(self) -> Recipient: ...
 
     @property
+    def to(self) -> Recipient | None: ...
+
+    @property
     def data(self) -> bytes: ...
+
+
+_Values = Sequence[bytes]
+"""The first value is the call itself: its sender ‖ its target ‖ its data."""
+
+
+class _Given(NamedTuple):
+    """Some bytes of the call."""
+
+    start: int
+    size: int
+
+    def value(self, values: _Values) -> bytes:
+        return values[0][self.start : self.start + self.size].ljust(self.size, b"\0")
+
+
+class _Joined(NamedTuple):
+    """Values, one after the other."""
+
+    parts: tuple[int, ...]
+
+    def value(self, values: _Values) -> bytes:
+        return b"".join([values[each] for each in self.parts])
+
+
+class _Hashed(NamedTuple):
+    """The hash of joined values."""
+
+    parts: tuple[int, ...]
+
+    def value(self, values: _Values) -> bytes:
+        return keccak(b"".join([values[each] for each in self.parts]))
+
+
+class _Member(NamedTuple):
+    """A later word of a struct."""
+
+    first: int
+    offset: int
+
+    def value(self, values: _Values) -> bytes:
+        return (int.from_bytes(values[self.first]) + self.offset).to_bytes(_WORD + 1)[1:]
+
+
+class _AddressOf(NamedTuple):
+    """The address that a hash gives."""
+
+    hashed: int
+
+    def value(self, values: _Values) -> bytes:
+        return values[self.hashed][-RECIPIENT_BYTES:]
+
+
+class _Sorted(NamedTuple):
+    """The lesser or the greater of two addresses."""
+
+    one: int
+    other: int
+    is_greater: bool
+
+    def value(self, values: _Values) -> bytes:
+        return (max if self.is_greater else min)(values[self.one], values[self.other])
+
+
+class _OfRows(NamedTuple):
+    """The account of a holder's rows (`chain.rows`)."""
+
+    seed: int
+    holder: int
+
+    def value(self, values: _Values) -> bytes:
+        return row_account(values[self.seed], values[self.holder])
+
+
+_Step = _Given | _Joined | _Hashed | _Member | _AddressOf | _Sorted | _OfRows
+
+
+class Formulas:
+    """Numbered values. Each is a constant, or follows from the call and from values with lower numbers."""
+
+    def __init__(self) -> None:
+        self._constants: Final = [b""]
+        self._steps: Final[dict[int, _Step]] = {}
+
+    def add(self, formula: _Step | bytes) -> int:
+        """Add a value, and return its number."""
+        if not isinstance(formula, bytes):
+            self._steps[len(self._constants)] = formula
+        self._constants.append(formula if isinstance(formula, bytes) else b"")
+        return len(self._constants) - 1
+
+    def is_constant(self, number: int) -> bool:
+        return number not in self._steps
+
+    def offset_of(self, number: int) -> int | None:
+        """Where an address is in the call's data; None if the value is anything else."""
+        step = self._steps.get(number)
+        if isinstance(step, _Given) and step.size == RECIPIENT_BYTES and step.start >= _DATA_START:
+            return step.start - _DATA_START
+        return None
+
+    def values(self, call: Called, until: int | None = None) -> list[bytes]:
+        """The values for a call. With `until`, only those up to that number are computed."""
+        values = self._constants.copy()
+        values[0] = _text_of(call)
+        for number, step in self._steps.items():
+            if until is not None and number > until:
+                break
+            values[number] = step.value(values)
+        return values
+
+    def preimages(self, values: _Values) -> Iterator[bytes]:
+        """What a call with these values hashes, if the formulas are right."""
+        for step in self._steps.values():
+            if isinstance(step, _Hashed):
+                yield _Joined(step.parts).value(values)
+
+
+class Finder:
+    """Finds the formulas behind the accounts and slots of one call."""
+
+    def __init__(self, call: Called, keys: Iterable[bytes], preimages: Iterable[bytes]) -> None:
+        """`keys`: the recipients, and recipients ‖ slots, that it has used."""
+        self.formulas: Final = Formulas()
+        self._text: Final = _text_of(call)
+        self._preimages: Final = {keccak(each): each for each in islice(preimages, PREIMAGES_MAX)}
+        self._hashes: Final = {hashed[-RECIPIENT_BYTES:]: hashed for hashed in self._preimages}
+        """By the addresses that they would give."""
+        first = _DATA_START + SELECTOR_BYTES
+        starts = range(first, len(self._text), _WORD)[:_ARGUMENTS_MAX]
+        self._arguments: Final = {self._text[at : at + _WORD]: at for at in reversed(starts)}
+        named = [word[len(_PADDING) :] for word in self._arguments if _is_address(word)]
+        used = [key[:RECIPIENT_BYTES] for key in keys]
+        self._pieces: Final = [*self._preimages, *dict.fromkeys([call.sender, *used, *named])]
+        """What a packed preimage may consist of."""
+        self._rows: Final = {
+            row_account(seed, self._preimages[seed]): seed
+            for seed in [each[:_WORD] for each in self._preimages.values()]
+            if seed in self._preimages
+        }
+        """The accounts of rows that the call may have used, with their seeds."""
+        self._numbers: Final[dict[tuple[type, _Step | bytes], int]] = {}
+        self._hashed: Final[dict[bytes, int]] = {}
+
+    def account(self, recipient: bytes, depth: int = 0) -> int:
+        """The number of the formula for an account."""
+        if (start := self._text.find(recipient)) >= 0 and not recipient.startswith(_PADDING):
+            return self._number(_Given(start, RECIPIENT_BYTES))
+        if (hashed := self._hashes.get(recipient)) is not None:
+            number = self._hash(hashed, depth)
+            return self._derived(_AddressOf(number), recipient, [number])
+        if (seed := self._rows.get(recipient)) is not None:
+            holder = self._preimages[seed][-RECIPIENT_BYTES:]
+            parts = self._hash(seed, depth), self._holder(holder, depth)
+            return self._derived(_OfRows(*parts), recipient, parts)
+        return self._number(recipient)
+
+    def slot(self, slot: bytes) -> int:
+        """The number of the formula for a slot."""
+        parts = self._word(slot, 0)
+        return parts[0] if len(parts) == 1 else self._derived(_Joined(tuple(parts)), slot, parts)
+
+    def _holder(self, holder: bytes, depth: int) -> int:
+        return self.account(holder, depth + 1) if depth < _DEPTH_MAX else self._number(holder)
+
+    def _word(self, word: bytes, depth: int, *, may_be_small: bool = False) -> list[int]:
+        """The formulas for the parts of a word."""
+        if word.startswith(_SMALL):
+            start = self._arguments.get(word) if may_be_small and any(word) else None
+            return [self._number(word if start is None else _Given(start, _WORD))]
+        number = int.from_bytes(word)
+        for offset in range(_STRUCT_WORDS):
+            if (first := (number - offset).to_bytes(_WORD)) in self._preimages:
+                hashed = self._hash(first, depth)
+                return [
+                    self._derived(_Member(hashed, offset), word, [hashed]) if offset else hashed
+                ]
+        if _is_address(word):
+            return [self._number(_PADDING), self.account(word[len(_PADDING) :], depth)]
+        if (start := self._text.find(word)) >= 0:
+            return [self._number(_Given(start, _WORD))]
+        return self._packed(word, depth)
+
+    def _packed(self, data: bytes, depth: int) -> list[int]:
+        """The formulas for the parts of bytes that aren't divided into words."""
+        for piece in self._pieces if len(data) >= RECIPIENT_BYTES else ():
+            if piece in data and not piece.startswith(_PADDING):
+                before, _, after = data.partition(piece)
+                found = (self._hash if len(piece) == _WORD else self.account)(piece, depth)
+                return [*self._packed(before, depth), found, *self._packed(after, depth)]
+        return [self._number(data)] if data else []
+
+    def _hash(self, hashed: bytes, depth: int) -> int:
+        if hashed not in self._hashed:
+            parts = self._parts(self._preimages[hashed], depth + 1) if depth < _DEPTH_MAX else []
+            self._hashed[hashed] = self._derived(_Hashed(tuple(parts)), hashed, parts)
+        return self._hashed[hashed]
+
+    def _parts(self, preimage: bytes, depth: int) -> list[int]:
+        if len(preimage) % _WORD:
+            return self._sorting(self._packed(preimage, depth))
+        words = [preimage[at : at + _WORD] for at in range(0, len(preimage), _WORD)]
+        # Solidity puts a mapping's position behind its key, and Vyper before it. An equal argument is chance.
+        is_entry = len(preimage) == 2 * _WORD
+        position = None if not is_entry else 0 if _is_address(words[1]) else 1
+        return self._sorting(
+            [
+                part
+                for index, word in enumerate(words)
+                for part in self._word(word, depth, may_be_small=index != position)
+            ]
+        )
+
+    def _sorting(self, parts: list[int]) -> list[int]:
+        """Two addresses of the data that are hashed in ascending order have most likely been sorted."""
+        offsets = {part: self.formulas.offset_of(part) for part in parts}
+        given = {
+            part: self._text[_DATA_START + offset : _DATA_START + offset + RECIPIENT_BYTES]
+            for part, offset in offsets.items()
+            if offset is not None
+        }
+        match [*given]:
+            case [one, other] if given[one] < given[other]:
+                return [
+                    self._number(_Sorted(one, other, part == other)) if part in given else part
+                    for part in parts
+                ]
+        return parts
+
+    def _derived(self, step: _Step, value: bytes, inputs: Iterable[int]) -> int:
+        """A value that only follows from constants is one, too."""
+        return self._number(value if all(map(self.formulas.is_constant, inputs)) else step)
+
+    def _number(self, formula: _Step | bytes) -> int:
+        name = type(formula), formula  # steps of different kinds would be equal as tuples
+        if name not in self._numbers:
+            self._numbers[name] = self.formulas.add(formula)
+        return self._numbers[name]
 
 
 Predictor = Callable[[Called], list[bytes]]
 """Gives the keys (recipient ‖ slot) that a call will probably use."""
 
-_Words = Sequence[bytes]
-"""The sender and the first arguments of a call."""
-
-
-class _Given(NamedTuple):
-    """A word of the call."""
-
-    position: int
-
-    def value(self, words: _Words) -> bytes:
-        return words[self.position] if self.position < len(words) else bytes(32)
-
-
-class _Fixed(NamedTuple):
-    """A word that doesn't depend on the call."""
-
-    word: bytes
-
-    def value(self, _: _Words) -> bytes:
-        return self.word
-
-
-class _Hashed(NamedTuple):
-    """The hash of two words, plus an offset."""
-
-    first: _Formula
-    second: _Formula
-    offset: int
-
-    def value(self, words: _Words) -> bytes:
-        hashed = keccak(self.first.value(words) + self.second.value(words))
-        return (int.from_bytes(hashed) + self.offset).to_bytes(33)[1:] if self.offset else hashed
-
-
-class _OfRows(NamedTuple):
-    """The account of a holder's rows."""
-
-    seed: _Formula
-    holder: _Formula
-
-    def value(self, words: _Words) -> bytes:
-        return _padded(row_account(self.seed.value(words), self.holder.value(words)))
-
-
-_Formula = _Given | _Fixed | _Hashed | _OfRows
-
 
 def predictor(call: Called, keys: Sequence[bytes], hashed: Mapping[int, bytes]) -> Predictor:
-    """The predictor for other calls of a function, from one that has used these keys.
-
-    `hashed`: the pairs of words that this one has hashed, by their hashes.
-    """
-    finder = _Finder(_words(call), hashed)
-    patterns = [finder.pattern(key) for key in keys]
+    """The predictor for other calls of a function, from one that has used these slots and hashed these values."""
+    finder = Finder(call, keys, hashed.values())
+    formulas = finder.formulas
+    found = [
+        (finder.account(key[:RECIPIENT_BYTES]), finder.slot(key[RECIPIENT_BYTES:])) for key in keys
+    ]
 
     def keys_of(other: Called) -> list[bytes]:
-        words = _words(other)
-        return [at.value(words)[-RECIPIENT_BYTES:] + slot.value(words) for at, slot in patterns]
+        values = formulas.values(other)
+        return [values[account] + values[slot] for account, slot in found]
 
     return keys_of
 
 
-class _Finder:
-    """Finds the formulas behind the keys of one call."""
-
-    def __init__(self, words: _Words, hashed: Mapping[int, bytes]) -> None:
-        self._positions: Final = {word: at for at, word in reversed([*enumerate(words)])}
-        self._hashed: Final = hashed
-
-    def pattern(self, key: bytes) -> tuple[_Formula, _Formula]:
-        """The formulas of an account and a slot."""
-        recipient, slot = key[:RECIPIENT_BYTES], key[RECIPIENT_BYTES:]
-        seed = self._hashed_pair(slot)[:32]
-        holder = self._hashed_pair(seed)[32:]
-        if holder and row_account(seed, holder) == recipient:
-            return _OfRows(self._formula(seed, 0), self._formula(holder, 0)), self._formula(
-                slot, 0
-            )
-        return self._formula(_padded(recipient), 0), self._formula(slot, 0)
-
-    def _hashed_pair(self, word: bytes) -> bytes:
-        return self._hashed.get(int.from_bytes(word, "big"), b"")
-
-    def _formula(self, word: bytes, depth: int, *, is_key: bool = False) -> _Formula:
-        number, position = int.from_bytes(word, "big"), self._positions.get(word)
-        if position is not None and (is_key or number >= _SMALL):
-            return _Given(position)
-        for offset in range(_STRUCT_WORDS if depth < _MAPPING_DEPTH_MAX else 0):
-            pair = self._hashed.get(number - offset)
-            if pair is not None:
-                first = self._formula(pair[:32], depth + 1, is_key=True)
-                second = self._formula(pair[32:], depth + 1)
-                if isinstance(first, _Fixed) and isinstance(second, _Fixed):
-                    break
-                return _Hashed(first, second, offset)
-        return _Fixed(word)
+def _text_of(call: Called) -> bytes:
+    return call.sender + (call.to or bytes(RECIPIENT_BYTES)) + call.data
 
 
-def _words(call: Called) -> _Words:
-    data = call.data[SELECTOR_BYTES : SELECTOR_BYTES + 32 * _ARGUMENTS_MAX]
-    words = [_padded(call.sender)]
-    for start in range(0, len(data), 32):
-        words.append(data[start : start + 32].ljust(32, b"\0"))
-    return words
-
-
-def _padded(recipient: bytes) -> bytes:
-    return recipient.rjust(32, b"\0")
+def _is_address(word: bytes) -> bool:
+    return len(word) == _WORD and word.startswith(_PADDING) and not word.startswith(_SMALL)

@@ -32,7 +32,7 @@ class Trial(NamedTuple):
     out_of_time: OutOfTime | None = None
     """The time limit of a trace. In a block, only gas limits the run."""
     hashed: dict[int, bytes] | None = None
-    """Gets the pairs of words that the run hashes, by their hashes (`prediction`)."""
+    """Gets the short inputs that the run hashes, by their hashes (`prediction`)."""
 
 
 FIRST_TRIAL: Final = Trial()

@@ -121,3 +121,62 @@ def test_a_call_gets_the_keys_that_it_has_read_and_any_other_call_possible_ones(
     keys_of = predictor(seen, slots, layout.hashed)
     assert keys_of(seen) == slots
     assert [len(key) for key in keys_of(message(BOB, b"look" + data))] == [52] * len(slots)
+
+
+FACTORY, CODE_HASH = contract_at(2), keccak(b"the code of a pool")
+
+
+def pool_of(salt: bytes, hashed: dict[int, bytes]) -> bytes:
+    """The address that CREATE2 gives a pool, as a router computes it."""
+    outer = b"\xff" + FACTORY + keccak(salt) + CODE_HASH
+    hashed.update({int.from_bytes(keccak(each)): each for each in (salt, outer)})
+    return keccak(outer)[12:]
+
+
+def swap(trader, given, taken, fee=None):
+    """A swap with Uniswap's v2, or with a fee its v3. The least amount equals the position of the balances."""
+    layout, (low, high) = Layout(), sorted((given, taken))
+    salt = low + high if fee is None else word(low) + word(high) + word(fee)
+    pool = pool_of(salt, layout.hashed)
+    keys = [pool + word(8)] + [
+        coin + word(layout.place(BALANCES, holder))
+        for coin in (given, taken)
+        for holder in (trader, pool)
+    ]
+    return call(trader, 10**18, BALANCES, fee or 0, given, taken), keys, layout.hashed
+
+
+@pytest.mark.parametrize("fees", [(None, None), (500, 3_000)], ids=["v2", "v3"])
+@pytest.mark.parametrize("seen", [(BOB, CAROL), (CAROL, BOB)], ids=["ascending", "descending"])
+@pytest.mark.parametrize("other", [(EVE, FRED), (FRED, EVE)], ids=["ascending", "descending"])
+def test_a_pool_that_no_call_has_used_follows_from_its_tokens(seen, other, fees) -> None:
+    unseen, keys, _ = swap(DORA, *other, fees[1])
+    assert predictor(*swap(ALICE, *seen, fees[0]))(unseen) == keys
+
+
+@pytest.mark.parametrize(
+    "preimage_of",
+    [
+        lambda holder: word(BALANCES) + word(holder),
+        lambda holder: holder + bytes.fromhex("87a211a2").rjust(12, b"\0"),
+        lambda holder: word(holder) + keccak(b"a namespace"),
+    ],
+    ids=["Vyper", "Solady", "ERC-7201"],
+)
+def test_a_balance_is_found_in_the_layouts_of_other_compilers_and_libraries(preimage_of):
+    def paying(payee):
+        preimage = preimage_of(payee)
+        return call(ALICE, BALANCES, payee), [TOKEN + keccak(preimage)], {1: preimage}
+
+    unseen, keys, _ = paying(DORA)
+    assert predictor(*paying(BOB))(unseen) == keys
+
+
+def test_a_payee_is_found_within_the_data_of_an_inner_call():
+    def paying(payee):
+        layout = Layout()
+        sent = message(ALICE, b"exec" + word(TOKEN) + b"send" + word(payee))
+        return sent, [layout.slot(BALANCES, payee)], layout.hashed
+
+    unseen, keys, _ = paying(DORA)
+    assert predictor(*paying(BOB))(unseen) == keys

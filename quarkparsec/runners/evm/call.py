@@ -79,7 +79,7 @@ def call_each(
     """Run calls on top of the journal, and undo each before the next. Raises the errors of `call`.
 
     Neighbours that differ only in their data begin together: their sender pays once, and the same keys are warm.
-    `rules` take the place of the block's. `hashed` gets the pairs of words that the calls hash.
+    `rules` take the place of the block's. `hashed` gets the short inputs that the calls hash.
     """
     for _, group in groupby(calls, _ALL_BUT_DATA):
         alike = list(group)

@@ -41,7 +41,7 @@ _allow_deep_calls()
 
 
 def watch_hashes(world: World, hashed: dict[int, bytes] | None) -> None:
-    """Collect the pairs of words that are hashed, if there is a place for them. Machine code wouldn't tell."""
+    """Collect the short inputs that are hashed, if there is a place for them. Machine code wouldn't tell."""
     if hashed is not None:
         world.hashed, world.run = hashed, run
 

@@ -14,6 +14,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.destinations import Destinations
 from quarkparsec.runners.evm.rules import Rules
+from quarkparsec.runners.prediction import PREIMAGE_BYTES_MAX
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Hash32, Recipient
 
@@ -21,9 +22,6 @@ MONEY = Recipient(b"\xee" * 20)
 """The address that stands for the chain's own money, as if that were a token (ERC-7528)."""
 
 TRANSFER_TOPIC = keccak(b"Transfer(address,address,uint256)")
-
-
-_PAIR_BYTES = 64
 
 
 class OutOfTime(Unavailable):
@@ -89,7 +87,7 @@ class World:
         self.stubs: list[Recipient] = []
         """Contracts with other shard keys for which it found a stub (contract_rule)."""
         self.hashed: dict[int, bytes] | None = None
-        """The pairs of words that were hashed, by their hashes, if they are recorded (`runners.prediction`)."""
+        """The short inputs that were hashed, by their hashes, if they are recorded (`runners.prediction`)."""
         self.has_access_list = False
         self.spreads = False
         """Whether the access list asks for new contracts to be spread."""
@@ -128,11 +126,11 @@ class World:
         self.translations.clear()
 
     def hash(self, data: bytes) -> int:
-        """KECCAK256 outside of machine code. Pairs of words can be remembered: their hashes are often storage
-        slots."""
-        hashed, pairs = int.from_bytes(keccak(data), "big"), self.hashed
-        if pairs is not None and len(data) == _PAIR_BYTES:
-            pairs[hashed] = bytes(data)
+        """KECCAK256 outside of machine code. Short inputs can be remembered: their hashes are often slots or
+        addresses."""
+        hashed, preimages = int.from_bytes(keccak(data), "big"), self.hashed
+        if preimages is not None and len(data) <= PREIMAGE_BYTES_MAX:
+            preimages[hashed] = bytes(data)
         return hashed
 
     def log_transfer(self, sender: Recipient, recipient: Recipient, value: int) -> None:

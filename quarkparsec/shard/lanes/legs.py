@@ -54,7 +54,7 @@ def run_in_leg(
 ) -> Outcome:
     """Execute a transaction, with these copies and those that its leg has already. `rollback(0)` can undo it.
 
-    `lender` gives further copies when the run asks for them. `hashed` gets the pairs of words that the run hashes.
+    `lender` gives further copies when the run asks for them. `hashed` gets the short inputs that the run hashes.
     """
     if hashed is not None:
         trial = trial._replace(hashed=hashed)
