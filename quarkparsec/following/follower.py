@@ -18,7 +18,7 @@ from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, 
 from quarkparsec.following.evidence import Evidence, invalid_block
 from quarkparsec.following.missing_signatures import MissingSignatures
 from quarkparsec.following.signed_chain import SignedChain
-from quarkparsec.following.sources import PAUSE_MS_MAX, Answer, Request, Sources, nearest
+from quarkparsec.following.sources import Answer, Pauses, Request, Sources, nearest
 from quarkparsec.root.clock.warnings import FOLLOWER_WAITS
 from quarkparsec.root.following.importer import QUEUED_RANGES_MAX, Importer
 from quarkparsec.root.following.role import RESUME, Role
@@ -56,8 +56,7 @@ class Follower:
         self._importer: Final = importer
         self._reader: Final = reader
         self._sources = Sources(now_ms, (), 0)
-        self._exchange_ms: Final[dict[str, int]] = {}
-        """By source, when tenures may be exchanged again."""
+        self._exchanges, self._proofs = Pauses(), Pauses()
         self._missing: Final = MissingSignatures(genesis, reader)
 
     def update(self, now_ms: int) -> bool:
@@ -71,7 +70,7 @@ class Follower:
         if (urls, role.follows) == (self.urls, self._follows) and not has_new_tenure:
             return False
         self._follows, self._tenure = role.follows, tenure
-        self._exchange_ms.clear()
+        self._exchanges, self._proofs = Pauses(), Pauses()
         self.urls, self._sources = urls, Sources(now_ms, urls, self._machine.head.number)
         return True
 
@@ -106,25 +105,21 @@ class Follower:
         its import, which may stall: the deposed producer gives receipts until it is told.
         """
         theirs = answer.tenure
-        if theirs in (None, self.tenure) or now_ms < self._exchange_ms.get(url, now_ms):
+        if theirs in (None, self.tenure):
             return None
         if answer.packed and not answer.is_other and not self._role.tenures.ahead:
             return None
         waiting = [each.root for each in self._importer.waiting]
         if any(each.hash == theirs for each in waiting) and not any(map(is_appointed, waiting)):
             return None
-        self._exchange_ms[url] = now_ms + PAUSE_MS_MAX
-        return theirs
+        return theirs if self._exchanges.take(now_ms, url) else None
 
     def asks_for_proof(self, now_ms: int, url: str) -> bool:
         """Whether to ask a source for its tenure's proof, after it has refused blocks or sent some that don't fit.
 
         This cluster's own blocks may be the cause: if they are lost, no source will ever send the next one.
         """
-        is_due = now_ms >= self._exchange_ms.get(url, now_ms)
-        if is_due:
-            self._exchange_ms[url] = now_ms + PAUSE_MS_MAX
-        return is_due
+        return self._proofs.take(now_ms, url)
 
     def missing_signatures(self, now_ms: int, url: str) -> list[Epoch]:
         """The blocks of this cluster for whose signed root blocks a source is asked now."""

@@ -14,7 +14,7 @@ from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.signed import BlockSignature, is_appointed
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.block_range import BlockRange, vouch
-from quarkparsec.following.sources import PAUSE_MS_MAX
+from quarkparsec.following.sources import Pauses
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.following.tenures import Appointment
 from quarkparsec.root.store import RootStore
@@ -32,8 +32,7 @@ class MissingSignatures:
         self._searched = Appointment()
         """The chain's last appointment when `_numbers` was found."""
         self._numbers: list[Epoch] = []
-        self._due_ms: Final[dict[str, int]] = {}
-        """By source, when it may be asked again."""
+        self._pauses: Final = Pauses()
 
     def to_ask(self, now_ms: int, url: str, last: Appointment) -> list[Epoch]:
         """The blocks whose signatures a source is asked for now. `last` is the chain's last appointment."""
@@ -42,10 +41,7 @@ class MissingSignatures:
             self._searched = last
             self._numbers = [Epoch(each - 1) for each in sorted(successions)]
         self._numbers = list(filter(self._is_missing, self._numbers))
-        if not self._numbers or now_ms < self._due_ms.get(url, now_ms):
-            return []
-        self._due_ms[url] = now_ms + PAUSE_MS_MAX
-        return self._numbers
+        return self._numbers if self._numbers and self._pauses.take(now_ms, url) else []
 
     def read(self, number: Epoch, packed: bytes) -> BlockSignature:
         """The signature in a source's signed root block. Raises InvalidInput, Corrupt."""

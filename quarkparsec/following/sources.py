@@ -236,3 +236,17 @@ def nearest(sources: Sequence[SourceStatus]) -> list[SourceStatus]:
     """The sources through which a transaction reaches the producer, the shortest way first."""
     usable = [each for each in sources if each.hops is not None and each.hops < HOPS_MAX]
     return sorted(usable, key=lambda each: (each.hops, not each.is_current))
+
+
+class Pauses:
+    """Limits one kind of further request to each source. Kinds that shared a limit could starve each other."""
+
+    def __init__(self) -> None:
+        self._due_ms: Final[dict[str, int]] = {}
+
+    def take(self, now_ms: int, url: str) -> bool:
+        """Whether a source may be asked now. If so, its next pause begins."""
+        is_due = now_ms >= self._due_ms.get(url, now_ms)
+        if is_due:
+            self._due_ms[url] = now_ms + PAUSE_MS_MAX
+        return is_due

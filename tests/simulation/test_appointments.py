@@ -85,6 +85,12 @@ def test_a_scripted_appointment_leaves_one_producer(script, seed):
     script(Appointments(seed, lags=False))
 
 
+@pytest.mark.parametrize("seed", range(6))
+def test_an_heir_that_follows_the_deposed_producer_tells_it_whichever_answer_comes_first(seed):
+    """In some seeds, the first answer has blocks that don't fit, and so a request for a proof follows."""
+    UNSIGNED(Appointments(seed, lags=False))
+
+
 @pytest.mark.parametrize("seed", plants.SEEDS)
 @pytest.mark.parametrize("name", PLANTED)
 def test_a_planted_bug_about_tenures_is_found(name, seed, monkeypatch):
