@@ -23,9 +23,9 @@ from quarkparsec.root.states import AwaitingLane, awaiting_seals
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.building import BuiltBlock, with_list_parts
 from quarkparsec.shard.checks.importing import import_round, report_of
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.open_round import begin_round
 from quarkparsec.shard.lanes.opening import open_block
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.rules import rules_of
 from quarkparsec.state.shard_state import ShardState
@@ -61,7 +61,7 @@ class EpochImport:
         order = open_order(self._parent, plan, shard_id)
         parent_hash = self._parent.summaries[shard_id].block_hash
         opening = open_block(genesis, parent_hash, order, self._earlier_hash)
-        open_round = begin_round(order, opening, state, Pool(rules_of(genesis)), Hints())
+        open_round = begin_round(order, opening, state, Pool(rules_of(genesis)), LaneCaches())
         outcome = import_round(genesis, state, open_round, plan.blocks[shard_id])
         self._lane.ended[shard_id] = report_of(open_round, outcome)
         if isinstance(outcome, BuiltBlock):

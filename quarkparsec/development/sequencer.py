@@ -26,6 +26,7 @@ from quarkparsec.runners.outcome import Done, Failed, NeedKeys
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_list_parts
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.frame_keys import FrameKeys
 from quarkparsec.shard.lanes.legs import (
     apply_write_set,
     end_leg,
@@ -132,7 +133,7 @@ class Sequencer:
                 if isinstance(outcome, Failed)
                 else Failed("its accounts aren't under the keys that it names", True)
             )
-        if (due_key := draft.due_key(transaction, lender=lender)) is not None:
+        if (due_key := FrameKeys(draft).due_key(transaction, lender=lender)) is not None:
             draft.journal.rollback(0)
             del self._printed[printed:]
             return self._run(transaction, due_key)
@@ -178,13 +179,13 @@ class Sequencer:
     def _frame_key(self, candidate: Candidate) -> ShardKey:
         """The target may have been created since the transaction was sent. Then its home knows where it lives."""
         key = candidate.frame_key
-        better = self._draft_at(key).true_key(candidate.transaction, key)
+        better = FrameKeys(self._draft_at(key)).true_key(candidate.transaction, key)
         if (
             better == key
             and candidate.transaction.to is not None
             and not candidate.transaction.named
         ):
-            return self._draft_at(home_key(candidate.transaction.to)).true_key(
+            return FrameKeys(self._draft_at(home_key(candidate.transaction.to))).true_key(
                 candidate.transaction, key
             )
         return better

@@ -177,7 +177,9 @@ class Finder:
         """`keys`: the recipients, and recipients ‖ slots, that it has used."""
         self.formulas: Final = Formulas()
         self._text: Final = _text_of(call)
-        self._preimages: Final = {keccak(each): each for each in islice(preimages, PREIMAGES_MAX)}
+        self._preimages: Final[dict[bytes, bytes]] = {
+            keccak(each): each for each in islice(preimages, PREIMAGES_MAX)
+        }
         self._hashes: Final = {hashed[-RECIPIENT_BYTES:]: hashed for hashed in self._preimages}
         """By the addresses that they would give."""
         first = _DATA_START + SELECTOR_BYTES
@@ -187,7 +189,7 @@ class Finder:
         used = [key[:RECIPIENT_BYTES] for key in keys]
         self._pieces: Final = [*self._preimages, *dict.fromkeys([call.sender, *used, *named])]
         """What a packed preimage may consist of."""
-        self._rows: Final = {
+        self._rows: Final[dict[bytes, bytes]] = {
             row_account(seed, self._preimages[seed]): seed
             for seed in [each[:_WORD] for each in self._preimages.values()]
             if seed in self._preimages

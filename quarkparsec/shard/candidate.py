@@ -3,13 +3,19 @@
 The gas limit bounds how long a transaction can run. So there are three kinds: *payments*, which can run hardly any
 code, *light* and *heavy* transactions. The pool selects each kind separately, and a block has a separate time budget
 for each (`lanes/block_time.py`). Transactions that need a turn (`lanes/tickets/turn.py`) are a fourth kind.
+
+A transaction that a block leaves out is in one of five *stages*. STAGES says what moves it from one to another:
+
+    ordinary ─────────→ ranked ───────→ wants a turn ─────────→ needs a turn ───────→ dropped
+          keeps missing         starves          defeats batches          defeats turns
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from enum import IntEnum
-from typing import Final, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from enum import Enum, IntEnum, auto
+from functools import reduce
+from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -17,7 +23,7 @@ from msgspec.structs import replace
 from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.state.missing import was_stopped
-from quarkparsec.types import Hash32, ShardKey
+from quarkparsec.types import Hash32, Recipient, ShardKey
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.queries import Submission
 
@@ -38,8 +44,51 @@ HEAVY_RUN_MISSES: Final = 3
 """An abandoned run that has used the gas of a heavy transaction counts as this many misses. But every call that needs
 other shards misses once, so a first run counts as one if it has got to its end."""
 
-DELAYS_MAX: Final = 2
-"""A transaction with this many delays asks for a turn."""
+DELAYS_MAX: Final = 4
+"""If this many blocks in a row have executed nothing of its kind from its shard, a transaction is starving."""
+
+SETBACKS_MAX: Final = 8
+"""A transaction is dropped after this many turns without a result and without progress."""
+
+
+class Stage(IntEnum):
+    """How a transaction waits. Each stage includes what the ones before it say."""
+
+    ORDINARY = 0
+    RANKED = 1
+    """It may never pay, so its rank in the pool counts instead of its tip (`txpool.ranking`)."""
+    WANTS_TURN = 2
+    """It takes a turn if its shard has one, and tries the batches meanwhile."""
+    NEEDS_TURN = 3
+    """It runs only in a turn (`lanes/tickets/turn.py`)."""
+    DROPPED = 4
+
+
+class Finding(Enum):
+    """What the lanes find out about a transaction that keeps waiting."""
+
+    KEEPS_MISSING = auto()
+    """It has REPEATED_MISSES, or it is heavy and another heavy call of its contract has."""
+    STARVES = auto()
+    """It has DELAYS_MAX."""
+    DEFEATS_BATCHES = auto()
+    """It has MISSES_MAX, or others keep changing what it needs, or this node has failed to run it."""
+    DEFEATS_TURNS = auto()
+    """It has SETBACKS_MAX."""
+    HAS_FINAL_KEY = auto()
+    """It must run under another key. What it has lacked under the old one says nothing there."""
+
+
+STAGES: Final[Mapping[Finding, Mapping[Stage, Stage]]] = {
+    Finding.KEEPS_MISSING: {Stage.ORDINARY: Stage.RANKED},
+    Finding.STARVES: dict.fromkeys((Stage.ORDINARY, Stage.RANKED), Stage.WANTS_TURN),
+    Finding.DEFEATS_BATCHES: dict.fromkeys(
+        (Stage.ORDINARY, Stage.RANKED, Stage.WANTS_TURN), Stage.NEEDS_TURN
+    ),
+    Finding.DEFEATS_TURNS: {Stage.NEEDS_TURN: Stage.DROPPED},
+    Finding.HAS_FINAL_KEY: {Stage.NEEDS_TURN: Stage.RANKED},
+}
+"""To which stage each finding leads, from each stage that it changes."""
 
 
 class Candidate(Struct, frozen=True, gc=False):
@@ -55,58 +104,90 @@ class Candidate(Struct, frozen=True, gc=False):
     misses: int = 0
     """Counts its abandoned runs, for which nobody has paid."""
     delays: int = 0
-    """Counts the blocks in which lane 2 had time neither for it, nor for another of its kind from its shard."""
+    """Counts the last blocks in which lane 2 had time neither for it, nor for another of its kind from its shard."""
     progress: int = 0
     """How many keys its last turn has used of those that were known before."""
     setbacks: int = 0
     """Counts its turns that have ended without a result, and without more progress than the one before."""
     unpaid_ms: int = 0
     """The time that its abandoned runs and its turns have taken."""
-    is_ranked: bool = False
-    """Whether it may never pay, so that its rank in the pool counts instead of its tip (`txpool.ranking`)."""
+    stage: Stage = Stage.ORDINARY
     usual_key: ShardKey | None = None
     """The key that it had before it took a route (`lanes.routes`). If that equals `frame_key`, its key is final."""
+    sought: Recipient | None = None
+    """The contract to whose home its route leads, because this shard doesn't know where that lives."""
 
     @property
     def lasting_key(self) -> ShardKey:
         """The key with which it enters another pool, which knows nothing of its route."""
         return self.frame_key if self.usual_key is None else self.usual_key
 
-    def pinned(self, key: ShardKey) -> Candidate:
-        """The candidate with its final key. What it has lacked under another one says nothing there."""
-        return replace(
-            self,
-            frame_key=key,
-            usual_key=key,
-            runs_code=True,
-            needs=(),
-            misses=min(self.misses, 1),
-        )
+    @property
+    def is_ranked(self) -> bool:
+        return self.stage >= Stage.RANKED
+
+    @property
+    def wants_turn(self) -> bool:
+        return self.stage >= Stage.WANTS_TURN
+
+    @property
+    def needs_turn(self) -> bool:
+        return self.stage >= Stage.NEEDS_TURN
 
     @property
     def keeps_missing(self) -> bool:
         """Whether its runs have lacked something of other shards again and again, or it needs a turn."""
-        return self.misses >= (REPEATED_MISSES if self.needs else MISSES_MAX)
+        return self.needs_turn or (self.misses >= REPEATED_MISSES and bool(self.needs))
 
-    @property
-    def needs_turn(self) -> bool:
-        """Whether it runs only in a turn (lanes/tickets/turn.py)."""
-        return self.misses >= MISSES_MAX
+    def after(self, finding: Finding) -> Candidate:
+        """The candidate in the stage to which a finding leads."""
+        stage = STAGES[finding].get(self.stage)
+        return self if stage is None else replace(self, stage=stage)
 
-    @property
-    def wants_turn(self) -> bool:
-        """Whether it takes a turn if its shard has one."""
-        return self.misses >= MISSES_MAX or self.delays >= DELAYS_MAX
+    def counted(self, **counts: Any) -> Candidate:
+        """The candidate with these new counts, in the stage to which they lead."""
+        candidate = replace(self, **counts)
+        reached = {
+            Finding.KEEPS_MISSING: candidate.keeps_missing,
+            Finding.STARVES: candidate.delays >= DELAYS_MAX,
+            Finding.DEFEATS_BATCHES: candidate.misses >= MISSES_MAX,
+            Finding.DEFEATS_TURNS: candidate.setbacks >= SETBACKS_MAX,
+        }
+        return reduce(Candidate.after, filter(reached.get, reached), candidate)
 
     def abandoned(
         self, gas_used: int, needs: tuple[Need, ...] | None = None, took_ms: int = 0
     ) -> Candidate:
         """The candidate after another abandoned run, with the needs that are known now, if there are new ones."""
-        return replace(
-            self,
+        return self.counted(
             needs=self.needs if needs is None else needs,
             misses=self.misses + misses_of(gas_used, needs or (), self.misses),
             unpaid_ms=self.unpaid_ms + took_ms,
+        )
+
+    def routed(self, key: ShardKey, sought: Recipient | None) -> Candidate:
+        """The candidate on a route. What it has lacked in another shard says nothing there."""
+        usual_key = None if key == self.lasting_key else self.lasting_key
+        return replace(
+            self,
+            frame_key=key,
+            usual_key=usual_key,
+            sought=sought,
+            runs_code=True,
+            needs=(),
+            delays=0,
+        )
+
+    def pinned(self, key: ShardKey) -> Candidate:
+        """The candidate with its final key."""
+        return replace(
+            self.after(Finding.HAS_FINAL_KEY),
+            frame_key=key,
+            usual_key=key,
+            sought=None,
+            runs_code=True,
+            needs=(),
+            misses=min(self.misses, 1),
         )
 
 

@@ -114,7 +114,7 @@ class ShardMachine:
         self._chain: Final = ShardChain(genesis, store, shard_state)
         self.pool: Final = Pool(rules_of(genesis, self.root_head.rules), limits)
         self.shard_state: Final = self._chain.state
-        self.routes: Final = self._chain.hints.routes
+        self.routed: Final = self._chain.caches.routed
         self.blocks: Final = self._chain.blocks
         self._term = 0
         self._round = _NO_ROUND
@@ -303,9 +303,7 @@ class ShardMachine:
         if (given := event.given) is not None:
             work = partial(import_round, self._genesis, self.shard_state, open_round, given)
             return Executing(open_round, self._run(open_round, lambda _: work()))
-        open_round.draft.probation = self._quarantine.probation(
-            event.round, open_round.lane_router
-        )
+        open_round.work.probation = self._quarantine.probation(event.round, open_round.lane_router)
         if event.late is not None:
             run_first(
                 self.shard_state, open_round, STOPPED
@@ -331,7 +329,7 @@ class ShardMachine:
         if not (isinstance(now, Executing | Crossing | Building) and now.job_id == job_id):
             self._effects.announce(RoundFailed(faulty.error, frozenset()))
             return now
-        probation, said = now.open_round.draft.probation, accusations(now.open_round)
+        probation, said = now.open_round.work.probation, accusations(now.open_round)
         self._quarantine.suspect(probation, self.shard_id if said else None)
         if now.open_round.is_given or self._quarantine.is_hopeless:
             raise faulty.error
@@ -378,9 +376,9 @@ class ShardMachine:
                 lambda _: with_list_parts(imported, event.outlines), is_short=is_short
             )
             return Building(open_round, job_id)
-        draft, opening = open_round.draft, open_round.opening
+        work, opening = open_round.work, open_round.opening
         job_id = self._run(
-            open_round, lambda _: seal_block(self.shard_state, draft, opening, event)
+            open_round, lambda _: seal_block(self.shard_state, work, opening, event)
         )
         return Building(open_round, job_id)
 
@@ -464,7 +462,7 @@ class ShardMachine:
             return now
         head = self._chain.head_of(event)
         if isinstance(now, InDoubt) and event.block_hash == now.built.hash:
-            self._quarantine.clear(now.open_round.draft.probation.tried - now.built.stuck)
+            self._quarantine.clear(now.open_round.work.probation.tried - now.built.stuck)
             return self._commit(head, (head.root_hash,), now.built)
         if event.block_hash != self._chain.block_hash:
             raise Corrupt("the root chain has a block of this shard that is missing here")

@@ -27,9 +27,9 @@ from quarkparsec.shard.blocks.rows import (
 )
 from quarkparsec.shard.blocks.splitting import parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.open_round import OpenRound, begin_round
 from quarkparsec.shard.lanes.opening import open_block, open_block_again
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state.history_contract import HistoryContract, oldest_in_history
 from quarkparsec.state.shard_state import ShardState
@@ -99,7 +99,7 @@ class ShardChain:
             self.blocks.next_rules(),
         )
         """The last root block that has been applied here. Its epoch is 0 until the master has named one."""
-        self.hints: Final = Hints()
+        self.caches: Final = LaneCaches()
         self._genesis: Final = genesis
         self._store: Final = store
 
@@ -123,7 +123,7 @@ class ShardChain:
             opening,
             self.state,
             pool,
-            self.hints,
+            self.caches,
             is_crowded=is_crowded,
             min_epoch_ms=self._genesis.min_epoch_ms,
         )

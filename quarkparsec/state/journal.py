@@ -460,14 +460,19 @@ class Journal:
         written = *self.originals, *self.touched, *self.row_credits
         return found | dict.fromkeys(written, LockType.WRITE)
 
-    def spread_touches(self) -> dict[bytes, LockType]:
-        """The slots of spread contracts that the transaction has read or written, as contract ‖ slot."""
-        return {
-            contract + key[RECIPIENT_BYTES:]: LockType.WRITE
-            if key in self.originals
-            else LockType.READ
-            for key, contract in self.contracts.spread_slots.items()
+    def changed(self) -> set[bytes]:
+        """The accounts and slots that the last transaction has written, and hasn't put back as they were."""
+        fields = {
+            (it, str(name)): old for it, name, old in self.undo[::-1] if isinstance(it, Entry)
         }
+        found: set[bytes] = {
+            entry.recipient for (entry, name), old in fields.items() if getattr(entry, name) != old
+        }
+        for key, before in self.originals.items():
+            entry = self.entries[Recipient(key[:RECIPIENT_BYTES])]
+            if entry.storage.get(Slot(key[RECIPIENT_BYTES:])) != before:
+                found.add(key)
+        return found
 
     # --- writes
 

@@ -27,11 +27,11 @@ and attempt or by their number, lane 3 by the version of the plan. No message ou
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import Annotated, Final
+from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from quarkparsec.types import ShardId
+from quarkparsec.types import LockType, ShardId
 from quarkparsec.wire.amounts import AmountField
 from quarkparsec.wire.borrowing import (
     EntryCopy,
@@ -45,9 +45,6 @@ from quarkparsec.wire.epoch import CountField, Round
 from quarkparsec.wire.queries import DecodedFields
 
 Needs = tuple[Need, ...]
-
-ROUTE_OFFSETS_MAX: Final = 4
-"""The contracts by which a route tells calls apart: the tokens of a swap over three pools."""
 
 
 class Submitted(Struct, frozen=True, array_like=True):
@@ -69,6 +66,9 @@ class Submitted(Struct, frozen=True, array_like=True):
     """The decoded fields of the transaction; without them, it is decoded again."""
     unpaid_ms: CountField = 0
     usual_key: ShardKeyField | None = None
+    sought: RecipientField | None = None
+    """A contract that has its home in the destination, and whose key the source wants to know."""
+    delays: CountField = 0
 
 
 class Submit(Struct, frozen=True, tag=True, array_like=True):
@@ -114,11 +114,33 @@ class NotExecuted(Struct, frozen=True, array_like=True):
 
 
 class Route(Struct, frozen=True, array_like=True):
-    """Where a call should have run (shard.lanes.routes)."""
+    """Where a call should have run, as protocol 10 says it."""
 
     shard_key: ShardKeyField
-    offsets: Annotated[tuple[CountField, ...], Meta(max_length=ROUTE_OFFSETS_MAX)]
-    """Where its data names contracts that it has written."""
+    offsets: Annotated[tuple[CountField, ...], Meta(max_length=4)]
+
+
+class Use(Struct, frozen=True, array_like=True):
+    """An account or a slot that a call has used."""
+
+    key: KeyField
+    lock_type: LockType | None
+    """None for a contract of which it has used nothing but code and slots."""
+
+
+Places = tuple[tuple[RecipientField, ShardKeyField], ...]
+"""Contracts with their keys."""
+
+
+class Footprint(Struct, frozen=True, array_like=True):
+    """What a call has used in all shards, from which similar calls are predicted (shard.lanes.predictor)."""
+
+    uses: tuple[Use, ...]
+    main: RecipientField | None = None
+    """The contract in whose shard it should run, unless that is its usual one."""
+    places: Places = ()
+    preimages: tuple[bytes, ...] = ()
+    """What it has hashed, as far as is known."""
 
 
 class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
@@ -129,7 +151,11 @@ class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
     """The gas that is left in the block of the shard that has executed them."""
     refusals: tuple[NotExecuted, ...]
     routes: tuple[tuple[CountField, Route], ...] = ()
-    """By their indexes, the executed transactions for which another shard would have been better."""
+    """Ignored, and sent empty. The fields after it are known by their positions."""
+    lessons: tuple[tuple[CountField, Footprint], ...] = ()
+    """By their indexes, some executed transactions for which another shard would have been better."""
+    places: Places = ()
+    """Where the contracts live that the submission has sought."""
 
 
 class TryLock(Struct, frozen=True, tag=True, array_like=True):

@@ -22,19 +22,20 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
-from quarkparsec.shard.blocks.building import BuiltBlock, build_block
+from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
-from quarkparsec.shard.candidate import MISSES_MAX, Candidate
+from quarkparsec.shard.candidate import Candidate, Stage
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.shard_chain import commit_batch
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules
@@ -228,7 +229,7 @@ class Shards:
         """Run rounds until a transaction is executed. Returns None if it is invalid or dropped."""
         candidate: Candidate | None = self.candidate(transaction, wish.frame_key)
         if self.takes_turns:
-            candidate = replace(candidate, misses=MISSES_MAX)
+            candidate = replace(candidate, stage=Stage.NEEDS_TURN)
         while candidate is not None:
             ending = self.round(candidate)
             if ending is not None:
@@ -258,43 +259,45 @@ class Shards:
         for candidate in filter(None, candidates):
             origin = shard_of(candidate.transaction.origin_key, self.count)
             pools[origin].append(Pooled.of(candidate, self._rules, 0, 0, Epoch(1)))
+        works = {shard_id: Worklist(draft) for shard_id, draft in drafts.items()}
         wanting = (each for each in candidates if each and each.wants_turn)
         for candidate in islice(wanting, 1):
-            drafts[shard_of(candidate.transaction.origin_key, self.count)].has_turn = True
+            works[shard_of(candidate.transaction.origin_key, self.count)].has_turn = True
         for origin, pool in pools.items():
-            run_in_shard(drafts[origin], pool, neighbours[origin], BlockTime(), Hints())
-        self._cross(drafts, neighbours)
-        self._commit(drafts)
+            run_in_shard(works[origin], pool, neighbours[origin], BlockTime(), LaneCaches())
+        self._cross(works, neighbours)
+        self._commit(works)
         return next((end for draft in drafts.values() for end in draft.endings), None)
 
     def _cross(
-        self, drafts: Mapping[ShardId, _Draft], neighbours: Mapping[ShardId, LaneRouter]
+        self, works: Mapping[ShardId, Worklist], neighbours: Mapping[ShardId, LaneRouter]
     ) -> None:
         network = Shuffling(Random(0))
         lanes: dict[ShardId, Lane] = {
             each: TicketLane(
-                draft,
+                work,
                 neighbours[each],
                 Tickets(1 + each, self.count, 1_000),
                 NO_DEADLINE_MS,
                 BlockTime(),
-                Hints(),
+                LaneCaches(),
                 self.states[each].slots_after,
             )
-            for each, draft in drafts.items()
+            for each, work in works.items()
         }
         network.run(lanes)
-        lanes = {each: TransferLane(draft, neighbours[each]) for each, draft in drafts.items()}
+        lanes = {each: TransferLane(work, neighbours[each]) for each, work in works.items()}
         network.run(lanes)
 
-    def _commit(self, drafts: Mapping[ShardId, _Draft]) -> None:
+    def _commit(self, works: Mapping[ShardId, Worklist]) -> None:
         before = self.supply()
-        tips = sum(draft.tips for draft in drafts.values())
+        tips = sum(work.draft.tips for work in works.values())
         home = shard_of(home_key(self._chain.coinbase), self.count)
         built: dict[ShardId, BuiltBlock] = {}
-        for shard_id, draft in drafts.items():
+        for shard_id, work in works.items():
             fees = Wei(tips if shard_id == home else 0)
-            built[shard_id] = build_block(self.states[shard_id], draft, fees, self._opening())
+            block = build_block(self.states[shard_id], work.draft, fees, self._opening())
+            built[shard_id] = with_findings(block, work)
             self._check_replay(shard_id, built[shard_id])
         for shard_id, each in built.items():
             store, hashes = self.stores[shard_id], (Hash32(keccak(b"root")),)

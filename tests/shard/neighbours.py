@@ -19,18 +19,19 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.shard.blocks.building import BuiltBlock, build_block
+from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings
 from quarkparsec.shard.blocks.replay import replay
-from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Invalid
+from quarkparsec.shard.candidate import Candidate, Invalid, Stage
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
 from quarkparsec.shard.lanes.run import ticket_lane_ms
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.state.account import Account
@@ -192,7 +193,7 @@ class Neighbours:
         self.everywhere = frozenset({DEPLOYER} if deployer else ())
         self.epoch = 0
         self.wanting_turns: list[ShardId] = []
-        self.hints = {shard_id: Hints() for shard_id in SHARDS}
+        self.caches = {shard_id: LaneCaches() for shard_id in SHARDS}
         entries: dict[ShardId, dict[Recipient, GenesisEntry]] = {shard: {} for shard in SHARDS}
         for group in PEOPLE:
             for wallet in group:
@@ -280,7 +281,7 @@ class Neighbours:
         the order in which they have asked.
         """
         here = tuple(map(ShardId, present))
-        drafts = self._run_in_shard(transactions, here, turn)
+        works = self._run_in_shard(transactions, here, turn)
         network = Shuffling(random or Random(0), lost, repeated, delay_ms)
         asks = self.context().asks_homes
         neighbourhoods = {
@@ -288,62 +289,63 @@ class Neighbours:
         }
         tickets: dict[ShardId, Lane] = {
             each: TicketLane(
-                drafts[each],
+                works[each],
                 neighbourhoods[each],
                 Tickets(1 + each + each * ticket_lead * SHARD_COUNT, SHARD_COUNT, 1_000),
-                ticket_lane_ms(self.hints[each].round_trips.longest_ms(0), deadline_ms),
+                ticket_lane_ms(self.caches[each].round_trips.longest_ms(0), deadline_ms),
                 BlockTime(),
-                self.hints[each],
+                self.caches[each],
                 self.states[each].slots_after,
             )
             for each in here
         }
         network.run(tickets)
         transfers: dict[ShardId, Lane] = {
-            each: TransferLane(drafts[each], neighbourhoods[each]) for each in here
+            each: TransferLane(works[each], neighbourhoods[each]) for each in here
         }
         network.run(transfers)
-        return self._commit(drafts, network)
+        return self._commit(works, network)
 
     def _run_in_shard(
         self,
         transactions: Iterable[Transaction | Candidate],
         here: tuple[ShardId, ...],
         turn: int | None,
-    ) -> dict[ShardId, BlockDraft]:
+    ) -> dict[ShardId, Worklist]:
         self.epoch += 1
         pools: dict[ShardId, list[Pooled]] = {shard_id: [] for shard_id in here}
         for each in transactions:
             candidate = each if isinstance(each, Candidate) else self.candidate(each)
             origin = shard_of(candidate.transaction.origin_key, SHARD_COUNT)
             if origin == turn:
-                candidate = replace(candidate, delays=DELAYS_MAX)
+                candidate = replace(candidate, stage=Stage.WANTS_TURN)
             pools[origin].append(Pooled.of(candidate, RULES, 0, 0, Epoch(1)))
         if turn is None and self.wanting_turns:
             turn = self.wanting_turns.pop(0)
-        drafts = {}
+        works = {}
         for shard_id in here:
             state, context = self.states[shard_id], self.context()
-            stale = self.hints[shard_id].stale if len(here) == SHARD_COUNT else None
+            stale = self.caches[shard_id].stale if len(here) == SHARD_COUNT else None
             draft = BlockDraft(context.working_state(state, state.place, stale), context)
-            draft.has_turn = shard_id == turn
+            work = Worklist(draft, has_turn=shard_id == turn)
             lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here), context.asks_homes)
-            hints = self.hints[shard_id]
-            run_in_shard(draft, pools[shard_id], lane_router, BlockTime(), hints)
-            drafts[shard_id] = draft
-        return drafts
+            caches = self.caches[shard_id]
+            run_in_shard(work, pools[shard_id], lane_router, BlockTime(), caches)
+            works[shard_id] = work
+        return works
 
-    def _commit(self, drafts: Mapping[ShardId, BlockDraft], network: Shuffling) -> Settled:
+    def _commit(self, works: Mapping[ShardId, Worklist], network: Shuffling) -> Settled:
         before = self.supply()
-        tips = sum(draft.tips for draft in drafts.values())
+        tips = sum(work.draft.tips for work in works.values())
         home = shard_of(home_key(COINBASE), SHARD_COUNT)
-        assert home in drafts or not tips, "the coinbase's home takes part"
+        assert home in works or not tips, "the coinbase's home takes part"
         built: dict[ShardId, BuiltBlock] = {}
-        for shard_id, draft in drafts.items():
-            if draft.wants_turn and shard_id not in self.wanting_turns:
+        for shard_id, work in works.items():
+            if work.wants_turn and shard_id not in self.wanting_turns:
                 self.wanting_turns.append(shard_id)
             fees = Wei(tips if shard_id == home else 0)
-            built[shard_id] = build_block(self.states[shard_id], draft, fees, self.opening())
+            block = build_block(self.states[shard_id], work.draft, fees, self.opening())
+            built[shard_id] = with_findings(block, work)
             self.check_replay(shard_id, built[shard_id])
         for shard_id, each in built.items():
             self.stores[shard_id].write(each.state.batch, sync=False)

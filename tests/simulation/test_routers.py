@@ -7,7 +7,7 @@ QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 8.
 from random import Random
 
 from quarkparsec.chain.creation import PLACEMENT, create_address
-from quarkparsec.shard.lanes.routes import Routes
+from quarkparsec.shard.lanes.predictor import Predictor
 from tests.settings import amount
 from tests.simulation.contracts import ROUTER, labelled, words
 from tests.simulation.scenery import WALLETS_PER_SHARD, factory_of, ledger_of
@@ -42,14 +42,14 @@ def router_traffic(random, splits):
 
 
 def test_routes_change_no_result(monkeypatch):
-    key_of, found = Routes.key_of, set()
+    main_contract, found = Predictor.main_contract, set()
 
-    def watching(routes, call):
-        if (key := key_of(routes, call)) is not None:
+    def watching(predictor, call, shard):
+        if (main := main_contract(predictor, call, shard)) is not None:
             found.add(call.hash)
-        return key
+        return main
 
-    monkeypatch.setattr(Routes, "key_of", watching)
+    monkeypatch.setattr(Predictor, "main_contract", watching)
     for seed in range(amount("SIMULATION_SEEDS", 8, quick=3)):
         traffic = router_traffic(Random(seed), draw_splits(seed))
         try:

@@ -350,7 +350,7 @@ class World:
             return
         if isinstance(machine.state, Storing | InDoubt):
             self.checker.shard_sealed(machine.state)
-            if machine.state.open_round.draft.has_turn:
+            if machine.state.open_round.work.has_turn:
                 self._with_turn.add(machine.state.built.hash)
         if machine.root_head.epoch == 0 or isinstance(machine.state, Splitting | Settling):
             return

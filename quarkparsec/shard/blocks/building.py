@@ -23,6 +23,7 @@ from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.draft import BlockDraft, Positions
 from quarkparsec.shard.lanes.legs import apply_credits, credit_fees
 from quarkparsec.shard.lanes.opening import Opening
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.journal import Fault
 from quarkparsec.state.shard_state import SealedState, ShardState
 from quarkparsec.trie.lists import ordered_root
@@ -41,14 +42,14 @@ class BuiltBlock(NamedTuple):
     receipts: tuple[Receipt, ...]
     summary: ShardSummary
     state: SealedState
-    invalid: tuple[Invalid, ...]
-    """Candidates that the block couldn't include."""
-    learned: tuple[Candidate, ...]
-    """What the lanes have learned about transactions that keep waiting."""
-    stuck: frozenset[Hash32]
-    """Transactions that need a shard that is away."""
     positions: Positions
-    tickets: TicketCounts | None
+    invalid: tuple[Invalid, ...] = ()
+    """Candidates that the block couldn't include."""
+    learned: tuple[Candidate, ...] = ()
+    """What the lanes have learned about transactions that keep waiting."""
+    stuck: frozenset[Hash32] = frozenset()
+    """Transactions that need a shard that is away."""
+    tickets: TicketCounts | None = None
     """What lane 2 has done. None if the block was replayed: only the process that built it knows."""
 
     list_parts: bytes = b""
@@ -92,20 +93,25 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         receipts,
         summary,
         sealed,
-        tuple(draft.invalid),
-        tuple(draft.learned.values()),
-        frozenset(draft.stuck),
         draft.positions,
-        draft.tickets,
         faults=tuple(draft.journal.faults),
         callees=draft.callees,
     )
 
 
-def seal_block(state: ShardState, draft: BlockDraft, opening: Opening, order: Seal) -> BuiltBlock:
+def seal_block(state: ShardState, work: Worklist, opening: Opening, order: Seal) -> BuiltBlock:
     """Build the block that the master asks for, with this shard's parts of the cluster's roots."""
-    return with_list_parts(
-        build_block(state, draft, from_amount(order.fees), opening), order.outlines
+    built = build_block(state, work.draft, from_amount(order.fees), opening)
+    return with_list_parts(with_findings(built, work), order.outlines)
+
+
+def with_findings(built: BuiltBlock, work: Worklist) -> BuiltBlock:
+    """A block with what its lanes have found out about the transactions that it doesn't have."""
+    return built._replace(
+        invalid=tuple(work.invalid),
+        learned=tuple(work.learned.values()),
+        stuck=frozenset(work.stuck),
+        tickets=work.tickets,
     )
 
 

@@ -87,7 +87,7 @@ def replay(
         raise InvalidBlock(f"replay of block {block.header.number} fails: {error}") from error
     if built.block != block:
         raise InvalidBlock(f"replay of block {block.header.number} gives another block")
-    return built._replace(tickets=None)
+    return built
 
 
 @contextmanager

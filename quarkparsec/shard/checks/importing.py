@@ -50,6 +50,7 @@ from quarkparsec.shard.checks.loans import (
     has_new_nonce,
 )
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.frame_keys import FrameKeys, can_route
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.opening import Opening
@@ -118,6 +119,7 @@ class _Import:
         """What the open leg has borrowed away from its home, and is taken for a contract."""
         self._last: Due | None = None
         """The transaction that has just run, until its key is checked."""
+        self._frame_keys = FrameKeys(draft)
         self._checks_places = draft.context.checks_places and not self._is_development
 
     def run(self, given: GivenBlock) -> BuiltBlock:
@@ -153,7 +155,7 @@ class _Import:
             _refuse("its transactions give other legs")
         for reason in differences(block.header, built.block.header):
             _refuse(reason)
-        return built._replace(tickets=None)
+        return built
 
     def _watch(self, loans: ShardLoans, state: WorkingState, leg: TicketLeg | None) -> None:
         self._check_last_key()
@@ -191,21 +193,21 @@ class _Import:
             return True
         if transaction.to is None:
             return transaction.to_key in (None, frame_key)
-        if draft.can_route(transaction):
+        if can_route(transaction, draft.context):
             return True
         contract = draft.state.shard.contract(transaction.to)
         if contract is None or not contract.has_code:
             return True
         # A reference to portable code may have come after the producer chose the key.
         is_open = draft.context.any_key and not draft.state.shard.owns(contract.shard_key)
-        return is_open or draft.true_key(transaction, frame_key) == frame_key
+        return is_open or self._frame_keys.true_key(transaction, frame_key) == frame_key
 
     def _check_last_key(self) -> None:
         last, self._last = self._last, None
         if last is None:
             return
         try:
-            key = self._draft.due_key(last.signed.transaction)
+            key = self._frame_keys.due_key(last.signed.transaction)
         except KeysNeeded:
             _blame(last, "hasn't borrowed the accounts that decide its key")
         if key is not None:

@@ -66,6 +66,15 @@ class BlockTime:
         """Whether a transaction may run that has missed again and again."""
         return self._unpaid_ms < UNPAID_TIME_MS * self._later_ms / LATER_LANE_TIME_MS
 
+    @property
+    def job_ms(self) -> float:
+        """For how long the present job has run."""
+        return self._watch.elapsed_ms()
+
+    def left_ms(self, kind: Kind) -> float:
+        """The time that transactions of a kind have left, as far as is known."""
+        return self._left_ms[kind]
+
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
         for kind in (Kind.PAYMENT, Kind.LIGHT):

@@ -16,22 +16,96 @@ Everything is read through the journal, so lenders check it.
 
 from __future__ import annotations
 
+from typing import Final
+
 from quarkparsec.chain import contract_keys
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.named_targets import is_contract
+from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.readers.borrowed import Lender
 from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Recipient, ShardKey, home_key
 from quarkparsec.wire.borrowing import Need
 
 
-def required_key(
+class FrameKeys:
+    """The keys of the transactions of one block."""
+
+    def __init__(self, draft: BlockDraft) -> None:
+        self._draft: Final = draft
+        self._contract_keys: Final[dict[Recipient, ShardKey]] = {}
+        """The keys of the called contracts whose code runs where they live. Neither code nor key can change."""
+
+    def true_key(self, transaction: Transaction, frame_key: ShardKey) -> ShardKey:
+        """The key of the transaction's target if this shard knows it to be a contract; otherwise `frame_key`.
+
+        The contract may have been created while the transaction was on its way. Under the contract rule, a key that
+        the sender has signed is never changed: it decides what the transaction can call.
+
+        Portable code runs in its caller's shard, so the key is the sender's.
+        """
+        to, context, shard = transaction.to, self._draft.context, self._draft.state.shard
+        is_fixed = transaction.to_key is not None and not context.any_key
+        if to is None or to in context.everywhere or is_fixed:
+            return frame_key
+        if to in self._contract_keys:
+            return self._contract_keys[to]
+        contract = shard.contract(to)
+        if contract is None:
+            return frame_key
+        is_named = transaction.to_key is not None and context.checks_places
+        if is_named and shard.is_delegated(contract):
+            return frame_key  # a user has a separate account under each key
+        if context.any_key and shard.is_portable(contract):
+            return transaction.origin_key
+        if not shard.is_delegated(contract):
+            self._contract_keys[to] = contract.shard_key
+        return contract.shard_key
+
+    def due_key(
+        self,
+        transaction: Transaction,
+        usual_key: ShardKey | None = None,
+        lender: Lender | None = None,
+    ) -> ShardKey | None:
+        """The key that the last run should have had, if another one can change its result. Raises KeysNeeded.
+
+        `usual_key`: the key that the transaction had before it took a route. `lender`: that of the run.
+        """
+        state, context, had = self._draft.state, self._draft.context, self._draft.journal.frame_key
+        if (
+            context.any_key
+            and not state.journal.newborn
+            and transaction.to_key is None
+            and transaction.to
+        ):
+            return None  # most transactions, so they are spared the rest
+        state.borrowed.missing.begin(is_scouting=False)
+        state.borrowed.begin_loan((), lender)
+        try:
+            if context.checks_places:
+                key = _required_key(state, transaction, context)
+            else:
+                guess = had if usual_key is None else usual_key
+                key = _key_before_revision_4(state, transaction, context, guess)
+        finally:
+            state.borrowed.end_loan()
+        return None if key == had else key
+
+
+def can_route(transaction: Transaction, block: BlockContext) -> bool:
+    """Whether a transaction is a call that may run under any key, as long as it creates no contract."""
+    return transaction.to is not None and transaction.from_key is None and block.runs_anywhere
+
+
+def _required_key(
     state: WorkingState, transaction: Transaction, block: BlockContext
 ) -> ShardKey | None:
     """The key for the transaction that the journal has just run; None if any will do. Raises KeysNeeded."""
@@ -54,7 +128,7 @@ def required_key(
 def likely_lookups(
     shard: ShardReader, transaction: Transaction, block: BlockContext
 ) -> tuple[Need, ...]:
-    """The accounts that `required_key` will probably want for a creation, so that its first run can have them."""
+    """The accounts that `_required_key` will probably want for a creation, so that its first run can have them."""
     to, keys = transaction.to, block.contract_keys
     if not (block.checks_places and (to is None or to in keys.deployers)):
         return ()
@@ -75,10 +149,10 @@ def likely_lookups(
     return tuple(needs)
 
 
-def key_before_revision_4(
+def _key_before_revision_4(
     state: WorkingState, transaction: Transaction, block: BlockContext, guess: ShardKey
 ) -> ShardKey | None:
-    """Like `required_key`, in blocks that only keep a route from deciding where new contracts live.
+    """Like `_required_key`, in blocks that only keep a route from deciding where new contracts live.
 
     `guess`: the key that the transaction had before it took a route.
     """

@@ -12,7 +12,7 @@ which keys are resolved. When it is taken, a transaction is
 - *invalid*: the runner refuses it. The pool drops it once the block is committed;
 - *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards;
 - *rerouted*, because its contract has another key than was known when it was sent, or has portable code, or
-  because similar calls have written in another shard (`routes`);
+  because it is predicted to write in another shard (`routes`);
 - *given another place*, because it touched a key outside its label. It is rolled back, and runs again with a larger
   label. The later ones of its sender follow it. If it misses again, its label becomes the whole shard.
 
@@ -53,16 +53,18 @@ from quarkparsec.ordering.timeline import Timeline
 from quarkparsec.ordering.worker import Worker
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys
-from quarkparsec.shard.candidate import MISSES_MAX, Candidate, kind_of
+from quarkparsec.shard.candidate import Candidate, Finding, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
-from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.caches import LaneCaches
+from quarkparsec.shard.lanes.frame_keys import can_route
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
-from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.routes import is_plain_bundle
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.missing import KeysNeeded
-from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, shard_of
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shard_of
 from quarkparsec.wire.borrowing import Need
 
 STRAND_LENGTH: Final = 1_024
@@ -85,11 +87,11 @@ INCLUDED: Final = Success(NOTHING)
 
 
 def run_in_shard(
-    draft: BlockDraft,
+    work: Worklist,
     candidates: Iterable[Pooled],
     lane_router: LaneRouter,
     time: BlockTime,
-    hints: Hints,
+    caches: LaneCaches,
     seed: Hash32 | None = None,
     ahead: int = 0,
 ) -> None:
@@ -97,8 +99,8 @@ def run_in_shard(
 
     `seed`: shuffles the candidates; None keeps their order. The first `ahead` of them stay before the others.
     """
-    context = draft.context
-    taker = Taker(draft, lane_router, time, hints)
+    context = work.draft.context
+    taker = Taker(work, lane_router, time, caches)
     engines = OrderingMachine(
         Worker(lane_router.shard_id, Epoch(context.number), context.timestamp, STRAND_LENGTH),
         Supervisor(taker.take, is_blind=True),
@@ -113,17 +115,18 @@ class Taker:
 
     def __init__(
         self,
-        draft: BlockDraft,
+        work: Worklist,
         lane_router: LaneRouter,
         time: BlockTime,
-        hints: Hints,
+        caches: LaneCaches,
     ) -> None:
-        self._draft: Final = draft
+        self._work: Final = work
+        self._draft: Final = work.draft
         self._lane_router: Final = lane_router
         self._shard_id: Final = lane_router.shard_id
         self._shard_count: Final = lane_router.shard_count
         self._time: Final = time
-        self._hints: Final = hints
+        self._predictor: Final = caches.predictor
         self._passed_over: set[Recipient] = set()
         self._again: dict[Recipient, set[int]] = {}
         """By sender, the nonces of transactions that get another place."""
@@ -134,7 +137,7 @@ class Taker:
     def take(self, pooled: Pooled, _: Values) -> Ending:
         """Execute a transaction at its place. All keys of its label are resolved."""
         draft = self._draft
-        candidate = draft.newest(pooled.candidate)
+        candidate = self._work.newest(pooled.candidate)
         if candidate.usual_key is not None and self._has_failed_route(candidate):
             candidate = self._pin(candidate, candidate.usual_key)
         transaction = candidate.transaction
@@ -142,14 +145,13 @@ class Taker:
             return PASSED_OVER
         if self._again and self._is_behind(transaction):
             return self._give_another_place(transaction, pooled.label)
-        is_in_line = candidate.wants_turn or candidate.is_ranked
-        if is_in_line and (ending := self._line_up(candidate, pooled)) is not None:
+        if candidate.is_ranked and (ending := self._line_up(candidate, pooled)) is not None:
             return ending
         if transaction.gas_limit > draft.gas_left:
             return self._pass_over(transaction)
-        if (ruling := draft.rule(transaction)) is not Ruling.TRY:
+        if (ruling := self._work.rule(transaction)) is not Ruling.TRY:
             if ruling is Ruling.REFUSE:
-                draft.refuse(transaction, ALWAYS_FAILS)
+                self._work.refuse(transaction, ALWAYS_FAILS)
             return self._pass_over(transaction)
         return self._choose_key(candidate, pooled.label)
 
@@ -172,43 +174,57 @@ class Taker:
         if to is not None and may_be_call and draft.state.runs_code(to):
             if is_payment(label):
                 return self._give_another_place(transaction, WHOLE_SHARD)
-            candidate = draft.rerouted(candidate)
+            candidate = self._with_true_key(candidate)
         elif not candidate.runs_code:
             return self._choose_lane(candidate, label)
-        if candidate.usual_key is None and draft.can_route(transaction):
+        if candidate.usual_key != candidate.frame_key and can_route(transaction, draft.context):
             candidate = self._routed(candidate)
         if self._will_borrow(candidate):
             return self._defer(candidate)
         return self._choose_lane(candidate, label)
+
+    def _with_true_key(self, candidate: Candidate) -> Candidate:
+        """The candidate with the right key, in case this shard knows better where its contract is."""
+        key = self._work.keys.true_key(candidate.transaction, candidate.frame_key)
+        if key == candidate.frame_key or candidate.usual_key is not None:
+            return candidate
+        self._work.learn(rerouted := replace(candidate, frame_key=key, runs_code=True))
+        return rerouted
 
     def _routed(self, candidate: Candidate) -> Candidate:
         """A call with the key that it requests for new contracts, or else with that of its route."""
         transaction, router = candidate.transaction, self._lane_router
         if transaction.access_list and (key := requested_key(transaction)) is not None:
             return candidate.pinned(key)
-        key = self._hints.routes.key_of(transaction)
-        if key is None or candidate.keeps_missing or candidate.wants_turn:
+        key, sought = self._route_of(transaction)
+        if key is None or candidate.needs_turn:
             return candidate
-        destination, earlier = (
-            router.shard_of_key(key),
-            self._draft.deferred.get(transaction.sender),
-        )
-        if earlier:
+        destination = router.shard_of_key(key)
+        if earlier := self._work.deferred.get(transaction.sender):
             self._hops[transaction.sender] += router.destination_of(earlier[-1]) != destination
             if self._hops[transaction.sender] > HOPS_MAX:
                 return candidate
         if destination == router.destination_of(candidate) or destination not in router.present:
-            return candidate
-        return replace(candidate, frame_key=key, usual_key=candidate.frame_key, runs_code=True)
+            return candidate if sought is None else replace(candidate, sought=sought)
+        return candidate.routed(key, sought)
+
+    def _route_of(self, call: Transaction) -> tuple[ShardKey | None, Recipient | None]:
+        """The key of a call's route, if it has one. And its main contract, if that key is only its home."""
+        if is_plain_bundle(call):
+            return call.origin_key, None
+        shard = self._draft.state.shard
+        main = self._predictor.main_contract(call, shard)
+        key = None if main is None else self._predictor.place_of(main, shard)
+        return (home_key(main), main) if main is not None and key is None else (key, None)
 
     def _has_failed_route(self, candidate: Candidate) -> bool:
-        """Whether a call's route would make it wait for a turn, or for an absent shard."""
+        """Whether batches can't finish a call on its route, or that would make it wait for an absent shard."""
         is_routed = candidate.frame_key != candidate.usual_key
-        return is_routed and (candidate.wants_turn or not self._lane_router.can_serve(candidate))
+        return is_routed and (candidate.needs_turn or not self._lane_router.can_serve(candidate))
 
     def _pin(self, candidate: Candidate, key: ShardKey) -> Candidate:
-        self._hints.routes.forget(candidate.transaction)
-        self._draft.learn(pinned := candidate.pinned(key))
+        self._predictor.forget_route(candidate.transaction, self._draft.state.shard)
+        self._work.learn(pinned := candidate.pinned(key))
         return pinned
 
     def _line_up(self, candidate: Candidate, pooled: Pooled) -> NoEffect | None:
@@ -217,14 +233,14 @@ class Taker:
         None if the transaction tries the usual way meanwhile.
         """
         draft, transaction = self._draft, candidate.transaction
-        draft.ranks.setdefault(transaction.sender, (pooled.rank, pooled.sequence))
+        self._work.ranks.setdefault(transaction.sender, (pooled.rank, pooled.sequence))
         if not candidate.wants_turn:
             return None
         # Turns begin with revision 1, when all processes know them.
         if draft.context.revision < ONLY_GAS_DECIDES or not self._lane_router.can_serve(candidate):
             return self._wait_for_shards(transaction) if candidate.needs_turn else None
-        draft.line_up_for_turn(transaction)
-        if draft.has_turn:
+        self._work.line_up_for_turn(transaction)
+        if self._work.has_turn:
             return self._defer(candidate)
         return self._pass_over(transaction) if candidate.needs_turn else None
 
@@ -237,11 +253,11 @@ class Taker:
         If its sender's earlier ones go there, it follows them in any case.
         """
         transaction = candidate.transaction
-        is_next = transaction.sender not in self._draft.deferred
+        is_next = transaction.sender not in self._work.deferred
         if not is_next or candidate.needs or not self._is_here(candidate):
             return False
-        hint = self._hints.of(transaction)
-        return bool(hint and self._lane_router.elsewhere(hint))
+        needs = self._predictor.predict(transaction, self._draft.state.shard).needs
+        return bool(needs and self._lane_router.elsewhere(needs))
 
     def _choose_lane(self, candidate: Candidate, label: Label) -> Ending:
         """Execute the transaction now, or leave it to a later lane or to another block."""
@@ -249,7 +265,7 @@ class Taker:
         is_local = transaction.to is not None and not candidate.needs and self._is_here(candidate)
         if not (is_local or lane_router.can_serve(candidate)):
             return self._wait_for_shards(transaction)
-        is_next = transaction.sender not in self._draft.deferred
+        is_next = transaction.sender not in self._work.deferred
         if not (is_next and (is_local or lane_router.is_local(candidate))):
             return self._defer(candidate)
         if self._time.is_up_for(kind_of(transaction)):
@@ -263,17 +279,17 @@ class Taker:
                 draft.state, transaction, candidate.frame_key, draft.context, draft.gas_left
             )
         except ExecutionFault:
-            draft.learn(replace(candidate, misses=MISSES_MAX))
+            self._work.learn(candidate.abandoned(0).after(Finding.DEFEATS_BATCHES))
             return self._pass_over(transaction)
         if isinstance(outcome, Failed):
-            draft.refuse(transaction, outcome.reason)
+            self._work.refuse(transaction, outcome.reason)
             return self._pass_over(transaction, NoEffect(outcome.reason))
         beyond = keys_beyond(draft.journal, label)
         if beyond:
             return self._miss(candidate, outcome.gas_used, with_keys(label, beyond))
         if isinstance(outcome, Done):
             try:
-                key = draft.due_key(transaction, candidate.usual_key)
+                key = self._work.keys.due_key(transaction, candidate.usual_key)
                 needs = self._unsent(outcome) if outcome.row_credits else ()
             except KeysNeeded as lacking:
                 key, needs = None, lacking.needs
@@ -286,11 +302,8 @@ class Taker:
                 self._pin(undone, key)
                 return self._pass_over(transaction)
             outcome = NeedKeys(needs, outcome.gas_used)
-        elif draft.state.spread.spread_slots:
-            # Lane 2 will have all that this run has found, and so can't tell that the formulas are missing.
-            self._hints.doubt_formulas(transaction)
         candidate = candidate.abandoned(outcome.gas_used, outcome.needs, self._time.abandon_run())
-        draft.learn(candidate)
+        self._work.learn(candidate)
         if not self._lane_router.can_reach(outcome.needs):
             return self._wait_for_shards(transaction)
         return self._defer(candidate)
@@ -309,18 +322,18 @@ class Taker:
 
     def _wait_for_shards(self, transaction: Transaction) -> NoEffect:
         """Pass over a transaction that needs a shard that is away."""
-        self._draft.stuck.add(transaction.hash)
+        self._work.stuck.add(transaction.hash)
         return self._pass_over(transaction)
 
     def _defer(self, candidate: Candidate) -> NoEffect:
-        self._draft.defer(candidate)
+        self._work.defer(candidate)
         return DEFERRED
 
     def _miss(self, candidate: Candidate, gas_used: int, label: Label) -> Miss:
         """Undo a run that touched keys outside its label, and try again with a larger label."""
         transaction = candidate.transaction
         self._draft.journal.rollback(0)
-        self._draft.learn(candidate.abandoned(gas_used, took_ms=self._time.abandon_run()))
+        self._work.learn(candidate.abandoned(gas_used, took_ms=self._time.abandon_run()))
         if transaction.hash in self._missed:
             label = WHOLE_SHARD
         self._missed.add(transaction.hash)

@@ -50,7 +50,7 @@ class LaneRouter(NamedTuple):
         return all(self.shard_of_key(need.shard_key) in self.present for need in needs)
 
     def elsewhere(self, needs: Iterable[Need]) -> tuple[Need, ...]:
-        """What other present shards have. No transaction waits for an absent one because of a hint."""
+        """What other present shards have. No transaction waits for an absent one because of a guess."""
         return tuple([need for need in needs if self.is_other(self.shard_of_key(need.shard_key))])
 
     def is_other(self, shard_id: ShardId) -> bool:

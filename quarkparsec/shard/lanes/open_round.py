@@ -15,11 +15,12 @@ from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.ordering.worker import order_of
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.paging import SlotsAfter
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.shard_state import ShardState
@@ -63,13 +64,13 @@ class OpenRound(NamedTuple):
 
     round: Round
     opening: Opening
-    draft: BlockDraft
+    work: Worklist
     lane_router: LaneRouter
     order: CandidateOrder
     """The order of lane 1."""
     tickets: Tickets
     time: BlockTime
-    hints: Hints
+    caches: LaneCaches
     slots_after: SlotsAfter
     early: list[LaneMessages]
     """Messages from other shards about a lane that isn't open here yet."""
@@ -78,6 +79,10 @@ class OpenRound(NamedTuple):
 
     is_given: bool = False
     """Whether a follower executes the producer's block. Then the pool has no part in it."""
+
+    @property
+    def draft(self) -> BlockDraft:
+        return self.work.draft
 
     @property
     def is_small(self) -> bool:
@@ -100,7 +105,7 @@ def begin_round(
     opening: Opening,
     state: ShardState,
     pool: Pool,
-    hints: Hints,
+    caches: LaneCaches,
     *,
     is_crowded: bool = False,
     min_epoch_ms: int = 0,
@@ -116,20 +121,20 @@ def begin_round(
     is_ordinary = event.given is None and event.late is None
     candidates = pool.candidates(context.base_fee, count_max, min_epoch_ms) if is_ordinary else []
     # A run on stale copies may go astray, and no transaction must wait for an absent shard because of that.
-    stale = hints.stale if len(event.present) == event.shard_count else None
+    stale = caches.stale if len(event.present) == event.shard_count else None
     working = context.working_state(state, state.place, stale)
-    draft = BlockDraft(working, context, has_turn=event.has_turn, kept_gas=event.turn_gas)
+    draft = BlockDraft(working, context, kept_gas=event.turn_gas)
     return OpenRound(
         event.round,
         opening,
-        draft,
+        Worklist(draft, has_turn=event.has_turn),
         LaneRouter(
             state.shard_id, event.shard_count, frozenset(event.present), context.asks_homes
         ),
         CandidateOrder(candidates, opening.order_seed, context.gas_limit * is_crowded),
         event.tickets,
         BlockTime(takes_heavy=event.takes_heavy, min_epoch_ms=min_epoch_ms),
-        hints,
+        caches,
         state.slots_after,
         [],
         set(),

@@ -48,15 +48,15 @@ TICKET_LANE_MS_MAX: Final = 10_000
 
 def run_first(state: ShardState, open_round: OpenRound, watch: Stopwatch) -> None:
     """Run lanes 0 and 1, which need no other shard."""
-    draft, order, time = open_round.draft, open_round.order, open_round.time
-    sweep(draft, state)
+    order, time = open_round.order, open_round.time
+    sweep(open_round.draft, state)
     with time.job(watch):
         run_in_shard(
-            draft,
+            open_round.work,
             order.candidates,
             open_round.lane_router,
             time,
-            open_round.hints,
+            open_round.caches,
             order.seed,
             order.ahead,
         )
@@ -69,22 +69,22 @@ def ticket_lane_ms(round_trip_ms: int, usual_ms: int = TICKET_LANE_BUDGET_MS) ->
 
 def new_lane(open_round: OpenRound, number: int, now_ms: int) -> TicketLane | TransferLane:
     """Create lane 2 or 3 of a round."""
-    draft, lane_router = open_round.draft, open_round.lane_router
+    work, lane_router = open_round.work, open_round.lane_router
     if number == Lane.TICKETS:
         open_round.time.renew()
         usual_ms = paced_ms(TICKET_LANE_BUDGET_MS, open_round.time.min_epoch_ms)
         return TicketLane(
-            draft,
+            work,
             lane_router,
             open_round.tickets,
-            ticket_lane_ms(open_round.hints.round_trips.longest_ms(now_ms), usual_ms),
+            ticket_lane_ms(open_round.caches.round_trips.longest_ms(now_ms), usual_ms),
             open_round.time,
-            open_round.hints,
+            open_round.caches,
             open_round.slots_after,
         )
     if number == Lane.TRANSFERS:
-        draft.release_kept_gas()
-        return TransferLane(draft, lane_router)
+        work.draft.release_kept_gas()
+        return TransferLane(work, lane_router)
     raise InvalidInput(f"lane {number} is never opened")
 
 
@@ -144,8 +144,8 @@ class LaneRun:
 
     def drop(self) -> None:
         """The round is dropped. A turn may wait for copies in the thread of the jobs, so a last job ends it."""
-        draft = self._open_round.draft
-        if draft.kept_gas or draft.has_run_turn:  # in this order, because a job may be running
+        work = self._open_round.work
+        if work.draft.kept_gas or work.has_run_turn:  # in this order, because a job may be running
             self._effects.run(lambda _: self.end_turn())
 
     def follow(self, now_ms: int, event: JobDone) -> LaneEnded | None:
@@ -156,12 +156,13 @@ class LaneRun:
         if event.job_id != self._job_id:
             return self._ended
         self._job_id = None
-        self.extent, self.ordered = self._open_round.draft.extent, self._lane.ordered
+        if not self._lane.is_paused:  # otherwise its last transactions may have no leg yet
+            self.extent, self.ordered = self._open_round.draft.extent, self._lane.ordered
         self._send(to_messages(self._open_round, self.number, event.result))
         if self._lane.has_ended and self._ended is None:  # safe to read, because no job is running
             self._ended = lane_ended(self._open_round, self.number)
             self._effects.send(self._ended)
-        if self._inbox:
+        if self._inbox or self._lane.is_paused:
             self._start_job(now_ms)
         elif self._lane.wake_ms is not None:
             self._effects.wake_at(self._lane.wake_ms)
@@ -177,13 +178,13 @@ class LaneRun:
 
     def _is_short(self, items: Sequence[tuple[ShardId, LaneItem]], *, is_first: bool) -> bool:
         """Whether the next job has nothing to do, or only a few payments. No job is running."""
-        draft = self._open_round.draft
-        count = sum(map(len, draft.deferred.values()))
+        draft, rows = self._open_round.draft, self._open_round.work.deferred.values()
+        count = sum(map(len, rows))
         if self.number == Lane.TICKETS:
             return is_first and not (count or items)
         sent = [item for _, item in items if isinstance(item, Credits)]
         count += sum(len(each.credits) + len(each.row_credits) for each in sent)
-        is_plain = not any(draft.deferred.values()) or self._open_round.is_small
+        is_plain = not any(rows) or self._open_round.is_small
         return is_plain and count + len(draft.sent_row_credits) <= SHORT_JOB_PAYMENTS_MAX
 
     def _start_job(self, now_ms: int, *, is_first: bool = False) -> None:
@@ -216,7 +217,7 @@ def accusations(open_round: OpenRound) -> list[LaneMessages]:
 
 def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
     """The report to the master after a lane."""
-    draft = open_round.draft
+    draft, work = open_round.draft, open_round.work
     tips = to_amount(draft.tips)
     shard_id = open_round.lane_router.shard_id
     wants = tuple([lane for lane in _wanted(open_round) if lane > number])
@@ -235,9 +236,9 @@ def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
         outline,
         elsewhere,
         heavy_ms=open_round.time.heavy_ms,
-        wants_turn=draft.wants_turn and draft.context.revision >= ONLY_GAS_DECIDES,
-        has_run_turn=draft.has_run_turn,
-        turn_gas=draft.turn_gas,
+        wants_turn=work.wants_turn and draft.context.revision >= ONLY_GAS_DECIDES,
+        has_run_turn=work.has_run_turn,
+        turn_gas=work.turn_gas,
     )
 
 
@@ -275,8 +276,8 @@ def to_messages(
 
 
 def _wanted(open_round: OpenRound) -> set[int]:
-    rows = [row for row in open_round.draft.deferred.values() if row]
-    sends = open_round.draft.sent_row_credits or open_round.draft.witnesses
+    rows = [row for row in open_round.work.deferred.values() if row]
+    sends = open_round.draft.sent_row_credits or open_round.work.witnesses
     wanted = {int(Lane.TRANSFERS)} if sends else set[int]()
     if any(takes_tickets(row, open_round.lane_router) for row in rows):
         wanted.add(Lane.TICKETS)
@@ -293,11 +294,11 @@ def _has_transfers(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:
 
 def _reached(open_round: OpenRound) -> set[ShardId]:
     """The shards that get submissions or money. Those that only lend are enlisted when they are asked."""
-    lane_router, draft = open_round.lane_router, open_round.draft
+    lane_router, draft, work = open_round.lane_router, open_round.draft, open_round.work
     reached = {
         lane_router.shard_of_key(credit.need.shard_key) for credit in draft.sent_row_credits
     }
-    reached.update(map(lane_router.shard_of_key, draft.witnesses))
-    for row in draft.deferred.values():
+    reached.update(map(lane_router.shard_of_key, work.witnesses))
+    for row in work.deferred.values():
         reached |= {lane_router.destination_of(candidate) for candidate in row}
     return reached - {lane_router.shard_id}

@@ -37,8 +37,8 @@ from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.transfer import debit, is_transfer
 from quarkparsec.runners.validity import GasLimitReached, check
 from quarkparsec.shard.candidate import Candidate, Invalid
-from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.types import Address, Hash32, Lane, Recipient, ShardId, ShardKey, Wei
@@ -80,9 +80,11 @@ class TransferLane:
     number: Final = Lane.TRANSFERS
     progress: Final = 0
     """Always 0: lane 3 takes only a few round trips, so the master needn't hear of them."""
+    is_paused: Final = False
 
-    def __init__(self, draft: BlockDraft, lane_router: LaneRouter) -> None:
-        self._draft: Final = draft
+    def __init__(self, work: Worklist, lane_router: LaneRouter) -> None:
+        self._work: Final = work
+        self._draft: Final = work.draft
         self._lane_router: Final = lane_router
         self._version = 0
         self._plan: dict[ShardId, list[_Planned]] = {}
@@ -94,17 +96,17 @@ class TransferLane:
         self._calls: Final[dict[Hash32, Candidate]] = {}
         """Refused transfers: they are calls, because their recipient is a contract."""
         self._awaited: set[ShardId] = set()
-        self._keys: Final = CreditKeys(draft.state.shard)
+        self._keys: Final = CreditKeys(work.draft.state.shard)
         self._incoming: Final[dict[ShardId, int]] = {}
         """The latest version from each source."""
         self._said_ms = 0
         self._has_ended = False
         self._row_credits: Final[dict[ShardId, list[RowCredit]]] = {}
         """The row credits of this block, by destination. They are complete when the lane begins."""
-        for key in sorted(draft.witnesses):
+        for key in sorted(work.witnesses):
             if lane_router.is_other(witness := lane_router.shard_of_key(key)):
                 self._row_credits[witness] = []
-        for credit in draft.sent_row_credits:
+        for credit in work.draft.sent_row_credits:
             destination = lane_router.shard_of_key(credit.need.shard_key)
             self._row_credits.setdefault(destination, []).append(credit)
 
@@ -190,7 +192,7 @@ class TransferLane:
         journal = self._draft.journal
         if self._version:
             journal.rollback(0)
-        rows = self._draft.deferred.values()
+        rows = self._work.deferred.values()
         named = [address for row in rows for each in row for address in each.transaction.named]
         journal.begin_transaction(journal.frame_key, named)
         self._version += 1
@@ -268,9 +270,9 @@ class TransferLane:
         for candidate, done in self._done:
             draft.include(candidate.transaction, candidate.frame_key, done)
         draft.transfer_count = len(self._done)
-        draft.invalid += self._invalid
+        self._work.invalid += self._invalid
         for call in self._calls.values():
-            draft.learn(call)
+            self._work.learn(call)
         money = [planned.credit for planned in self._plan.get(here, ())]
         if own := (*money, *self._row_credits.get(here, ())):
             draft.credits[here] = own

@@ -386,8 +386,6 @@ class Pool:
         sequence, rank, before = item.sequence, item.rank, item.candidate
         if (candidate.misses, candidate.delays) != (before.misses, before.delays):
             self._ranking.note_left_out()
-        if candidate.keeps_missing and not candidate.is_ranked:
-            candidate = replace(candidate, is_ranked=True)
         if candidate.misses > before.misses:
             self._sequence += 1
             sequence, rank = self._sequence, self._ranking.rank_of(candidate)
@@ -424,7 +422,7 @@ class Pool:
                 item.candidate,
                 misses=known.misses,
                 unpaid_ms=known.unpaid_ms,
-                is_ranked=known.is_ranked,
+                stage=known.stage,
             )
             label, rank = label_of(candidate, self.rules), self._ranking.rank_of(candidate)
             item = replace(item, candidate=candidate, label=label, rank=rank)

@@ -14,9 +14,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 
-from msgspec.structs import replace
-
-from quarkparsec.shard.candidate import Candidate, Kind, kind_of
+from quarkparsec.shard.candidate import Candidate, Finding, Kind, kind_of
 
 
 class Ranking:
@@ -28,11 +26,8 @@ class Ranking:
         """The unpaid times of the transactions in line, in ascending order."""
 
     def note_line(self, firsts: Iterable[Candidate]) -> None:
-        """The senders' first transactions after a block. Those are in line that are ranked or want a turn."""
-        in_line = (
-            each for each in firsts if each.is_ranked or each.wants_turn or each.keeps_missing
-        )
-        self._unpaid_ms = sorted([each.unpaid_ms for each in in_line])
+        """The senders' first transactions after a block. The ranked ones are in line."""
+        self._unpaid_ms = sorted([each.unpaid_ms for each in firsts if each.is_ranked])
 
     def note_left_out(self) -> None:
         """A block has tried a transaction, and left it in the pool."""
@@ -49,7 +44,7 @@ def ranked_with(learned: Iterable[Candidate], firsts: Iterable[Candidate]) -> It
     contracts.discard(None)  # creations have nothing in common
     for each in firsts if contracts else ():
         if not each.is_ranked and each.transaction.to in contracts and _is_heavy(each):
-            yield replace(each, is_ranked=True)
+            yield each.after(Finding.KEEPS_MISSING)
 
 
 def _is_heavy(candidate: Candidate) -> bool:

@@ -15,10 +15,11 @@ from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.types import (
@@ -36,6 +37,7 @@ from quarkparsec.types import (
 from quarkparsec.wire.borrowing import Need
 from tests.runners.assembler import assemble, push
 from tests.runners.scene import CHAIN_ID, COINBASE, ETHER, SENDER, Scene, recipient
+from tests.shard.lanes.predicting import predict
 from tests.shard.programs import COUNTER, CREATE2_DEPLOYER, paying, storing
 
 SHARD_COUNT = 4
@@ -57,9 +59,10 @@ class Lane:
         self.scene.contract(DEPLOYER, CREATE2_DEPLOYER)
         context = self.scene.block._replace(gas_limit=Gas(gas_limit))
         self.draft = BlockDraft(self.scene.working, context)
+        self.work = Worklist(self.draft)
         present = EVERYBODY - set(map(ShardId, absent))
         self.lane_router = LaneRouter(HERE, SHARD_COUNT, present, context.asks_homes)
-        self.hints = Hints()
+        self.caches = LaneCaches()
 
     def transaction(self, nonce: int, to: Recipient | None, **fields: Any) -> Transaction:
         """Transactions are told apart by their raw bytes."""
@@ -76,15 +79,15 @@ class Lane:
         watch = Stopwatch(lambda: 0.0 if next(left, None) is not None else 1e9, lambda: 0.0)
         requests = [Pooled.of(each, RULES, 0, 0, Epoch(1)) for each in candidates]
         with block_time.job(watch):
-            run_in_shard(self.draft, requests, self.lane_router, block_time, self.hints, seed)
+            run_in_shard(self.work, requests, self.lane_router, block_time, self.caches, seed)
 
     def included(self) -> list[bytes]:
         return [entry.raw for entry in self.draft.entries]
 
     def waits(self, *candidates: Candidate) -> bool:
         """Whether all of them are still waiting."""
-        touched = self.included() + [each.transaction_hash for each in self.draft.invalid]
-        deferred = [each for row in self.draft.deferred.values() for each in row]
+        touched = self.included() + [each.transaction_hash for each in self.work.invalid]
+        deferred = [each for row in self.work.deferred.values() for each in row]
         return not any(each.transaction.raw in touched or each in deferred for each in candidates)
 
 
@@ -125,7 +128,7 @@ def test_an_invalid_transaction_is_reported_and_its_successors_wait() -> None:
     lane = Lane()
     poor, after = lane.candidate(0, recipient(9), value=ETHER), lane.candidate(1, CONTRACT)
     lane.run(poor, after)
-    (invalid,) = lane.draft.invalid
+    (invalid,) = lane.work.invalid
     assert invalid.transaction_hash == poor.transaction.hash
     assert invalid.reason.startswith("insufficient funds")
     assert lane.waits(after)
@@ -148,7 +151,7 @@ def test_a_transaction_for_another_shard_is_deferred_with_its_successors(
     other = lane.candidate(0, CONTRACT, sender=OTHER_SENDER)
     lane.run(away, other, after)
     assert lane.included() == [other.transaction.raw]
-    assert lane.draft.deferred == {SENDER: [away, after]}
+    assert lane.work.deferred == {SENDER: [away, after]}
 
 
 def test_a_creation_with_its_home_elsewhere_is_deferred() -> None:
@@ -157,7 +160,7 @@ def test_a_creation_with_its_home_elsewhere_is_deferred() -> None:
     assert shard_of(home_key(contract), SHARD_COUNT) != HERE
     create = lane.candidate(0, None, data=storing(1))
     lane.run(create)
-    assert lane.draft.deferred == {SENDER: [create]}
+    assert lane.work.deferred == {SENDER: [create]}
     assert [need.key for need in lane.lane_router.needs_of(create)] == [contract]
 
 
@@ -174,13 +177,13 @@ def test_a_transaction_that_turns_out_to_need_another_shard_is_rolled_back_and_d
     lane = Lane()
     deploy, contract = deploying(lane, home=2)
     lane.run(deploy, lane.candidate(1, CONTRACT))
-    deferred, after = lane.draft.deferred[SENDER]
+    deferred, after = lane.work.deferred[SENDER]
     assert (deferred.transaction, deferred.needs) == (
         deploy.transaction,
         (Need(contract, home_key(contract), LockType.WRITE),),
     )
     assert deferred.misses == 1
-    assert lane.draft.learned == {deploy.transaction.hash: deferred}
+    assert lane.work.learned == {deploy.transaction.hash: deferred}
     assert after.transaction.nonce == 1
     assert lane.scene.working.changes() == {}
     assert lane.included() == []
@@ -212,10 +215,10 @@ def test_a_transaction_that_turns_out_to_need_an_absent_shard_waits() -> None:
     assert lane.scene.working.changes() == {}
 
 
-def test_a_wrong_hint_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
+def test_a_wrong_prediction_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
     lane = Lane(3)
     call, away = lane.candidate(0, CONTRACT), recipient(9, home=3)
-    lane.hints.learn(call.transaction, (Need(away, home_key(away)),))
+    predict(lane, call.transaction, (Need(away, home_key(away)),))
     lane.run(call)
     assert lane.included() == [call.transaction.raw]
 
@@ -226,7 +229,7 @@ def test_deferring_a_senders_transactions_stops_at_one_for_an_absent_shard() -> 
     absent = lane.candidate(1, recipient(9, home=2), value=5)
     after = lane.candidate(2, CONTRACT)
     lane.run(away, absent, after)
-    assert lane.draft.deferred == {SENDER: [away]}
+    assert lane.work.deferred == {SENDER: [away]}
     assert lane.waits(absent, after)
 
 
@@ -238,9 +241,9 @@ def test_a_payment_to_a_user_of_another_shard_is_deferred_or_waits() -> None:
         pay, after = lane.candidate(0, CONTRACT), lane.candidate(1, recipient(9))
         other = lane.candidate(0, recipient(9), value=1, sender=OTHER_SENDER)
         lane.run(pay, after, other)
-        assert (SENDER in lane.draft.deferred) == is_deferred
+        assert (SENDER in lane.work.deferred) == is_deferred
         assert lane.waits(pay, after) != is_deferred
-        assert (pay.transaction.hash in lane.draft.stuck) != is_deferred
+        assert (pay.transaction.hash in lane.work.stuck) != is_deferred
         assert lane.included() == [other.transaction.raw]
         assert lane.scene.entry(CONTRACT).balance == 1_000
         assert lane.scene.entry(SENDER).nonce == 0
@@ -254,7 +257,7 @@ def test_a_call_gets_the_key_of_its_contract() -> None:
     lane.run(call)
     assert [entry.frame_key for entry in lane.draft.entries] == [SHARD_COUNT]
     assert lane.scene.slot(moved, 0) == 1
-    assert [each.frame_key for each in lane.draft.learned.values()] == [SHARD_COUNT]
+    assert [each.frame_key for each in lane.work.learned.values()] == [SHARD_COUNT]
 
 
 def test_a_call_that_meets_a_reference_is_deferred_to_the_contracts_shard() -> None:
@@ -264,8 +267,8 @@ def test_a_call_that_meets_a_reference_is_deferred_to_the_contracts_shard() -> N
     call = lane.candidate(0, gone)
     lane.run(call)
     there = Candidate(call.transaction, ShardKey(2), runs_code=True)
-    assert lane.draft.deferred == {SENDER: [there]}
-    assert lane.draft.learned == {call.transaction.hash: there}
+    assert lane.work.deferred == {SENDER: [there]}
+    assert lane.work.learned == {call.transaction.hash: there}
 
 
 def test_under_the_contract_rule_a_call_with_an_explicit_key_keeps_it_and_reverts() -> None:
@@ -275,7 +278,7 @@ def test_under_the_contract_rule_a_call_with_an_explicit_key_keeps_it_and_revert
     call = lane.candidate(0, gone, key=0, to_key=ShardKey(0))
     lane.run(call)
     assert [receipt.status for receipt in lane.draft.receipts] == [0]
-    assert lane.draft.learned == {}
+    assert lane.work.learned == {}
 
 
 # --- labels
@@ -392,7 +395,7 @@ def test_an_internal_error_leaves_the_transaction_out_and_does_not_delay_others(
     other = lane.candidate(0, recipient(9), value=2, sender=OTHER_SENDER)
     lane.run(poison, after, other)
     assert lane.included() == [other.transaction.raw]
-    assert lane.draft.newest(poison).needs_turn
+    assert lane.work.newest(poison).needs_turn
     assert lane.scene.slot(CONTRACT, 0) == 0
     assert (lane.scene.entry(SENDER).nonce, lane.scene.entry(SENDER).balance) == (0, ETHER)
 

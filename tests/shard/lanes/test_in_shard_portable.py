@@ -34,7 +34,7 @@ def test_rows_of_other_shards_are_borrowed() -> None:
 
 
 def test_a_hint_knows_the_rows_of_the_last_call_and_is_forgotten_if_it_is_needless(runs) -> None:
-    """With a hint, a repeated call runs only once, and calls among neighbours soon need no ticket."""
+    """With a prediction, a repeated call runs only once, and calls among neighbours soon need no ticket."""
     market = Market()
     for holder in (ALICE, EVE):
         market.send(holder, MINT, holder, 100)

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from quarkparsec.chain.creation import PLACEMENT, create2_address
-from quarkparsec.shard.candidate import MISSES_MAX
+from quarkparsec.shard.candidate import MISSES_MAX, Stage
 from quarkparsec.shard.lanes.in_shard import HOPS_MAX
 from quarkparsec.shard.lanes.routes import LEFT_BEHIND_MAX
 from quarkparsec.types import LockType, home_key
@@ -17,6 +17,8 @@ from tests.simulation.contracts import CHILD, FACTORY, ROUTER, words
 ENTRANCE, MAKER = contract_at(0), contract_at(1, 3)
 MARKETS = [contract_at(shard, 2) for shard in range(4)]
 ALICE, BOB, CAROL = PEOPLE[2]
+BY_NUMBER = assemble(f"0 0 0 0 0 0x{MARKETS[0].hex()} 0 CALLDATALOAD ADD GAS CALL")
+"""A router whose calls name their market only by its number."""
 
 
 def exchange(before="", more=(), **terms):
@@ -48,23 +50,29 @@ def locks_in(settled):
     }
 
 
-def test_a_call_runs_at_its_market_once_any_sender_of_its_shard_has_traded_there():
+def test_after_one_trade_the_calls_of_a_shard_run_at_markets_that_it_has_never_seen():
     shards = exchange()
-    assert [trade(shards, ALICE, 1), trade(shards, BOB, 3)] == [0, 0]
-    assert [trade(shards, CAROL, market) for market in (1, 3, 1)] == [1, 3, 1]
-    assert [shards.slot(each, 0) for each in MARKETS] == [0, 3, 0, 2]
+    assert trade(shards, ALICE, 1) == 0
+    assert [trade(shards, CAROL, market) for market in (3, 1, 2, 0)] == [3, 1, 2, 0]
+    assert [shards.slot(each, 0) for each in MARKETS] == [1, 2, 1, 1]
+
+
+def test_the_home_of_a_market_says_where_that_lives():
+    shards = exchange(keys={MARKETS[1]: 3})
+    trade(shards, ALICE, 0)
+    trade(shards, ALICE, 3)
+    assert [trade(shards, each, 1) for each in (BOB, CAROL)] == [1, 3]
 
 
 def test_the_shard_of_a_sender_knows_where_the_receipt_of_a_routed_call_is():
     shards = exchange()
     trade(shards, ALICE, 3)
     shards.run(call := order(shards, ALICE, MARKETS[3]))
-    assert shards.hints[2].routes.taken.get(call.hash) == home_key(MARKETS[3])
+    assert shards.caches[2].routed.get(call.hash) == home_key(MARKETS[3])
 
 
 def test_a_market_that_the_data_does_not_name_is_remembered_by_sender():
-    by_number = assemble(f"0 0 0 0 0 0x{MARKETS[0].hex()} 0 CALLDATALOAD ADD GAS CALL")
-    shards = exchange(more={ENTRANCE: by_number})
+    shards = exchange(more={ENTRANCE: BY_NUMBER})
     numbers = 3, 3, 1, 1, 0, 0
     ran = [shard_that_runs(shards, order(shards, ALICE, each)) for each in numbers]
     assert ran == [0, 3, 3, 1, 1, 0]
@@ -131,16 +139,18 @@ def test_other_rules_have_no_routes_no_references_and_no_requested_keys(terms):
 
 
 def test_no_call_waits_for_an_absent_shard_because_of_a_route():
-    shards = exchange()
-    trade(shards, ALICE, 3)
-    assert shard_that_runs(shards, order(shards, ALICE, MARKETS[1]), present=(0, 1, 2)) == 0
+    shards = exchange(more={ENTRANCE: BY_NUMBER})
+    assert [shard_that_runs(shards, order(shards, ALICE, 3)) for _ in range(2)] == [0, 3]
+    assert shard_that_runs(shards, order(shards, ALICE, 1), present=(0, 1, 2)) == 0
 
 
-@pytest.mark.parametrize(("misses", "present"), [(MISSES_MAX, range(4)), (1, range(3))])
-def test_a_waiting_call_leaves_a_route_that_needs_a_turn_or_an_absent_shard(misses, present):
+@pytest.mark.parametrize(
+    ("stage", "present"), [(Stage.NEEDS_TURN, range(4)), (Stage.ORDINARY, range(3))]
+)
+def test_a_waiting_call_leaves_a_route_that_needs_a_turn_or_an_absent_shard(stage, present):
     shards = exchange()
     call = order(shards, ALICE, MARKETS[0])
-    routed = replace(shards.candidate(call), frame_key=3, usual_key=0, misses=misses)
+    routed = replace(shards.candidate(call), frame_key=3, usual_key=0, stage=stage)
     assert shards.run(routed, present=present).done(call).shard_id == 0
 
 
@@ -153,6 +163,26 @@ def test_a_sender_that_keeps_changing_markets_gets_one_batch_at_the_router():
     settled = shards.run(*calls)
     routed = markets[: HOPS_MAX + 1]
     assert [settled.done(each).shard_id for each in calls] == routed + [0] * (20 - len(routed))
+
+
+def bundle(*init_codes):
+    """The data of `handleOps`, with an operation for each init code."""
+    operations = [words(0, 0, 96, len(code)) + code.ljust(32, b"\0") for code in init_codes]
+    heads = [32 * len(operations) + 160 * index for index in range(len(operations))]
+    return bytes.fromhex("765e827f") + words(64, 0, len(operations), *heads) + b"".join(operations)
+
+
+@pytest.mark.parametrize(
+    ("init_codes", "shards_that_run"),
+    [((b"", b""), [0, 1, 2, 3]), ((b"", b"a factory"), [0, 0, 0, 0])],
+    ids=["no creation", "a creation"],
+)
+def test_a_bundle_runs_with_its_bundler_unless_it_creates_an_account(init_codes, shards_that_run):
+    shards = exchange(more={ENTRANCE: assemble("CALLER SLOAD 1 ADD CALLER SSTORE")})
+    for nonce in range(2):
+        sent = [sign(group[0], nonce, ENTRANCE, data=bundle(*init_codes)) for group in PEOPLE]
+        settled = shards.run(*sent)
+        assert [settled.done(each).shard_id for each in sent] == shards_that_run
 
 
 # --- new contracts

@@ -10,6 +10,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.open_round import CandidateOrder, OpenRound
@@ -23,9 +24,9 @@ from quarkparsec.shard.lanes.run import (
     take_early,
     to_messages,
 )
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId, ShardKey, Wei
 from quarkparsec.wire import lanes
 from quarkparsec.wire.amounts import from_amount
@@ -57,19 +58,20 @@ def opened(*deferred: Candidate) -> OpenRound:
     """A round after lane 1."""
     scene = Scene(shard_count=4)
     draft = BlockDraft(scene.working, scene.block)
+    work = Worklist(draft)
     for each in deferred:
-        draft.defer(each)
+        work.defer(each)
     draft.tips = 77
     zero = Hash32(bytes(32))
     return OpenRound(
         ROUND,
         Opening(zero, zero, scene.block),
-        draft,
+        work,
         LaneRouter(HERE, 4, PRESENT),
         CandidateOrder((), None),
         Tickets(1, 1, 100),
         BlockTime(),
-        Hints(),
+        LaneCaches(),
         no_slots,
         [],
         set(),
@@ -139,7 +141,7 @@ def test_the_time_for_tickets_follows_the_measured_round_trips(round_trip_ms, la
     submitted = []
     for answered_ms in (lane_ms - 1, lane_ms):
         open_round = opened(call(1), call(2))
-        open_round.hints.round_trips.note(1_000, ShardId(1), round_trip_ms)
+        open_round.caches.round_trips.note(1_000, ShardId(1), round_trip_ms)
         lane = new_lane(open_round, 2, 1_000)
         ((destination, first),) = lane.step(1_000, [])
         answer = lanes.SubmitResponse(first.number, 10**7, ())

@@ -18,6 +18,7 @@ from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.transfers import TransferLane
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire import lanes
 from quarkparsec.wire.amounts import to_amount
@@ -254,9 +255,10 @@ class Alone:
     def __init__(self, *candidates: Candidate) -> None:
         self.scene = Scene(shard_count=4)
         self.draft = BlockDraft(self.scene.working, self.scene.block)
+        self.work = Worklist(self.draft)
         for candidate in candidates:
-            self.draft.defer(candidate)
-        self.lane = TransferLane(self.draft, LaneRouter(HERE, 4, EVERYBODY, True))
+            self.work.defer(candidate)
+        self.lane = TransferLane(self.work, LaneRouter(HERE, 4, EVERYBODY, True))
 
     def has_ended(self) -> bool:
         return self.lane.has_ended
@@ -308,7 +310,7 @@ def test_after_a_refusal_every_shard_of_the_old_plan_gets_the_new_one() -> None:
     alone.step(3, (2, lanes.CreditsResponse(2, ())), (3, lanes.CreditsResponse(2, ())))
     assert alone.has_ended()
     assert alone.draft.entries == []
-    (call,) = alone.draft.learned.values()
+    (call,) = alone.work.learned.values()
     assert (call.transaction.nonce, call.frame_key, call.runs_code) == (0, 0x12, True)
     assert alone.scene.working.changes() == {}
 
@@ -333,7 +335,7 @@ def test_a_shard_that_is_the_home_of_a_contract_sends_no_money_to_its_other_keys
     alone = under_key(2, 0)
     alone.scene.contract(recipient(1, home=0), COUNTER)
     assert alone.step(0) == []
-    (call,) = alone.draft.learned.values()
+    (call,) = alone.work.learned.values()
     assert (call.frame_key, call.runs_code, alone.draft.entries) == (0, True, [])
 
 

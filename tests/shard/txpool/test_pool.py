@@ -19,7 +19,7 @@ from quarkparsec.limits import (
     FREE_REPLACEMENTS_MAX,
 )
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN, MISSES_MAX, Candidate
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate, Stage
 from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import AdmissionRules, rules_of
@@ -426,7 +426,7 @@ def with_a_hog(count: int) -> Pool:
     sent = [signed(ALICE, nonce, gas_limit=HEAVY_GAS_MIN, price=900) for nonce in range(count)]
     for each in sent:
         add(pool, each)
-    pool.follow({}, (), [Candidate(sent[0], KEY, misses=MISSES_MAX)])
+    pool.follow({}, (), [Candidate(sent[0], KEY, stage=Stage.NEEDS_TURN)])
     return pool
 
 

@@ -18,6 +18,7 @@ from quarkparsec.root.following.successor import plan_of
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import FIRST_TRIAL
 from quarkparsec.shard.blocks import replay
+from quarkparsec.shard.lanes.frame_keys import FrameKeys
 from quarkparsec.shard.lanes.legs import end_leg, include_in_leg, run_in_leg
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.tables import STORAGE, account_key
@@ -148,7 +149,9 @@ class _Mover(Sequencer):
         outcome = run_in_leg(draft, copies, transaction, move.key, lender=lender)
         if not isinstance(outcome, Done):
             raise Rejected("it doesn't run")
-        draft.due_key(transaction, lender=lender)  # borrows what a follower will ask for
+        FrameKeys(draft).due_key(
+            transaction, lender=lender
+        )  # borrows what a follower will ask for
         self._position = 1
         include_in_leg(draft, transaction, outcome)
         end_leg(draft, ExecutionLeg(1, 1, lender.borrowed()))

@@ -9,7 +9,7 @@ from quarkparsec.chain.creation import PLACEMENT, create2_address, create_addres
 from quarkparsec.chain.genesis import sum_up
 from quarkparsec.chain.rows import row_of
 from quarkparsec.runners.lua.machine import PREFIX
-from quarkparsec.shard.candidate import MISSES_MAX, Candidate
+from quarkparsec.shard.candidate import Candidate, Stage
 from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.spreading import part_of
@@ -94,7 +94,7 @@ class Clients:
         return self.call(sender, relay_of(1), words(account))
 
     def in_turn(self, sender, to, data):
-        return replace(self.call(sender, to, data), misses=MISSES_MAX)
+        return replace(self.call(sender, to, data), stage=Stage.NEEDS_TURN)
 
 
 def _part(slot):
@@ -113,7 +113,8 @@ def _scenes(clients):
     yield "a turn", [clients.in_turn(user(1), relay_of(1), far)]
     yield "a first word", [call(user(3), TABLE, words(OLD_SLOT, 1))]
     yield "portable code", [call(user(2), TABLE, words(OLD_SLOT, 1_000))]
-    yield "a touch of a part", [touch(user(1), _part(OLD_SLOT))]
+    beside = pay(user(3, 1), poor)  # so that a shard after the lender takes part
+    yield "a touch of a part", [touch(user(1), _part(OLD_SLOT)), beside]
     store = call(user(2), TABLE, words(NEW_SLOT, 1_000))
     yield "a touch of a new part", [store, touch(user(1), _part(NEW_SLOT))]
     twice = [call(user(each), TABLE, words(SHARED_SLOT, each)) for each in (2, 3)]

@@ -11,6 +11,7 @@ from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.shard.checks import importing, legs, loans
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.frame_keys import FrameKeys
 from quarkparsec.state.account import UNSEALED_ROOT
 from quarkparsec.state.copies import facts_of
 from tests.plants import Symptom, expect
@@ -131,7 +132,7 @@ def test_the_scenes_of_a_router_run_in_the_shards_that_their_names_say():
 def test_a_producer_may_move_a_call_to_another_shard_unless_it_creates(monkeypatch, name, verdict):
     scene = scenes()[name]
     with monkeypatch.context() as patch:
-        patch.setattr(BlockDraft, "due_key", lambda *_: None)
+        patch.setattr(FrameKeys, "due_key", lambda *_: None)
         producer = Cluster(scene.genesis, scene.producer_disks)
         producer.send([each.pinned(3) for each in scene.candidates])
     number = scene.block.root.number

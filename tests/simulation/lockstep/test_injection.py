@@ -185,10 +185,10 @@ def _fail_to_include(monkeypatch, raws):
 def _fail_to_seal(monkeypatch, raws):
     seal = machine.seal_block
 
-    def failing(state, draft, *rest):
-        if raws & {each.raw for each in draft.entries}:
+    def failing(state, work, *rest):
+        if raws & {each.raw for each in work.draft.entries}:
             raise MemoryError
-        return seal(state, draft, *rest)
+        return seal(state, work, *rest)
 
     monkeypatch.setattr(machine, "seal_block", failing)
 

@@ -31,7 +31,7 @@ def a_call_borrows_a_contract(scene):
 
 @scenario(shards=4)
 def a_call_reads_a_word_that_only_another_senders_call_has_needed(scene):
-    """The executing shard has a stale copy of the word, and the sender's hint locks the rest of the ledger."""
+    """The executing shard has a stale copy of the word, and the prediction locks the rest of the ledger."""
     first, second = scene.user(0), scene.user(0, 1)
     for user, watched in ((first, first), (second, 0), (second, second)):
         scene.call(user, relay_of(1), ledger_of(2), 0, 0, 0, watched)
@@ -92,7 +92,7 @@ def one_of_two_lenders_is_slow_to_grant(scene):
 def lend(scene, lender, borrower, rival, calls):
     """Let the rival shard get its call while the borrower's commit is on its way to the lender. Returns that commit.
 
-    `calls` sends the calls of both. It does so twice, so that the hints make the first attempts ask for every lock.
+    `calls` sends the calls of both. It does so twice, so that the first attempts predict every lock.
     """
     calls()
     scene.settle()

@@ -8,8 +8,9 @@ from unittest.mock import patch
 
 from quarkparsec.root.schedule import Pace
 from quarkparsec.runners.trial import ABANDONED_RUNS_MAX, Trial
+from quarkparsec.shard import candidate
 from quarkparsec.shard.candidate import Kind
-from quarkparsec.shard.lanes.tickets import decider, submitter
+from quarkparsec.shard.lanes.tickets import decider
 from quarkparsec.shard.lanes.tickets.decider import Decider
 from quarkparsec.shard.lanes.tickets.task import Task
 from tests.simulation.sabotage_lanes import Patch
@@ -32,7 +33,7 @@ _RUN, _RUN_IN_LEG, _SLOW_WORK = Decider._run, decider.run_in_leg, Pace.slow_work
 
 TURN_PATCHES: Final = {
     "gives up instead of taking a turn": Patch(Decider, "_run", _gives_up),
-    "drops whatever a batch doesn't finish": Patch(submitter, "SETBACKS_MAX", 0),
+    "drops whatever a batch doesn't finish": Patch(candidate, "SETBACKS_MAX", 0),
     "gives no turns": Patch(Pace, "_next_turn", lambda *_: None),
     "keeps no gas for a turn": Patch(Pace, "slow_work", _keeps_no_gas),
 }

@@ -1,6 +1,6 @@
 """Forms batches of the transactions that are submitted to this shard, and leads each under one ticket.
 
-A batch locks everything that its transactions are known to need of other shards, their senders' accounts included.
+A batch locks all that its transactions are predicted to need of other shards, their senders' accounts included.
 Then they run one after the other on that loan, and one commit returns what they have changed. So a batch takes the
 same few messages for each lender, however many transactions it has, as in Calvin and Aria.
 
@@ -10,6 +10,9 @@ sender. If a batch has executed nothing, the next one keeps its ticket, and so i
 If each transaction changes what the next one needs, as when they append to a list in another shard, only the first of
 a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller. If that
 goes on, they are left to a turn (`turn`), where each takes a round trip instead of a batch.
+
+A batch pauses every few milliseconds. Otherwise the batches of other shards would wait for their locks here until it
+is over, and the shards would run one after the other.
 
 The transactions of each shard have the lane's time, from the arrival of its first submission on.
 """
@@ -24,13 +27,15 @@ from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker
 from quarkparsec.broker.lock_table import LockTable, Verdict
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
-from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.candidate import Kind
+from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import likely_lookups
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
-from quarkparsec.shard.lanes.tickets.hints import HINT_NEEDS_MAX, Hints
 from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
 from quarkparsec.shard.lanes.tickets.task import Task
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.lanes import Obstacle, Outgoing, Submit, SubmitResponse
 
@@ -39,6 +44,9 @@ BATCH_MAX: Final = 256
 
 BATCH_MIN: Final = 4
 """Enough to show whether the next batch can be larger."""
+
+SLICE_MS: Final = 4
+"""A batch pauses after this time, so that its shard answers the tickets of others."""
 
 CHANGED_PATHS_MAX: Final = 2
 """If this many calls of a contract have missed on a changed path, batches give up on its calls that have missed."""
@@ -70,13 +78,15 @@ class _Batch:
 
     members: deque[_Member]
     """The transactions that are still to run."""
+    left_ms: float
+    """The time that the block had left for light calls when the batch was formed."""
     loan: Loan | None = None
     held_back: set[tuple[ShardId, Recipient]] = field(default_factory=set)
     """The senders whose next transaction wasn't executed."""
     executed: int = 0
     missed_again: int = 0
-    is_cut_short: bool = False
-    """Whether the block's time or gas was used up before all had run."""
+    has_rivals: bool = False
+    """Whether a submission has arrived since the batch was formed."""
 
 
 class Batcher:
@@ -84,23 +94,28 @@ class Batcher:
 
     def __init__(
         self,
-        draft: BlockDraft,
+        work: Worklist,
         lane_router: LaneRouter,
         broker: Broker,
         locks: LockTable,
         decider: Decider,
-        hints: Hints,
+        time: BlockTime,
+        caches: LaneCaches,
         lane_ms: int,
     ) -> None:
         self._lane_ms: Final = lane_ms
         self._deadlines_ms: Final[dict[ShardId, int]] = {}
         """When each submitting shard's time in this lane ends."""
-        self._draft: Final = draft
+        self._work: Final = work
+        self._draft: Final = work.draft
         self._lane_router: Final = lane_router
         self._broker: Final = broker
         self._locks: Final = locks
         self._decider: Final = decider
-        self._hints: Final = hints
+        self._time: Final = time
+        self._caches: Final = caches
+        self.is_paused = False
+        """Whether a batch has stopped only to let messages in. Its leg is still open."""
         self._open: list[_Submission] = []
         self._answers: Final[dict[tuple[ShardId, int], SubmitResponse | None]] = {}
         """The answer to each submission that was heard, in case it gets lost; None until there is one."""
@@ -108,9 +123,7 @@ class Batcher:
         self._agent: Agent | None = None
         """The agent of the ticket under which nothing has been executed yet."""
         self._batch: _Batch | None = None
-        self._size = hints.batch_size or BATCH_MAX
-        self._is_first = True
-        self._last_missed: Task | None = None
+        self._size = BATCH_MAX
         self._changed_paths: Final = Counter[Recipient | None]()
         """By contract, how many more calls have missed on a changed path than were executed."""
 
@@ -136,7 +149,10 @@ class Batcher:
         self._waiting += [
             _Member(each, submission, (source, each.submitted.sender)) for each in tasks
         ]
-        self._waiting.sort(key=lambda each: each.task.index)  # so that the shards alternate
+        # The shards alternate, and those come first that the last blocks had no time for.
+        self._waiting.sort(key=lambda each: (each.task.index, -each.task.submitted.delays))
+        if self._batch is not None:
+            self._batch.has_rivals = True
         return []
 
     def advance(self, now_ms: int) -> list[Outgoing]:
@@ -155,6 +171,11 @@ class Batcher:
                 break
         return said + wounds + self._answer()
 
+    def end_leg(self) -> None:
+        """End the leg of a paused batch, because something else is about to happen in this shard."""
+        if self.is_paused and self._batch is not None and self._batch.loan is not None:
+            self._decider.end_leg(self._batch.loan)
+
     # --- a batch
 
     def _begin(self, now_ms: int) -> list[Outgoing]:
@@ -171,7 +192,7 @@ class Batcher:
         members, wanted = self._gather(agent.ticket)
         if not members:
             return agent.release(now_ms)
-        self._batch = _Batch(members)
+        self._batch = _Batch(members, self._time.left_ms(Kind.LIGHT))
         deadline_ms = max(each.submission.deadline_ms for each in members)
         return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms)
 
@@ -192,22 +213,23 @@ class Batcher:
             else:
                 members.append(member)
                 shares[member.submission] -= task.submitted.gas_limit
-        # A sender's calls mostly have the very same hint, and its identity is cheaper than its hash.
-        hints = [self._hints.of(member.task.transaction) for member in members]
-        for hint in {id(each): each for each in hints}.values():
-            wanted.suggest(hint)
         shard, context = self._draft.state.shard, self._draft.context
-        for transaction in [member.task.transaction for member in members]:
+        for task, _, _ in members:
+            transaction = task.transaction
+            task.prediction = self._caches.predictor.predict(transaction, shard)
+            wanted.suggest(task.prediction.needs)
             if transaction.to is None or transaction.to in context.everywhere:
                 wanted.suggest(likely_lookups(shard, transaction, context))
-        if self._last_missed is not None:  # the others are often like it
-            wanted.suggest(self._last_missed.known_needs()[:HINT_NEEDS_MAX])
         return members, wanted
 
     def _run(self, batch: _Batch, agent: Agent, wounds: list[Outgoing]) -> bool:
         """Run the batch's transactions. Returns whether it is over, and doesn't wait for another ticket."""
         loan = batch.loan = batch.loan or self._open_loan(agent)
-        while batch.members and batch.missed_again <= batch.executed + 1:
+        self.is_paused, count = False, len(batch.members)
+        while batch.members and not self._ends_early(batch):
+            if self._time.job_ms >= SLICE_MS and len(batch.members) < count:
+                self.is_paused = True
+                return False
             task, submission, sender = batch.members[0]
             if task.refusal is not None:
                 batch.held_back.add(sender)
@@ -228,8 +250,7 @@ class Batcher:
                         submission.commits.append(agent)
                 else:
                     batch.held_back.add(sender)
-                    batch.is_cut_short |= self._decider.obstacle_to(task) is not None
-                    self._draft.tickets.retries += decision is not Decision.REFUSED
+                    self._work.tickets.retries += decision is not Decision.REFUSED
                     if decision is Decision.MISSED:
                         batch.missed_again += has_missed
                         self._note_miss(task)
@@ -237,9 +258,14 @@ class Batcher:
         self._decider.end_leg(loan)
         return True
 
+    def _ends_early(self, batch: _Batch) -> bool:
+        """Whether too many have missed again, or the batch has had its half of the time while others wait."""
+        has_had_half = batch.executed and 2 * self._time.left_ms(Kind.LIGHT) < batch.left_ms
+        return batch.missed_again > batch.executed + 1 or bool(batch.has_rivals and has_had_half)
+
     def _note_miss(self, task: Task) -> None:
         """Remember a run that has lacked something. If calls of its contract disturb each other, they need a turn."""
-        self._last_missed, to = task, task.transaction.to
+        to = task.transaction.to
         self._changed_paths[to] += task.has_changed_path
         has_turns = self._draft.context.revision >= ONLY_GAS_DECIDES
         if has_turns and self._changed_paths[to] >= CHANGED_PATHS_MAX:
@@ -252,19 +278,12 @@ class Batcher:
         self._locks.skip_to(agent.position)
         for copies in agent.copies.values():
             for copy in copies:
-                self._hints.stale.remember(copy)
+                self._caches.stale.remember(copy)
         return Loan(agent.locks, agent.copies)
 
     def _commit(self, now_ms: int, batch: _Batch, agent: Agent) -> list[Outgoing]:
         size = batch.executed + batch.missed_again if batch.members else self._size
         self._size = max(BATCH_MIN, min(BATCH_MAX, 2 * size))
-        # Locks for transactions that the lane has no time for would slow down the others in every round.
-        if batch.is_cut_short and self._is_first:
-            self._hints.learn_batch_size(max(BATCH_MIN, min(BATCH_MAX, batch.executed * 5 // 4)))
-        elif self._is_first and batch.executed:
-            self._hints.learn_batch_size(self._size)
-        if batch.executed:
-            self._is_first = False
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None
@@ -299,10 +318,20 @@ class Batcher:
         said: list[Outgoing] = []
         for each in [each for each in self._open if each not in waiting]:
             if all(agent.stage is AgentStage.FINISHED for agent in each.commits):
-                refusals = tuple([task.refusal for task in each.tasks if task.refusal is not None])
-                routes = tuple([(task.index, task.route) for task in each.tasks if task.route])
-                answer = SubmitResponse(each.number, self._draft.gas_left, refusals, routes)
+                answer = self._response(each)
                 self._answers[each.source, each.number] = answer
                 self._open.remove(each)
                 said.append((each.source, answer))
         return said
+
+    def _response(self, submission: _Submission) -> SubmitResponse:
+        tasks, shard = submission.tasks, self._draft.state.shard
+        sought = sorted({task.submitted.sought for task in tasks if task.submitted.sought})
+        found = [(each, shard.contract(each)) for each in sought]
+        return SubmitResponse(
+            submission.number,
+            self._draft.gas_left,
+            tuple([task.refusal for task in tasks if task.refusal is not None]),
+            lessons=tuple([(task.index, task.lesson) for task in tasks if task.lesson]),
+            places=tuple([(each, contract.shard_key) for each, contract in found if contract]),
+        )

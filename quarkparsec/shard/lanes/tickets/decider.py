@@ -25,22 +25,25 @@ from enum import Enum, auto
 from itertools import chain
 from typing import Final
 
+from msgspec.structs import replace
+
 from quarkparsec.broker.lock_table import Verdict
 from quarkparsec.chain.legs import ExecutionLeg
+from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.runners.named_targets import is_between_own_accounts
-from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
-from quarkparsec.shard.candidate import MISSES_MAX, Kind, misses_of
+from quarkparsec.runners.outcome import Done, Failed, Outcome
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, MISSES_MAX, Kind, misses_of
 from quarkparsec.shard.lanes.block_time import BlockTime
-from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import can_share_leg, end_leg, include_in_leg, run_in_leg
+from quarkparsec.shard.lanes.predictor import Predictor
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.learner import Learner
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.task import Task
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.types import LockType, ShardKey, home_key
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
@@ -70,24 +73,22 @@ class Decider:
 
     def __init__(
         self,
-        draft: BlockDraft,
+        work: Worklist,
         participant: Participant,
         lane_router: LaneRouter,
         time: BlockTime,
-        hints: Hints,
+        predictor: Predictor,
         take_number: Callable[[], int | None],
     ) -> None:
         """`take_number` gives each leg the ticket under which blocks know it."""
-        self._draft: Final = draft
+        self._work: Final = work
+        self._draft: Final = work.draft
         self._participant: Final = participant
         self._locks: Final = participant.locks
         self._lane_router: Final = lane_router
         self._time: Final = time
-        self._hints: Final = hints
         self._take_number: Final = take_number
-        self._has_recorded_preimages = False
-        """Whether a run of this round has recorded its KECCAK inputs. One is enough, because such a run is slow."""
-        self._learner: Final = Learner(draft, hints, lane_router.shard_count)
+        self._learner: Final = Learner(work.draft, predictor)
         self._leg: ExecutionLeg | None = None
         """The position and the ticket of the leg that the next transaction joins."""
 
@@ -141,14 +142,14 @@ class Decider:
         """Refuse a transaction whose contract has another key. Returns whether it has."""
         if task.submitted.usual_key is not None:
             return False
-        key = self._draft.true_key(task.transaction, task.submitted.frame_key)
+        key = self._work.keys.true_key(task.transaction, task.submitted.frame_key)
         if key != task.submitted.frame_key:
             task.refuse(Obstacle.ELSEWHERE, key=key)
         return key != task.submitted.frame_key
 
     def _quarantine(self, task: Task) -> bool:
         """Refuse a suspect that this block doesn't take. Returns whether it has."""
-        ruling = self._draft.rule(task.transaction)
+        ruling = self._work.rule(task.transaction)
         if ruling is Ruling.REFUSE:
             task.refuse(Obstacle.INVALID, ALWAYS_FAILS)
         elif ruling is Ruling.WAIT:
@@ -218,16 +219,26 @@ class Decider:
             state, transaction, self._draft.context
         ):
             return Failed(_NOT_A_CALL % transaction.to_key, True)
+        hashed = self._learner.recording(task)
+        if hashed is None or task.kind is not Kind.HEAVY:
+            return self._run_on(loan, task, transaction, hashed)
+        # Recording takes the slow interpreter, so it gets only the gas of a light call, in a run of its own.
+        self._run_on(loan, task, replace(transaction, gas_limit=HEAVY_GAS_MIN), hashed)
+        self._draft.journal.rollback(0)
+        self.end_leg(loan)
+        return self._run_on(loan, task, transaction, None)
+
+    def _run_on(
+        self, loan: Loan, task: Task, transaction: Transaction, hashed: dict[int, bytes] | None
+    ) -> Outcome:
+        state = self._draft.state
         loan.begin(task.places)
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
         origin_key = transaction.origin_key
         sender = (
             None if state.shard.owns(origin_key) else loan.account(transaction.sender, origin_key)
         )
-        hashed: dict[int, bytes] | None = None
-        if not self._has_recorded_preimages and self._hints.wants_preimages(transaction):
-            hashed = {}
-        outcome = run_in_leg(
+        return run_in_leg(
             self._draft,
             () if sender is None else (sender,),
             transaction,
@@ -235,17 +246,11 @@ class Decider:
             lender=loan,
             hashed=hashed,
         )
-        if hashed is not None:
-            self._has_recorded_preimages = True
-            self._hints.learn_formulas(transaction, state.journal.spread_touches(), hashed)
-        elif state.spread.spread_slots and isinstance(outcome, NeedKeys):
-            self._hints.doubt_formulas(transaction)
-        return outcome
 
     def _review(self, task: Task, done: Done, loan: Loan) -> tuple[ShardKey | None, Needs]:
         """The other key that a finished run should have had, and what it lacks."""
         try:
-            key = self._draft.due_key(task.transaction, task.submitted.usual_key, loan)
+            key = self._work.keys.due_key(task.transaction, task.submitted.usual_key, loan)
         except KeysNeeded as needed:
             return None, needed.needs
         return key, self._lacking(task, done, loan)
@@ -302,7 +307,7 @@ class Decider:
             self._leg = ExecutionLeg(locks.position + 1, number, ())
         locks.use_position()
         if loan.away:
-            self._draft.witnesses.update([need.shard_key for need in self._homes(task, loan)])
+            self._work.witnesses.update([need.shard_key for need in self._homes(task, loan)])
         include_in_leg(self._draft, transaction, done)
         self._learner.learn(task, loan, done)
         loan.keep()

@@ -15,15 +15,15 @@ from typing import Any, Final
 
 from quarkparsec.broker.broker import Broker
 from quarkparsec.shard.lanes.block_time import BlockTime
-from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.batcher import Batcher
 from quarkparsec.shard.lanes.tickets.decider import Decider
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.paging import SlotsAfter
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.submitter import Submitter
 from quarkparsec.shard.lanes.tickets.turn import Turn
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import lanes
 from quarkparsec.wire.epoch import Tickets
@@ -39,32 +39,39 @@ class TicketLane:
 
     def __init__(
         self,
-        draft: BlockDraft,
+        work: Worklist,
         lane_router: LaneRouter,
         tickets: Tickets,
         lane_ms: int,
         time: BlockTime,
-        hints: Hints,
+        caches: LaneCaches,
         slots_after: SlotsAfter,
     ) -> None:
         """`lane_ms` says for how long batches may begin, and wait for their locks."""
         self._here: Final = lane_router.shard_id
-        broker = self._broker = Broker(tickets, draft.tickets, hints.round_trips)
-        participant = self._participant = Participant(draft, slots_after)
-        decider = Decider(draft, participant, lane_router, time, hints, broker.youngest_number)
+        broker = self._broker = Broker(tickets, work.tickets, caches.round_trips)
+        participant = self._participant = Participant(work.draft, slots_after)
+        decider = Decider(
+            work, participant, lane_router, time, caches.predictor, broker.youngest_number
+        )
         self._batcher: Final = Batcher(
-            draft, lane_router, broker, participant.locks, decider, hints, lane_ms
+            work, lane_router, broker, participant.locks, decider, time, caches, lane_ms
         )
         self._turn: Final = Turn(
-            draft, lane_router, broker, participant.locks, decider, time, lane_ms
+            work, lane_router, broker, participant.locks, decider, time, lane_ms
         )
-        self._submitter: Final = Submitter(draft, lane_router, lane_ms, hints.routes)
+        self._submitter: Final = Submitter(work, lane_router, lane_ms, caches)
         self._now_ms = 0
 
     @property
     def has_ended(self) -> bool:
         """Whether the transactions of this shard's senders are all decided."""
         return self._submitter.is_idle and self._broker.is_idle
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether a batch has only stopped to let messages in, so that the next step is due at once."""
+        return self._batcher.is_paused
 
     @property
     def progress(self) -> int:
@@ -85,6 +92,7 @@ class TicketLane:
         self._route(self._submitter.submit(now_ms), inbox, outbox)
         while True:
             while inbox:
+                self._batcher.end_leg()
                 self._route(self._hear(*inbox.popleft()), inbox, outbox)
             self._route(self._broker.wake(now_ms) + self._submitter.submit(now_ms), inbox, outbox)
             if not inbox:

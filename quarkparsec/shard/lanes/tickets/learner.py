@@ -1,29 +1,35 @@
 """What a shard learns from the calls that it executes in lane 2, so that similar ones cost less.
 
-- A *hint* (`hints`) says what to lock from the start.
+- The call's *footprint* corrects the `predictor`: this shard's, and that of the sender's shard if the call should
+  have run elsewhere.
 - A *reference* (`state.visibility`) lets a contract's code run without any lock.
-- A *route* (`lanes.routes`) names a shard that would have had to borrow less.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping
 from itertools import chain
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.outcome import Done
+from quarkparsec.shard.candidate import Kind
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.routes import better_route
-from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.lanes.frame_keys import can_route
+from quarkparsec.shard.lanes.predictor import Predictor
+from quarkparsec.shard.lanes.routes import is_plain_bundle, main_contract
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.task import Task
-from quarkparsec.types import LockType, Recipient
-from quarkparsec.wire.borrowing import Need, is_code, is_slot
-from quarkparsec.wire.lanes import Needs, Route
+from quarkparsec.state.account import Spread
+from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey, Slot, home_key
+from quarkparsec.wire.borrowing import is_slot
+from quarkparsec.wire.lanes import Footprint, Use
 
-ROUTE_SAMPLING: Final = 32
-"""One in so many calls has its route checked although its hint was right. That costs a tenth of a swap."""
+USES_MAX: Final = 256
+"""Of a call that uses more accounts and slots, only the route is learned."""
+
+RECORDINGS_MAX: Final = 4
+"""Runs of a round that record what they hash. Each takes as long as dozens of others."""
 
 REFERENCES_MAX: Final = 8
 """Codes that a block carries although its shard has them, so that their contracts get references."""
@@ -32,89 +38,152 @@ REFERENCES_MAX: Final = 8
 class Learner:
     """Looks at the executed transactions of one shard in a round."""
 
-    def __init__(self, draft: BlockDraft, hints: Hints, shard_count: int) -> None:
+    def __init__(self, draft: BlockDraft, predictor: Predictor) -> None:
         self._draft: Final = draft
-        self._hints: Final = hints
-        self._shard_count: Final = shard_count
+        self._predictor: Final = predictor
         self._referred: Final[set[Recipient]] = set()
+        self._recordings = 0
+
+    def recording(self, task: Task) -> dict[int, bytes] | None:
+        """Where the next run of a task records what it hashes; None if it doesn't."""
+        is_due = (
+            task.misses and task.kind is not Kind.IN_TURN and self._recordings < RECORDINGS_MAX
+        )
+        shard = self._draft.state.shard
+        if not (is_due and self._predictor.wants_preimages(task.transaction, task.needs, shard)):
+            return None
+        self._recordings += 1
+        return task.hashed
 
     def learn(self, task: Task, loan: Loan, done: Done) -> None:
         """Learn from the transaction that the journal has just run on this loan."""
-        if is_surprise := self._is_surprise(task, loan):
-            self._correct_hint(task.transaction, loan)
-        if done.status and (is_surprise or task.index % ROUTE_SAMPLING == 0):
-            task.route = self._route_of(task)
-
-    def _is_surprise(self, task: Task, loan: Loan) -> bool:
-        """Whether the hint for an executed transaction wasn't good enough."""
-        if task.has_missed:
-            return True
-        transaction, journal = task.transaction, self._draft.journal
-        # The sender comes first, and is borrowed in any case.
-        has_borrowed = loan.has_lent(chain(journal.accessed, transaction.warm_from_start[1:]))
-        return not journal.contracts.spread_slots and has_borrowed != bool(
-            self._hints.of(transaction)
+        call, shard, predicted = task.transaction, self._draft.state.shard, task.prediction
+        if call.to is None:
+            return
+        is_in_vain = not task.misses and self._has_borrowed_in_vain(task, loan)
+        is_surprise = task.misses or predicted.lacks_reference or is_in_vain
+        if not (is_surprise or (task.may_teach and self._is_misplaced(task, predicted.main))):
+            return
+        uses = [*self._uses(call, loan)]
+        self._keep_references(uses, loan)
+        footprint = Footprint(
+            tuple(uses) if len(uses) <= USES_MAX else (),
+            self._main_contract(task, done),
+            tuple(self._places(uses[:USES_MAX])),
+            tuple(task.hashed.values()),
         )
+        self._predictor.learn(call, footprint, shard, forgets=is_in_vain)
+        if task.may_teach and self._is_misplaced(task, footprint.main):
+            task.lesson = self._predictor.lesson(call, footprint, shard)
 
-    def _route_of(self, task: Task) -> Route | None:
-        """Where an executed call should have run, if not here."""
-        call, journal, usual_key = task.transaction, self._draft.journal, task.submitted.usual_key
-        is_free = usual_key != journal.frame_key and self._draft.can_route(call)
-        if (
-            not (call.to and is_free and journal.originals)
-            or journal.newborn
-            or self._draft.state.runs_with_caller(call.to)
-        ):
-            return None
-        key = journal.frame_key if usual_key is None else usual_key
-        return better_route(self._draft.state, call, key, self._shard_count)
-
-    def _correct_hint(self, transaction: Transaction, loan: Loan) -> None:
-        """Correct the hint for the sender's next call."""
-        state = self._draft.state
-        accessed, parts = self._draft.accessed_by(transaction), state.spread.used_parts()
-        # What a call puts back as it was, such as a guard against reentrancy, can be shared with other tickets.
-        changed = {
-            key: lock
-            for key, lock in accessed.items()
-            if lock is LockType.WRITE and state.borrowed.has_changed(key)
-        }
-        needs = [
-            need
-            for need in loan.used(accessed, changed)
-            if need.recipient not in parts and self._will_be_needed(need, transaction)
-        ]
-        self._hints.learn(transaction, self._keep_references(needs, loan))
-
-    def _keep_references(self, needs: Sequence[Need], loan: Loan) -> Needs:
-        """Let this shard keep references to the contracts of which a call has only needed the code. Returns the other
-        needs."""
-        journal, referred = self._draft.journal, set[bytes]()
-        with_state = {need.recipient for need in needs if is_slot(need.key)} | journal.touched
-        for need in needs if self._draft.context.runs_anywhere else ():
-            has_room = len(self._referred) < REFERENCES_MAX or need.recipient in self._referred
-            if (
-                has_room
-                and need.recipient not in with_state
-                and (code := self._draft.state.code_without_reference(need.recipient))
-            ):
-                loan.add_code(need.recipient, code)
-                self._referred.add(need.recipient)
-                referred.add(need.key)
-        return tuple([need for need in needs if need.key not in referred])
-
-    def _will_be_needed(self, need: Need, transaction: Transaction) -> bool:
-        """Whether a need belongs in a hint. The sender is known anyway, and a new contract and all code stay here."""
+    def _has_borrowed_in_vain(self, task: Task, loan: Loan) -> bool:
+        """Whether a call has used nothing of what was predicted. Then the next one might take lane 1."""
+        if not task.prediction.needs:
+            return False
         journal = self._draft.journal
-        entry = journal.entries.get(need.recipient)
-        if (
-            need.key == transaction.sender
-            or is_code(need.key)
-            or (entry is not None and entry.created)
-        ):
+        # The sender comes first, and is borrowed in any case.
+        used = chain(
+            journal.accessed, journal.contracts.spread_slots, task.transaction.warm_from_start[1:]
+        )
+        return not loan.has_lent(used)
+
+    # --- routes
+
+    def _is_free(self, task: Task) -> bool:
+        """Whether the call that has just run could have run in any shard."""
+        call, draft = task.transaction, self._draft
+        is_pinned = task.submitted.usual_key == draft.journal.frame_key
+        if is_pinned or call.to is None or not can_route(call, draft.context):
             return False
         return not (
-            need.key == need.recipient
-            and need.lock_type is LockType.READ
-            and self._draft.state.has_portable_code(need.recipient)
+            draft.journal.newborn or is_plain_bundle(call) or draft.state.runs_with_caller(call.to)
         )
+
+    def _is_misplaced(self, task: Task, main: Recipient | None) -> bool:
+        """Whether a call with this main contract should have run in another shard."""
+        shard = self._draft.state.shard
+        key = task.submitted.usual_key if main is None else self._predictor.place_of(main, shard)
+        is_here = main is None if key is None else shard.owns(key)
+        return not is_here and self._is_free(task)
+
+    def _main_contract(self, task: Task, done: Done) -> Recipient | None:
+        """A call that has failed, or changed no storage, says nothing about where similar ones write."""
+        draft, call = self._draft, task.transaction
+        if done.status and draft.journal.originals and self._is_free(task):
+            return main_contract(draft.journal, call)
+        return self._predictor.main_contract(call, draft.state.shard)
+
+    # --- the footprint
+
+    def _uses(self, call: Transaction, loan: Loan) -> Iterator[Use]:
+        """What the call has used in any shard, apart from its sender's account and new contracts.
+
+        What it puts back as it was, such as a guard against reentrancy, it only reads: other tickets can share that.
+        """
+        journal, changed = self._draft.journal, self._draft.journal.changed()
+        spread = journal.contracts.spread_slots
+        taken = [need.key for need in loan.used(())]
+        keys = {
+            *journal.accessed,
+            *journal.touched,
+            *journal.originals,
+            *call.warm_from_start,
+            *taken,
+        }
+        locks = {key: LockType(key in changed) for key in sorted(keys.union(spread))}
+        slots = dict(self._slots(locks))
+        yield from (Use(key, lock_type) for key, lock_type in slots.items())
+        with_slots = {key[:RECIPIENT_BYTES] for key in slots}
+        left_out = {call.sender, *self._draft.state.spread.used_parts()}
+        for key, lock_type in locks.items():
+            if len(key) == RECIPIENT_BYTES and key not in left_out:
+                yield from self._account(Recipient(key), lock_type, has_slots=key in with_slots)
+
+    def _slots(self, locks: Mapping[bytes, LockType]) -> Iterator[tuple[bytes, LockType]]:
+        """Those of the keys that are loaded slots. The slots of parts become those of their spread contracts."""
+        journal = self._draft.journal
+        for key, lock_type in locks.items():
+            recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
+            entry = journal.entries.get(recipient)
+            if is_slot(key) and entry is not None and slot in entry.storage and not entry.created:
+                yield journal.contracts.spread_slots.get(key, recipient) + slot, lock_type
+
+    def _account(
+        self, recipient: Recipient, lock_type: LockType, *, has_slots: bool
+    ) -> Iterator[Use]:
+        state = self._draft.state
+        entry, known = state.journal.entries.get(recipient), state.shard.contract(recipient)
+        if entry is None:
+            if state.borrowed.reference(recipient) is not None:
+                yield Use(recipient, None)
+        elif not entry.created:
+            is_contract = entry.has_code and not state.shard.is_delegated(entry)
+            # A call that borrows a contract beside its reference, and not for a slot, reads its balance.
+            is_for_slot = has_slots and entry.spread is not Spread.STORAGE
+            reads_balance = known is not None and known is not entry and not is_for_slot
+            is_read = reads_balance or recipient in state.journal.touched or not is_contract
+            yield Use(recipient, lock_type if is_read else None)
+
+    def _places(self, uses: list[Use]) -> Iterator[tuple[Recipient, ShardKey]]:
+        """Where the used contracts live. A user's other accounts only concern the transaction that names them."""
+        state = self._draft.state
+        for recipient in [Recipient(use.key) for use in uses if not is_slot(use.key)]:
+            entry = state.journal.entries.get(recipient) or state.borrowed.reference(recipient)
+            is_placed = entry and (entry.has_code or entry.shard_key != home_key(recipient))
+            if entry and is_placed and recipient not in state.borrowed.named:
+                yield recipient, entry.shard_key
+
+    def _keep_references(self, uses: list[Use], loan: Loan) -> None:
+        """Let this shard keep references to the contracts of which a call has only needed the code."""
+        with_slots = {use.key[:RECIPIENT_BYTES] for use in uses if is_slot(use.key)}
+        for use in uses if self._draft.context.runs_anywhere else ():
+            recipient = Recipient(use.key)
+            has_room = len(self._referred) < REFERENCES_MAX or recipient in self._referred
+            if (
+                has_room
+                and use.lock_type is None
+                and recipient not in with_slots
+                and (code := self._draft.state.code_without_reference(recipient))
+            ):
+                loan.add_code(recipient, code)
+                self._referred.add(recipient)

@@ -5,6 +5,10 @@ sender, then a second, and so on. A sender's next transactions for another desti
 nonces stay in order. Transfers to other shards are only submitted if a call follows them; the others are left to lane
 3, which needs no locks. If a transaction isn't executed, it and the later ones of its sender wait for another epoch.
 
+A call that is submitted in vain costs both shards time. So, as in TCP, there is a *window*: a destination that had no
+time for all light calls gets only half as many again as it has executed. The others stay in the pool, however many
+they are. While the window is too small, it doubles with each round.
+
 If the shard has the epoch's turn (`turn`), one more submission follows all others. It has the transactions that want
 a turn and share their destination with the first of them.
 
@@ -14,7 +18,7 @@ The pool has ranked those by the unpaid time that they have had (`txpool.ranking
 
 from __future__ import annotations
 
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import count, zip_longest
@@ -25,10 +29,10 @@ from msgspec.structs import replace
 from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
-from quarkparsec.shard.candidate import MISSES_MAX, Candidate, Kind, kind_of
-from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.candidate import Candidate, Finding, Kind, Stage, kind_of
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.routes import Routes
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Recipient, ShardId, ShardKey
 from quarkparsec.wire.lanes import (
     NotExecuted,
@@ -41,9 +45,6 @@ from quarkparsec.wire.lanes import (
 
 SUBMISSION_BYTES_MAX: Final = TRANSACTION_BYTES_MAX
 """The size of a submission with several transactions. It fits in a frame wherever a single transaction does."""
-
-SETBACKS_MAX: Final = 8
-"""A transaction is dropped after this many turns without a result and without progress."""
 
 ALWAYS_NEW: Final = (
     "dropped unpaid: what it reads of other shards keeps changing, and is too much for one block"
@@ -69,10 +70,11 @@ class Submitter:
     """The submissions of one shard in a round."""
 
     def __init__(
-        self, draft: BlockDraft, lane_router: LaneRouter, lane_ms: int, routes: Routes
+        self, work: Worklist, lane_router: LaneRouter, lane_ms: int, caches: LaneCaches
     ) -> None:
-        self._routes: Final = routes
-        self._draft: Final = draft
+        self._caches: Final = caches
+        self._work: Final = work
+        self._draft: Final = work.draft
         self._lane_router: Final = lane_router
         self._lane_ms: Final = lane_ms
         self._deadline_ms: int | None = None
@@ -80,14 +82,19 @@ class Submitter:
         self._ready: Final = defaultdict[ShardId, deque[Recipient]](deque)
         """By destination, the senders whose next transaction can be submitted."""
         self._sent: Final[dict[ShardId, _Sent]] = {}
-        self._gas_left: Final = defaultdict[ShardId, int](lambda: draft.context.gas_limit)
+        self._gas_left: Final = defaultdict[ShardId, int](lambda: work.draft.context.gas_limit)
         """What each destination's block had left at its last answer."""
-        self._served: Final[set[tuple[ShardId, Kind]]] = set()
-        """The kinds of which a destination has executed a transaction of this shard. The others aren't starving."""
+        self._offered: Final = Counter[ShardId]()
+        """How many calls have counted against each destination's window."""
+        self._executed: Final = Counter[tuple[ShardId, Kind]]()
+        """How many transactions of each kind a destination has executed for this shard."""
+        self._windows: Final = caches.windows.copy()
+        """Those of this round. The next one has only those that are too small now, or whose destination is busy."""
+        caches.windows.clear()
         self._for_turn: Final = deque[Recipient]()
-        ranks, rows = draft.ranks, draft.deferred
+        ranks, rows = self._work.ranks, self._work.deferred
         by_rank = sorted(ranks.keys() & rows.keys(), key=lambda each: (ranks[each], each))
-        for sender in by_rank if draft.has_turn else ():
+        for sender in by_rank if self._work.has_turn else ():
             if self._joins_turn(rows[sender]):
                 self._for_turn.append(sender)
         ranked = [each for each in by_rank if rows[each][0].is_ranked]
@@ -121,7 +128,7 @@ class Submitter:
                 said.append(self._send(now_ms, destination, candidates))
             else:
                 for sender in senders:
-                    self._draft.deferred[sender].clear()
+                    self._work.deferred[sender].clear()
                 senders.clear()
             if senders:
                 self._ready[destination] = senders
@@ -137,17 +144,23 @@ class Submitter:
         del self._sent[source]
         self._gas_left[source] = answer.gas_left
         executed = len(sent.candidates) - len(answer.refusals)
-        self._draft.tickets.endings[TicketEnding.EXECUTED] += executed
+        self._work.tickets.endings[TicketEnding.EXECUTED] += executed
         refused = {refusal.index for refusal in answer.refusals}
-        self._served.update(
+        self._executed.update(
             [
                 (source, kind_of(each.transaction))
                 for index, each in enumerate(sent.candidates)
                 if index not in refused
             ]
         )
-        for index, route in answer.routes:
-            self._routes.learn(sent.candidates[index].transaction, route)
+        late = [each.index for each in answer.refusals if each.obstacle is Obstacle.OUT_OF_TIME]
+        if any(_is_windowed(sent.candidates[index]) for index in late):
+            self._windows[source] = 0
+            self._caches.windows[source] = self._executed[source, Kind.LIGHT] * 3 // 2 + 1
+        predictor, shard = self._caches.predictor, self._draft.state.shard
+        predictor.learn_places(answer.places)
+        for index, footprint in answer.lessons:
+            predictor.learn(sent.candidates[index].transaction, footprint, shard)
         for refusal in answer.refusals:
             self._put_off(source, sent, refusal)
         for sender in dict.fromkeys([each.transaction.sender for each in sent.candidates]):
@@ -155,24 +168,24 @@ class Submitter:
 
     def _joins_turn(self, row: Sequence[Candidate]) -> bool:
         """Whether a sender's next transaction is submitted for the turn."""
-        draft, router = self._draft, self._lane_router
+        router = self._lane_router
         if not (takes_tickets(row, router) and row[0].wants_turn):
             return False
-        first = draft.deferred[self._for_turn[0]][0] if self._for_turn else row[0]
+        first = self._work.deferred[self._for_turn[0]][0] if self._for_turn else row[0]
         joins = router.destination_of(row[0]) == router.destination_of(first)
         if not joins:
-            draft.ask_for_turn()
+            self._work.ask_for_turn()
         return joins
 
     def _submit_turn(self, now_ms: int) -> list[Outgoing]:
-        draft, senders = self._draft, self._for_turn
-        destination = self._lane_router.destination_of(draft.deferred[senders[0]][0])
+        senders = self._for_turn
+        destination = self._lane_router.destination_of(self._work.deferred[senders[0]][0])
         self._gas_left.pop(destination, None)  # the destination must hear if it lacks the gas
         candidates = self._choose(destination, senders, is_turn=True)
         if senders:
-            draft.ask_for_turn()
+            self._work.ask_for_turn()
         while senders:
-            draft.deferred[senders.pop()].clear()
+            self._work.deferred[senders.pop()].clear()
         return [self._send(now_ms, destination, candidates, is_turn=True)] if candidates else []
 
     def _send(
@@ -185,16 +198,16 @@ class Submitter:
     ) -> Outgoing:
         item = Submit(next(self._numbers), tuple(map(self._submitted, candidates)), is_turn)
         routed = [each for each in candidates if each.usual_key is not None]
-        self._routes.taken.put_all({each.transaction.hash: each.frame_key for each in routed})
+        self._caches.routed.put_all({each.transaction.hash: each.frame_key for each in routed})
         self._sent[destination] = _Sent(item, candidates, now_ms)
         return destination, item
 
     def _line_up(self, sender: Recipient) -> None:
-        row = self._draft.deferred[sender]
+        row = self._work.deferred[sender]
         if not takes_tickets(row, self._lane_router):
             return
         if row[0].needs_turn:
-            self._draft.ask_for_turn()
+            self._work.ask_for_turn()
             row.clear()
         else:
             self._ready[self._lane_router.destination_of(row[0])].append(sender)
@@ -207,21 +220,32 @@ class Submitter:
         gas, size = self._gas_left[destination], 0
         while (senders or again) and gas > 0:
             line = senders or again
-            row = self._draft.deferred[line[0]]
+            row = self._work.deferred[line[0]]
             transaction = row[0].transaction
-            size += len(transaction.raw) + _NEED_BYTES * (2 + len(row[0].needs))
-            if chosen and size > SUBMISSION_BYTES_MAX:
+            more = len(transaction.raw) + _NEED_BYTES * (2 + len(row[0].needs))
+            if chosen and size + more > SUBMISSION_BYTES_MAX:
                 break
             line.popleft()
-            if transaction.gas_limit > self._gas_left[destination]:
+            is_outside = not is_turn and self._is_outside_window(destination, row[0])
+            if is_outside or transaction.gas_limit > self._gas_left[destination]:
                 row.clear()
                 continue
-            gas -= transaction.gas_limit
+            gas, size = gas - transaction.gas_limit, size + more
             chosen.append(row.pop(0))
             is_alike = takes_tickets(row, router) and router.destination_of(row[0]) == destination
             if is_alike and (is_turn or not row[0].needs_turn):
                 again.append(transaction.sender)
         return chosen
+
+    def _is_outside_window(self, destination: ShardId, candidate: Candidate) -> bool:
+        """Count a transaction against its destination's window, and say whether that is full."""
+        if destination not in self._windows or not _is_windowed(candidate):
+            return False
+        self._offered[destination] += 1
+        if self._offered[destination] <= self._windows[destination]:
+            return False
+        self._caches.windows.setdefault(destination, 2 * self._windows[destination])
+        return True
 
     def _submitted(self, candidate: Candidate) -> Submitted:
         transaction = candidate.transaction
@@ -235,48 +259,51 @@ class Submitter:
             fields=fields_of(transaction),
             unpaid_ms=candidate.unpaid_ms,
             usual_key=candidate.usual_key,
+            sought=candidate.sought,
+            delays=candidate.delays,
         )
 
     def _put_off(self, source: ShardId, sent: _Sent, refusal: NotExecuted) -> None:
         """Handle a transaction that wasn't executed: drop it if it never will be, otherwise keep what its runs have
         found."""
-        draft, candidate = self._draft, sent.candidates[refusal.index]
+        candidate = sent.candidates[refusal.index]
         transaction, obstacle = candidate.transaction, refusal.obstacle
-        draft.deferred[transaction.sender].clear()
+        self._work.deferred[transaction.sender].clear()
         if candidate.wants_turn:
-            draft.ask_for_turn()
-        known = replace(
-            candidate,
-            needs=refusal.needs or candidate.needs,
-            misses=max(candidate.misses, refusal.misses),
-            unpaid_ms=max(candidate.unpaid_ms, refusal.unpaid_ms),
-        )
+            self._work.ask_for_turn()
+        known = _with_findings(candidate, refusal)
         if obstacle is Obstacle.NEEDS_TURN:
-            known = replace(known, misses=max(known.misses, MISSES_MAX))
+            known = known.after(Finding.DEFEATS_BATCHES)
             # The later ones of a turn had only the time that was left.
             if sent.item.is_turn and not refusal.index:
                 known = _after_turn(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
-            if (source, kind_of(transaction)) not in self._served:
-                known = replace(known, delays=known.delays + 1)
+            is_served = self._executed[source, kind_of(transaction)] > 0
+            if known.delays or not is_served:
+                known = known.counted(delays=0 if is_served else known.delays + 1)
         elif obstacle is Obstacle.SHARD_AWAY:
-            draft.stuck.add(transaction.hash)
+            self._work.stuck.add(transaction.hash)
         elif refusal.shard_key is not None:
             known = self._with_key(known, refusal.shard_key)
-        is_dropped = known.setbacks >= SETBACKS_MAX
+        is_dropped = known.stage is Stage.DROPPED
         ending = TicketEnding.DROPPED if is_dropped else _ENDINGS.get(obstacle, TicketEnding.LATER)
-        draft.tickets.endings[ending] += 1
+        self._work.tickets.endings[ending] += 1
         if is_dropped or obstacle is Obstacle.INVALID:
-            draft.refuse(transaction, refusal.reason or ALWAYS_NEW)
-        elif known != candidate:
-            draft.learn(known)
+            self._work.refuse(transaction, refusal.reason or ALWAYS_NEW)
+        elif known is not candidate:
+            self._work.learn(known)
 
     def _with_key(self, candidate: Candidate, key: ShardKey) -> Candidate:
         """The candidate with the key that its destination has named. That ends its route, if it has taken one."""
         if candidate.usual_key is None:
             return replace(candidate, frame_key=key, runs_code=True)
-        self._routes.forget(candidate.transaction)
+        self._caches.predictor.forget_route(candidate.transaction, self._draft.state.shard)
         return candidate.pinned(key)
+
+
+def _is_windowed(candidate: Candidate) -> bool:
+    """Whether a transaction counts against its destination's window. The others have other times there."""
+    return kind_of(candidate.transaction) is Kind.LIGHT and not candidate.is_ranked
 
 
 def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> list[Recipient]:
@@ -286,11 +313,22 @@ def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> l
     return [each for pair in zip_longest(ranked, others) for each in pair if each is not None]
 
 
+def _with_findings(candidate: Candidate, refusal: NotExecuted) -> Candidate:
+    """The candidate with what its runs in the destination have found, if it has had any."""
+    if not refusal.needs and refusal.misses <= candidate.misses:
+        return candidate
+    return candidate.counted(
+        needs=refusal.needs or candidate.needs,
+        misses=max(candidate.misses, refusal.misses),
+        unpaid_ms=max(candidate.unpaid_ms, refusal.unpaid_ms),
+    )
+
+
 def _after_turn(candidate: Candidate, progress: int) -> Candidate:
     """The candidate after a turn without a result."""
     if progress > candidate.progress:
         return replace(candidate, progress=progress)
-    return replace(candidate, progress=progress, setbacks=candidate.setbacks + 1)
+    return candidate.counted(progress=progress, setbacks=candidate.setbacks + 1)
 
 
 def takes_tickets(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:

@@ -7,9 +7,14 @@ from typing import Final
 
 from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.shard.candidate import REPEATED_MISSES, Kind, kind_by_gas
+from quarkparsec.shard.lanes.predictor import NO_PREDICTION
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
-from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Route, Submitted
+from quarkparsec.wire.lanes import Footprint, Needs, NotExecuted, Obstacle, Submitted
+
+LESSONS_MAX: Final = 8
+"""Only the first transactions of a submission teach their shard a route. It takes longer to learn one than to run a
+call, and one lesson mostly serves for all calls of a function."""
 
 _NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
 """What every run accesses. So none begins while a turn has locked the shard."""
@@ -46,8 +51,13 @@ class Task:
         self.unpaid_ms = submitted.unpaid_ms
         """The time that its abandoned runs and its turns have taken, those of earlier epochs included."""
         self.is_executed = False
-        self.route: Route | None = None
-        """Where it should have been executed, if not here."""
+        self.prediction = NO_PREDICTION
+        """What its last batch has locked for it on a guess."""
+        self.hashed: Final[dict[int, bytes]] = {}
+        """What its runs have hashed, if one has recorded that."""
+        self.may_teach: Final = index < LESSONS_MAX
+        self.lesson: Footprint | None = None
+        """Its footprint, if it should have been executed in another shard."""
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
 

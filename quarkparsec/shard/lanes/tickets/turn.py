@@ -1,7 +1,7 @@
 """A turn: lock escalation, for transactions that batches can't finish.
 
-A batch must know beforehand what a transaction needs. If others keep changing that, or if the lane's time is always
-up too soon, it never succeeds. Such a transaction asks for a *turn*, and the master gives at most one in an epoch
+A batch must know beforehand what a transaction needs. If others keep changing that, or if block after block has
+no room for it, it never succeeds. Such a transaction asks for a *turn*, and the master gives at most one in an epoch
 (`root.schedule`). In that epoch, all blocks keep its gas free, because other transactions come before it.
 
 The ticket of a turn locks all shards as a whole. It has no deadline for that, so wound-wait lets it win in the end.
@@ -26,12 +26,12 @@ from quarkparsec.broker.lock_table import LockTable
 from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.shard.candidate import Kind
 from quarkparsec.shard.lanes.block_time import BlockTime
-from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.decider import Decider
 from quarkparsec.shard.lanes.tickets.fetching_loan import Copies
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.tickets.turn_run import TurnRun
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import LockType, ShardId, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Submit, SubmitResponse
@@ -44,7 +44,7 @@ class Turn:
 
     def __init__(
         self,
-        draft: BlockDraft,
+        work: Worklist,
         lane_router: LaneRouter,
         broker: Broker,
         locks: LockTable,
@@ -52,7 +52,8 @@ class Turn:
         time: BlockTime,
         lane_ms: int,
     ) -> None:
-        self._draft: Final = draft
+        self._work: Final = work
+        self._draft: Final = work.draft
         self._lane_router: Final = lane_router
         self._broker: Final = broker
         self._locks: Final = locks
@@ -82,7 +83,7 @@ class Turn:
         if ticket is None:
             return []
         self._agent = Agent(ticket)
-        self._draft.note_turn()
+        self._work.has_run_turn = True
         locks = dict.fromkeys(sorted(self._lane_router.present), _EVERYTHING)
         return self._broker.lock(now_ms, self._agent, locks, None)
 

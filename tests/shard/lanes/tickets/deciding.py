@@ -6,10 +6,11 @@ from typing import Any
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.account import Account
 from quarkparsec.types import Nonce, Recipient, ShardId, Wei, home_key
 from quarkparsec.wire import lanes
@@ -68,10 +69,11 @@ class Shard:
         }.items():
             self.scene.contract(at, code, balance=1_000)
         self.draft = BlockDraft(self.scene.working, self.scene.block)
-        self.time, self.hints = BlockTime(), Hints()
+        self.work = Worklist(self.draft)
+        self.time, self.caches = BlockTime(), LaneCaches()
         router, numbers = LaneRouter(HERE, SHARD_COUNT, present), Tickets(TICKET, 4, tickets)
         self.lane = TicketLane(
-            self.draft, router, numbers, DEADLINE_MS, self.time, self.hints, no_slots
+            self.work, router, numbers, DEADLINE_MS, self.time, self.caches, no_slots
         )
         self.now_ms = self.position = self.number = 0
         self.unanswered: tuple[type, ...] = ()

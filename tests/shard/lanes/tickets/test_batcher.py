@@ -10,7 +10,7 @@ import pytest
 
 from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX, BATCH_MIN
+from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
 from quarkparsec.types import Recipient
 from quarkparsec.wire import lanes
 from tests.runners.assembler import assemble
@@ -165,15 +165,6 @@ def test_a_batch_has_a_limit() -> None:
     assert [sum(bool(member.returned) for member in each.by_members) for each in commits] == [1, 1]
 
 
-def test_batches_double_within_a_round_and_only_the_first_sets_the_size_for_the_next() -> None:
-    shards = crowded({TOKEN: b"\0"})
-    hints = shards.hints[home_of(TOKEN)]
-    hints.learn_batch_size(BATCH_MIN)
-    settled = shards.run(*calls_of(CROWD[SHARDS[1]], 3 * BATCH_MIN, TOKEN, 30_000))
-    assert [call.size for call in settled.legs(ExecutionLeg)] == [BATCH_MIN, 2 * BATCH_MIN]
-    assert hints.batch_size == 2 * BATCH_MIN
-
-
 # --- runs
 
 
@@ -185,7 +176,7 @@ def pair_of(token: Recipient) -> bytes:
 
 
 @pytest.mark.parametrize("home", range(SHARD_COUNT))
-def test_a_swap_over_three_shards_runs_twice_for_a_new_sender_and_then_once(
+def test_a_swap_over_three_shards_runs_once_even_for_a_new_sender(
     runs: Counter[bytes], home: int
 ) -> None:
     """Only the pair's storage says which token it calls. The exchange counts, so the swaps stay in its shard."""
@@ -197,7 +188,7 @@ def test_a_swap_over_three_shards_runs_twice_for_a_new_sender_and_then_once(
     swaps = [sign(new, nonce, EXCHANGE) for nonce in range(3)]
     for each in swaps:
         shards.run(each)
-    assert [runs[each.hash] for each in swaps] == [2, 1, 1]
+    assert [runs[each.hash] for each in swaps] == [1, 1, 1]
     assert (shards.slot(pair, 0), shards.slot(TOKEN, number_of(new.recipient))) == (4, 3)
 
 

@@ -31,6 +31,7 @@ from quarkparsec.wire.borrowing import Need, code_key_of
 from quarkparsec.wire.lanes import NotExecuted, Obstacle
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
+from tests.shard.lanes.predicting import predict
 from tests.shard.lanes.tickets.deciding import (
     ALL_SHARDS,
     AWAY,
@@ -314,28 +315,30 @@ def test_a_transaction_that_needs_an_absent_shard_is_postponed() -> None:
     assert shard.is_untouched()
 
 
-def test_a_wrong_hint_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
+def test_a_wrong_prediction_does_not_make_a_transaction_wait_for_an_absent_shard() -> None:
     shard = Shard(ALL_SHARDS - {home_of(AWAY)})
-    shard.hints.learn(sign(GUEST, 0, COUNTING), read(AWAY))
+    predict(shard, sign(GUEST, 0, COUNTING), read(AWAY))
     assert shard.execute(COUNTING) == EXECUTED
     assert shard.sent(object, home_of(AWAY)) == []
 
 
-def test_a_hint_does_not_send_a_ticket_back_to_the_home_of_a_contract_that_it_has_found() -> None:
+def test_a_prediction_does_not_send_a_ticket_back_to_the_home_of_a_contract_that_it_has_found() -> (
+    None
+):
     shard, found = Shard(), Need(AWAY, ShardKey(2))
-    shard.hints.learn(sign(GUEST, 0, COUNTING), read(AWAY + bytes(32)))
+    predict(shard, sign(GUEST, 0, COUNTING), read(AWAY + bytes(32)))
     assert shard.execute(COUNTING, needs=(found,)) == EXECUTED
     assert [each.needs for each in shard.sent(lanes.TryLock, 2)] == [(found,)]
     assert shard.sent(object, home_of(AWAY)) == []
 
 
-def test_a_needless_hint_is_forgotten_and_leaves_nothing_in_the_block() -> None:
+def test_a_needless_prediction_is_forgotten_and_leaves_nothing_in_the_block() -> None:
     shard, call = Shard(), sign(GUEST, 0, COUNTING)
-    shard.hints.learn(call, write(AWAY))
+    predict(shard, call, write(AWAY))
     shard.execute(COUNTING)
     assert [each.needs for each in shard.sent(lanes.TryLock, 3)] == [write(AWAY)]
     assert [copy.recipient for copy in shard.draft.legs.calls[0].borrowed] == [GUEST.recipient]
-    assert shard.hints.of(call) == ()
+    assert shard.caches.predictor.predict(call, shard.draft.state.shard).needs == ()
 
 
 def test_a_call_of_a_contract_that_lives_elsewhere_is_rerouted() -> None:

@@ -69,7 +69,7 @@ def home_of_state(shards: Neighbours, who: Recipient) -> int:
 def test_several_shards_do_the_same_as_one(
     turn: int | None, wishes: Sequence[Wish], network: tuple[int, float, float]
 ) -> None:
-    """The second round has the hints and the stale copies of the first."""
+    """The second round has the predictions and the stale copies of the first."""
     shards, one = fresh(), alone()
     seed, lost, repeated = network
     for _ in range(2):

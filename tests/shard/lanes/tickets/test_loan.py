@@ -11,7 +11,6 @@ from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.tickets.hints import HINT_NEEDS_MAX, Hints
 from quarkparsec.shard.lanes.tickets.loan import LOAN_KEYS_MAX, Loan, Wanted
 from quarkparsec.state.account import Account
 from quarkparsec.types import Nonce, Recipient, ShardKey, Slot, Wei, home_key
@@ -100,7 +99,7 @@ def test_a_batch_locks_each_account_in_one_place_and_each_key_at_its_strongest()
     assert wanted.by_shard() == {2: read(FAR) + write(FAR + ONE)}
 
 
-def test_a_full_batch_takes_no_hints() -> None:
+def test_a_full_batch_takes_no_predictions() -> None:
     wanted, slots = (
         Wanted(ROUTER),
         [FAR + each.to_bytes(32, "big") for each in range(LOAN_KEYS_MAX)],
@@ -108,29 +107,6 @@ def test_a_full_batch_takes_no_hints() -> None:
     wanted.add(dict.fromkeys(slots, READ), {FAR: home_key(FAR)})
     wanted.suggest(read(contract_at(3)))
     assert (wanted.is_full, list(wanted.by_shard())) == (True, [2])
-
-
-# --- hints
-
-
-def test_a_hint_has_the_last_two_calls_of_one_sender_and_function() -> None:
-    hints, call = Hints(), sign(ALICE, 0, NEAR, data=b"swap1")
-    for needs in (read(FAR), read(FAR + ONE), write(FAR + TWO)):
-        hints.learn(call, needs)
-    assert set(hints.of(sign(ALICE, 1, NEAR, data=b"swap2"))) == {
-        *read(FAR + ONE),
-        *write(FAR + TWO),
-    }
-    others = (BOB, NEAR, b"swap"), (ALICE, FAR, b"swap"), (ALICE, NEAR, b"mint")
-    assert [hints.of(sign(who, 0, to, data=data)) for who, to, data in others] == [()] * 3
-
-
-@pytest.mark.parametrize("count", [0, HINT_NEEDS_MAX + 1])
-def test_a_call_that_needs_nothing_or_too_much_leaves_no_hint(count: int) -> None:
-    hints, call = Hints(), sign(ALICE, 0, NEAR)
-    hints.learn(call, read(FAR))
-    hints.learn(call, read(*[FAR + each.to_bytes(32, "big") for each in range(count)]))
-    assert hints.of(call) == ()
 
 
 # --- on real states

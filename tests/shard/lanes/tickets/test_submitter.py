@@ -5,14 +5,18 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from quarkparsec.shard.candidate import DELAYS_MAX, Stage
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.tickets.hints import Hints
 from quarkparsec.shard.lanes.tickets.submitter import Submitter
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Epoch, ShardId
+from quarkparsec.wire.lanes import NotExecuted, Obstacle, SubmitResponse
+from tests.shard.lanes.tickets.scenes import CROWD, GAS
 from tests.shard.neighbours import PEOPLE, RULES, Neighbours, contract_at, sign
 from tests.shard.programs import COUNTER
 from tests.simulation.wallet import wallets
@@ -23,14 +27,14 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
     offered = []
     for index, rank in enumerate((9, 3, 7, 5, None, None)):
         candidate = shards.candidate(sign(senders[index], 0, contract_at(1)))
-        candidate = replace(candidate, is_ranked=rank is not None, unpaid_ms=index)
+        candidate = replace(candidate, stage=Stage(rank is not None), unpaid_ms=index)
         offered.append(Pooled.of(candidate, RULES, 0, index, Epoch(1), rank or 0))
     draft = BlockDraft(
         shards.context().working_state(shards.states[0], shards.states[0].place), shards.context()
     )
     router = LaneRouter(ShardId(0), 4, frozenset(shards.states))
-    run_in_shard(draft, offered, router, BlockTime(), Hints())
-    ((_, item),) = Submitter(draft, router, 200, Hints().routes).submit(0)
+    run_in_shard(work := Worklist(draft), offered, router, BlockTime(), LaneCaches())
+    ((_, item),) = Submitter(work, router, 200, LaneCaches()).submit(0)
     assert [each.unpaid_ms for each in item.transactions] == [1, 4, 3, 5, 2, 0]
 
 
@@ -41,3 +45,48 @@ def test_a_shard_asks_for_another_turn_only_if_a_call_cannot_join_this_one(desti
     settled = shards.run(*calls, turn=0)
     assert [len(settled.places(each)) for each in calls] == [1, 1]
     assert shards.wanting_turns == ([0] if asks else [])
+
+
+class Source:
+    """Shard 0, whose senders all call a contract in shard 1. The test plays that shard."""
+
+    def __init__(self, count):
+        self.shards, self.caches = Neighbours({contract_at(1): COUNTER}), LaneCaches()
+        calls = [sign(each, 0, contract_at(1), gas_limit=GAS) for each in CROWD[0][:count]]
+        self.waiting = [self.shards.candidate(each) for each in calls]
+
+    def round(self, executed):
+        """Shard 1 has time for so many calls, which stay in the pool. Returns how many it was sent."""
+        state, context = self.shards.states[0], self.shards.context()
+        work = Worklist(BlockDraft(context.working_state(state, state.place), context))
+        for each in self.waiting:
+            work.defer(each)
+        submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200, self.caches)
+        ((_, item),) = submitter.submit(0)
+        late = range(executed, len(item.transactions))
+        refusals = tuple([NotExecuted(index, Obstacle.OUT_OF_TIME) for index in late])
+        submitter.hear(1, SubmitResponse(item.number, 10**7, refusals))
+        assert not submitter.submit(0)
+        self.waiting = [work.newest(each) for each in self.waiting]
+        return len(item.transactions)
+
+
+def test_a_busy_shard_gets_few_more_calls_than_it_executes_and_all_once_it_has_time():
+    source = Source(50)
+    sent = [source.round(executed) for executed in (4, 4, 50, 50, 50, 50)]
+    assert sent == [50, 7, 7, 14, 28, 50]
+
+
+def test_a_call_that_only_waits_behind_others_of_its_shard_never_wants_a_turn():
+    source = Source(2)
+    for _ in range(2 * DELAYS_MAX):
+        assert source.round(1) == 2
+    assert [each.stage for each in source.waiting] == [Stage.ORDINARY] * 2
+
+
+def test_a_call_wants_a_turn_if_block_after_block_executes_nothing_of_its_shard():
+    source, wanting = Source(1), []
+    for _ in range(DELAYS_MAX):
+        source.round(0)
+        wanting.append(source.waiting[0].wants_turn)
+    assert wanting == [False] * (DELAYS_MAX - 1) + [True]

@@ -12,17 +12,18 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.evm import forks
 from quarkparsec.runners.evm.rules import Precompile
 from quarkparsec.runners.lua.machine import PREFIX
-from quarkparsec.shard.candidate import DELAYS_MAX
+from quarkparsec.shard.candidate import SETBACKS_MAX, Stage
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets import fetching_loan, turn_run
 from quarkparsec.shard.lanes.tickets.batcher import Batcher
-from quarkparsec.shard.lanes.tickets.hints import Hints
-from quarkparsec.shard.lanes.tickets.submitter import ALWAYS_NEW, SETBACKS_MAX, Submitter
+from quarkparsec.shard.lanes.tickets.submitter import ALWAYS_NEW, Submitter
 from quarkparsec.shard.lanes.tickets.turn import Turn
 from quarkparsec.shard.lanes.tickets.turn_run import FETCHES, TOO_MUCH_CODE
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Demand, Epoch, Recipient, ShardId
 from quarkparsec.wire import lanes
@@ -164,7 +165,7 @@ def test_a_turn_that_needs_an_absent_shard_waits_without_a_setback():
 def test_the_turn_goes_by_rank_and_then_by_arrival_whatever_others_pay(old_place, new_place):
     shards = Neighbours({contract_at(1): VISITING, contract_at(2): VISITING})
     old = in_turn(shards, sign(PEOPLE[0][0], 0, contract_at(1)))
-    new = replace(shards.candidate(sign(PEOPLE[0][1], 0, contract_at(2))), delays=DELAYS_MAX)
+    new = replace(shards.candidate(sign(PEOPLE[0][1], 0, contract_at(2))), stage=Stage.WANTS_TURN)
     by_tip = [
         Pooled.of(each, RULES, 0, sequence, Epoch(1), rank)
         for each, (sequence, rank) in ((new, new_place), (old, old_place))
@@ -172,9 +173,12 @@ def test_the_turn_goes_by_rank_and_then_by_arrival_whatever_others_pay(old_place
     draft = BlockDraft(
         shards.context().working_state(shards.states[0], shards.states[0].place), shards.context()
     )
-    draft.has_turn, router = True, LaneRouter(ShardId(0), 4, frozenset(shards.states))
-    run_in_shard(draft, by_tip, router, BlockTime(), Hints())
-    submitter = Submitter(draft, router, 200, Hints().routes)
+    work, router = (
+        Worklist(draft, has_turn=True),
+        LaneRouter(ShardId(0), 4, frozenset(shards.states)),
+    )
+    run_in_shard(work, by_tip, router, BlockTime(), LaneCaches())
+    submitter = Submitter(work, router, 200, LaneCaches())
     ((destination, item),) = submitter.submit(0)
     assert (destination, item.is_turn) == (2, False)
     submitter.hear(destination, lanes.SubmitResponse(item.number, 0, ()))

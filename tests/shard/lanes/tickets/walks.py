@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from quarkparsec.shard.candidate import MISSES_MAX
+from quarkparsec.shard.candidate import Stage
 from tests.runners.assembler import assemble
 from tests.shard.neighbours import PEOPLE, Neighbours, contract_at
 from tests.shard.programs import word_of
@@ -29,4 +29,4 @@ def walking(links: int, start: str = "0", slots: int = 2**256) -> bytes:
 
 
 def in_turn(shards: Neighbours, transaction):
-    return replace(shards.candidate(transaction), misses=MISSES_MAX)
+    return replace(shards.candidate(transaction), stage=Stage.NEEDS_TURN)

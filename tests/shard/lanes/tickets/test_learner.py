@@ -1,4 +1,4 @@
-"""Once a shard has the formulas of a spread token's function, a call runs once, whoever its sender and payee are."""
+"""Once a shard has the formulas of a token's function, a call runs once, whoever its sender and payee are."""
 
 from __future__ import annotations
 
@@ -10,12 +10,17 @@ import pytest
 from cluster.commands.loadtest import token as erc20
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.shard.lanes.tickets.hints import Hints
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN
+from quarkparsec.shard.lanes.caches import LaneCaches
+from quarkparsec.shard.lanes.legs import run_in_leg
+from quarkparsec.shard.lanes.tickets import decider
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
+from tests.runners.assembler import assemble
 from tests.shard.lanes.tickets.scenes import CROWD, DEPLOYER, call, crowded, spread, statuses
-from tests.shard.neighbours import SHARDS, Neighbours, home_of, sign
-from tests.simulation.contracts import words
+from tests.shard.neighbours import SHARDS, Neighbours, contract_at, home_of, sign
+from tests.simulation.backlog.loads import TOKEN
+from tests.simulation.contracts import ROUTER, words
 
 LEARNERS = 4
 """Senders whose calls come first, each in an epoch of its own."""
@@ -65,7 +70,7 @@ def test_a_restarted_shard_finds_the_formulas_again(runs: Counter[bytes], home: 
     """The restarted shard has the token's code already."""
     shards, token = funded(home)
     assert all(statuses(shards, payments(shards, token, home)))
-    shards.hints[home] = Hints()
+    shards.caches[home] = LaneCaches()
     assert all(statuses(shards, payments(shards, token, home)))
     later = payments(shards, token, home)
     assert all(statuses(shards, later))
@@ -90,3 +95,28 @@ def test_the_first_word_of_a_part_takes_one_more_run(runs: Counter[bytes]) -> No
         assert statuses(shards, [payment]) == [1]
         counted.append(runs[payment.hash])
     assert counted == [2, 1]
+
+
+@pytest.mark.parametrize("gas_limit", [100_000, HEAVY_GAS_MIN], ids=["light", "heavy"])
+def test_new_senders_run_once_through_a_router_with_a_token_that_is_not_spread(runs, gas_limit):
+    """The router counts its calls, so they stay in its shard, and borrow the balances."""
+    router, token = contract_at(0), contract_at(1)
+    shards = crowded({router: assemble("9 SLOAD 1 ADD 9 SSTORE") + ROUTER, token: TOKEN})
+    sent = [sign(each, 0, router, data=words(token), gas_limit=gas_limit) for each in CROWD[2]]
+    for each in sent[:LEARNERS]:
+        assert statuses(shards, [each]) == [1]
+    assert all(statuses(shards, sent[LEARNERS:]))
+    assert {runs[each.hash] for each in sent[LEARNERS:]} == {1}
+
+
+def test_a_heavy_call_records_what_it_hashes_only_with_the_gas_of_a_light_one(monkeypatch):
+    router, token, limits = contract_at(0), contract_at(1), []
+
+    def watching(draft, borrowed, transaction, *rest, hashed, **more):
+        limits.extend([] if hashed is None else [transaction.gas_limit])
+        return run_in_leg(draft, borrowed, transaction, *rest, hashed=hashed, **more)
+
+    monkeypatch.setattr(decider, "run_in_leg", watching)
+    shards = crowded({router: ROUTER, token: TOKEN})
+    assert statuses(shards, [sign(CROWD[2][0], 0, router, data=words(token))]) == [1]
+    assert set(limits) == {HEAVY_GAS_MIN}

@@ -1,0 +1,27 @@
+"""What the lanes of a shard remember between epochs. It makes them faster, and blocks contain nothing of it."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.broker.round_trips import RoundTrips
+from quarkparsec.cache import Cache
+from quarkparsec.shard.lanes.predictor import Predictor
+from quarkparsec.state.missing import StaleCopies
+from quarkparsec.types import Hash32, ShardId, ShardKey
+
+ROUTED_MAX: Final = 16_384
+"""The routed calls whose destination a shard remembers: those of several seconds at its full speed."""
+
+
+class LaneCaches:
+    """The memory of one shard's lanes. It is empty after a restart."""
+
+    def __init__(self) -> None:
+        self.predictor: Final = Predictor()
+        self.stale: Final = StaleCopies()
+        self.round_trips: Final = RoundTrips()
+        self.routed: Final[Cache[Hash32, ShardKey]] = Cache(ROUTED_MAX)
+        """Where the latest routed calls were sent. Without that, each search for a receipt would ask all slaves."""
+        self.windows: Final[dict[ShardId, int]] = {}
+        """For each shard that has lately had no time for all light calls from here, how many it gets in a round."""

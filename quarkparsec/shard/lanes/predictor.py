@@ -1,0 +1,318 @@
+"""Predicts what a call will use, before it runs. That says what to lock, and in which shard to run it.
+
+The `learner` takes the *footprint* of a call that wasn't predicted well. The predictor turns that into a *pattern*:
+a formula (`runners.prediction`) for each account and slot, and for the *main contract*, in whose shard such calls
+should run (`routes`). A call gets the pattern of the most similar one. In this order, they have
+
+1. the same function, the same contracts in their data, and the same sender. That is for slots which only the
+   sender's state explains;
+2. the same function, and the same contracts in their data. Two tokens may keep their balances in different places;
+3. the same function: its contract, its selector, and the length of its data, because arrays shift the arguments;
+4. the same function of another contract with the same code, such as another user's Safe.
+
+A wrong prediction changes no result. What is missing is found in a run, and a needless lock is held for a moment.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from enum import IntEnum
+from itertools import groupby
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from quarkparsec.cache import Cache
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.prediction import Finder, Formulas
+from quarkparsec.state.account import Spread
+from quarkparsec.state.missing import is_variable
+from quarkparsec.state.readers.shard import ShardReader
+from quarkparsec.state.spreading import part_of
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    SELECTOR_BYTES,
+    LockType,
+    Recipient,
+    ShardKey,
+    Slot,
+    home_key,
+)
+from quarkparsec.wire.borrowing import Need, is_slot
+from quarkparsec.wire.lanes import Footprint, Needs, Use
+
+PATTERNS_MAX: Final = 8_192
+"""The groups of similar calls for which a shard has a pattern. A swap's takes about 4 KB."""
+
+PLACES_MAX: Final = 32_768
+"""The contracts of other shards whose keys a shard remembers. Each takes about 150 bytes."""
+
+_NAMED_MAX: Final = 4
+"""The contracts by which calls are told apart: the tokens of a swap over three pools."""
+
+
+class Likeness(IntEnum):
+    """What a call has in common with the one whose pattern it gets."""
+
+    SENDER = 0
+    CONTRACTS = 1
+    FUNCTION = 2
+    CODE = 3
+
+
+class _Account(NamedTuple):
+    """What a pattern says about one account. The numbers are those of formulas."""
+
+    recipient: int
+    lock_type: LockType | None
+    slots: tuple[tuple[int, LockType], ...]
+
+
+class Pattern(NamedTuple):
+    """What similar calls use."""
+
+    formulas: Formulas
+    accounts: tuple[_Account, ...]
+    main: int | None
+    """The formula of the main contract; None if they run in their usual shard."""
+    named: tuple[int, ...]
+    """Where their data names contracts whose storage they use."""
+
+    def uses(self, values: Sequence[bytes]) -> Iterator[tuple[Use, bool]]:
+        """What a call with these values uses, and whether that may be right only for the call that was seen."""
+        is_constant = self.formulas.is_constant
+        for number, lock_type, slots in self.accounts:
+            yield Use(values[number], lock_type), is_constant(number)
+            for slot, lock in slots:
+                is_unexplained = is_constant(number) or not is_variable(Slot(values[slot]))
+                yield (
+                    Use(values[number] + values[slot], lock),
+                    is_constant(slot) and is_unexplained,
+                )
+
+
+class Match(NamedTuple):
+    """The pattern for a call."""
+
+    pattern: Pattern
+    likeness: Likeness
+
+    def main_contract(self, call: Transaction, values: Sequence[bytes] = ()) -> Recipient | None:
+        """The call's main contract, if the pattern knows one. A constant says nothing about other markets."""
+        formulas, _, main, _ = self.pattern
+        if main is None or (self.likeness > Likeness.CONTRACTS and formulas.is_constant(main)):
+            return None
+        return Recipient((values or formulas.values(call, main))[main])
+
+
+class Prediction(NamedTuple):
+    """What a call will probably need of other shards."""
+
+    needs: Needs = ()
+    main: Recipient | None = None
+    lacks_reference: bool = False
+    """Whether it needs a contract only because this shard has no reference to it."""
+
+
+NO_PREDICTION: Final = Prediction()
+
+
+class Predictor:
+    """The patterns that one shard knows, and where their contracts live."""
+
+    def __init__(self) -> None:
+        self._patterns: Final[Cache[bytes, Pattern]] = Cache(PATTERNS_MAX)
+        self._places: Final[Cache[Recipient, ShardKey]] = Cache(PLACES_MAX)
+        self._backoffs: Final[Cache[bytes, tuple[int, int]]] = Cache(PATTERNS_MAX)
+        """For calls with the same contracts: how often their pattern was learned, and when to record again."""
+
+    # --- predicting
+
+    def predict(self, call: Transaction, shard: ShardReader) -> Prediction:
+        """What a call needs if it runs in this shard."""
+        match = self._match(call, shard)
+        if match is None:
+            return NO_PREDICTION
+        values, needs, lacks_reference = match.pattern.formulas.values(call), list[Need](), False
+        for number, lock_type, slots in match.pattern.accounts:
+            recipient = Recipient(values[number])
+            known = shard.contract(recipient)
+            key = self._key_of(recipient) if known is None else known.shard_key
+            if known is not None and known.spread is Spread.STORAGE:
+                needs += _of_parts(recipient, [(values[it], lock) for it, lock in slots], shard)
+                slots = ()
+            if shard.owns(key):
+                continue
+            needs += [Need(recipient + values[slot], key, lock) for slot, lock in slots]
+            if lock_type is not None or not (known or slots):
+                needs.append(Need(recipient, key, lock_type or LockType.READ))
+                lacks_reference |= lock_type is None
+        return Prediction(tuple(needs), match.main_contract(call, values), lacks_reference)
+
+    def main_contract(self, call: Transaction, shard: ShardReader) -> Recipient | None:
+        """The contract in whose shard a call should run; None for its usual shard."""
+        match = self._match(call, shard)
+        return None if match is None else match.main_contract(call)
+
+    def place_of(self, contract: Recipient, shard: ShardReader) -> ShardKey | None:
+        """The key of a contract; None if only its home can tell."""
+        if (key := self._places.get(contract)) is not None:
+            return key
+        known = shard.contract(contract)
+        return None if known is None else known.shard_key
+
+    def wants_preimages(
+        self, call: Transaction, needs: Iterable[bytes], shard: ShardReader
+    ) -> bool:
+        """Whether a call that needs these keys should record what it hashes, because they aren't predicted.
+
+        That takes the slow interpreter. So calls for which it hasn't helped do it ever more rarely.
+        """
+        predicted = self.predict(call, shard)
+        slots = set(filter(is_slot, needs)) - {need.key for need in predicted.needs}
+        count, due = self._backoffs.get(self._names_of(call)[Likeness.CONTRACTS]) or (0, 0)
+        return (predicted is NO_PREDICTION or bool(slots)) and count >= due
+
+    # --- learning
+
+    def learn(
+        self, call: Transaction, footprint: Footprint, shard: ShardReader, *, forgets: bool = False
+    ) -> None:
+        """Let similar calls get a pattern that predicts this footprint, unless they have one.
+
+        A function may have two paths, so what the old pattern has predicted stays, unless the predictor `forgets`.
+        """
+        self.learn_places(footprint.places)
+        match, kept, preimages = self._match(call, shard), list[Use](), footprint.preimages
+        if match is not None:
+            values = match.pattern.formulas.values(call)
+            before = [] if forgets else [*match.pattern.uses(values)]
+            main = match.main_contract(call, values)
+            if not forgets and _is_right(footprint, [use for use, _ in before], main):
+                return
+            for pattern in match.pattern, self._patterns.get(_function_of(call)) or match.pattern:
+                preimages += (*pattern.formulas.preimages(pattern.formulas.values(call)),)
+            # Another sender's slot, taken for a constant, would be locked by all shards.
+            is_own = match.likeness is Likeness.SENDER
+            kept = [use for use, is_chance in before if is_own or not is_chance]
+        self._keep(call, _pattern_of(call, footprint, kept, preimages), match, shard)
+        alike = self._names_of(call)[Likeness.CONTRACTS]
+        count, due = self._backoffs.get(alike) or (0, 0)
+        self._backoffs.put(alike, (count + 1, 2 * count + 1 if footprint.preimages else due))
+
+    def lesson(self, call: Transaction, footprint: Footprint, shard: ShardReader) -> Footprint:
+        """A footprint that this predictor has learned, with the preimages from which another one can learn it."""
+        match = self._match(call, shard)
+        if match is None:
+            return footprint
+        formulas = match.pattern.formulas
+        return replace(footprint, preimages=(*formulas.preimages(formulas.values(call)),))
+
+    def learn_places(self, places: Iterable[tuple[Recipient, ShardKey]]) -> None:
+        """Remember where these contracts live."""
+        self._places.put_all(dict(places))
+
+    def forget_route(self, call: Transaction, shard: ShardReader) -> None:
+        """Let calls with the same contracts run in their usual shard again."""
+        match = self._match(call, shard)
+        if match is not None and match.pattern.main is not None:
+            name = self._names_of(call)[min(match.likeness, Likeness.CONTRACTS)]
+            self._patterns.put(name, match.pattern._replace(main=None))
+
+    def _keep(
+        self, call: Transaction, pattern: Pattern, wrong: Match | None, shard: ShardReader
+    ) -> None:
+        """Store a pattern in place of the one that was wrong, and of those for less similar calls."""
+        likeness = Likeness.CODE if wrong is None else wrong.likeness
+        if likeness is not Likeness.SENDER:
+            self._patterns.put(_function_of(call), pattern)
+        own, alike = self._names_of(call)
+        if likeness <= Likeness.CONTRACTS:
+            self._patterns.put(own, pattern)
+        if likeness is not Likeness.SENDER:
+            self._patterns.put(alike, pattern)
+            self._patterns.put(_code_of(call, shard), pattern)
+
+    # --- similar calls
+
+    def _match(self, call: Transaction, shard: ShardReader) -> Match | None:
+        patterns = self._patterns
+        if not patterns or call.to is None:
+            return None
+        general = patterns.get(_function_of(call))
+        if general is None:
+            twin = patterns.get(_code_of(call, shard))
+            return None if twin is None else Match(twin, Likeness.CODE)
+        own, alike = self._names_of(call)
+        if (pattern := patterns.get(own)) is not None:
+            return Match(pattern, Likeness.SENDER)
+        if (pattern := patterns.get(alike)) is not None:
+            return Match(pattern, Likeness.CONTRACTS)
+        return Match(general, Likeness.FUNCTION)
+
+    def _names_of(self, call: Transaction) -> tuple[bytes, bytes]:
+        """The names of the calls with the same sender and contracts, and of all with the same contracts."""
+        function, data = _function_of(call), call.data
+        general = self._patterns.get(function)
+        named = [data[at : at + RECIPIENT_BYTES] for at in general.named] if general else ()
+        alike = b"".join([function, *named])
+        return alike + call.sender + b"sender", alike + b"contracts"
+
+    def _key_of(self, recipient: Recipient) -> ShardKey:
+        key = self._places.get(recipient)
+        return home_key(recipient) if key is None else key
+
+
+def _function_of(call: Transaction) -> bytes:
+    return (call.to or b"") + _layout_of(call)
+
+
+def _code_of(call: Transaction, shard: ShardReader) -> bytes:
+    contract = shard.contract(call.to) if call.to else None
+    return (contract.code_hash if contract else call.to or b"") + _layout_of(call) + b"code"
+
+
+def _layout_of(call: Transaction) -> bytes:
+    return len(call.data).to_bytes(4) + call.data[:SELECTOR_BYTES]
+
+
+def _of_parts(
+    contract: Recipient, slots: Iterable[tuple[bytes, LockType]], shard: ShardReader
+) -> Iterator[Need]:
+    """The locks for those slots of a spread contract that are in other shards."""
+    for slot, lock_type in slots:
+        part = part_of(contract, Slot(slot))
+        if not shard.owns(key := home_key(part)):
+            yield Need(part + slot, key, lock_type)
+
+
+def _strength(lock_type: LockType | None) -> int:
+    return -1 if lock_type is None else lock_type
+
+
+def _is_right(footprint: Footprint, predicted: Sequence[Use], main: Recipient | None) -> bool:
+    """Whether a prediction has had everything, and at most as much again."""
+    locks = {use.key: _strength(use.lock_type) for use in predicted}
+    has_all = all(locks.get(it.key, -2) >= _strength(it.lock_type) for it in footprint.uses)
+    return has_all and main == footprint.main and len(locks) <= 2 * len(footprint.uses)
+
+
+def _pattern_of(
+    call: Transaction, footprint: Footprint, kept: Iterable[Use], preimages: Iterable[bytes]
+) -> Pattern:
+    """The pattern for a footprint, and for what is kept of an earlier one as long as that is no more."""
+    locks = {use.key: use.lock_type for use in footprint.uses}
+    more = {use.key: use.lock_type for use in kept}
+    for key, lock_type in more.items() if len(more.keys() - locks) <= len(locks) else ():
+        locks[key] = max(lock_type, locks.get(key), key=_strength)
+    finder = Finder(call, [*locks, *filter(None, [footprint.main])], preimages)
+    # First, so that a route needs only the first formulas.
+    main = None if footprint.main is None else finder.account(footprint.main)
+    accounts = []
+    for recipient, keys in groupby(sorted(locks), lambda key: key[:RECIPIENT_BYTES]):
+        slots = [(key[RECIPIENT_BYTES:], locks[key] or LockType.READ) for key in keys]
+        found = tuple([(finder.slot(slot), lock) for slot, lock in slots if slot])
+        accounts.append(_Account(finder.account(recipient), locks.get(recipient), found))
+    offsets = [finder.formulas.offset_of(each.recipient) for each in accounts if each.slots]
+    named = sorted([each for each in offsets if each is not None])[:_NAMED_MAX]
+    return Pattern(finder.formulas, tuple(accounts), main, tuple(named))

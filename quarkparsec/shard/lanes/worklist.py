@@ -1,0 +1,91 @@
+"""The worklist of a round: what its lanes know about the transactions that aren't in the block yet.
+
+Lane 1 leaves transactions here for the later lanes. In the end, the pool hears what the lanes have found out about
+those that keep waiting, and the master hears whether one of them wants a turn. Only the producer has a worklist: a
+replay needs nothing but the `draft`.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.broker.broker import TicketCounts
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.frame_keys import FrameKeys
+from quarkparsec.shard.lanes.quarantine import Probation, Ruling
+from quarkparsec.types import Hash32, Recipient, ShardKey
+
+
+class Worklist:
+    """The unfinished work of one shard in one round."""
+
+    def __init__(self, draft: BlockDraft, *, has_turn: bool = False) -> None:
+        self.draft: Final = draft
+        """Where the finished work goes."""
+        self.keys: Final = FrameKeys(draft)
+        self.probation = Probation()
+        """Which transactions the lanes may try, and have tried."""
+        self.deferred: dict[Recipient, list[Candidate]] = {}
+        """Transactions that lane 1 has left to later lanes, by sender, in nonce order."""
+        self.ranks: Final[dict[Recipient, tuple[int, int]]] = {}
+        """By sender, the pool's rank and sequence number of its first ranked transaction."""
+        self.witnesses: Final[set[ShardKey]] = set()
+        """Keys of shards that must take part in the epoch, even if they get nothing. Lane 3 enlists them."""
+        self.tickets: Final = TicketCounts()
+
+        self.invalid: list[Invalid] = []
+        self.learned: dict[Hash32, Candidate] = {}
+        """What the lanes have learned about transactions that keep waiting."""
+        self.stuck: set[Hash32] = set()
+        """Transactions that need a shard that is away."""
+
+        self.has_turn = has_turn
+        """Whether the epoch's turn is for the transactions of this shard's pool (`tickets.turn`)."""
+        self.wants_turn = False
+        """Whether a transaction of this shard's pool still waits for a turn."""
+        self.turn_gas = 0
+        """The highest gas limit among the transactions that want a turn, as far as the lanes have seen them."""
+        self.has_run_turn = False
+        """Whether this shard has locked all shards for a turn."""
+
+    def rule(self, transaction: Transaction) -> Ruling:
+        """What the quarantine lets the block do with a transaction. Ask before any work on it."""
+        ruling = self.probation.rule(transaction.hash)
+        if ruling is Ruling.REFUSE:
+            self.witnesses.update(map(ShardKey, self.probation.witnesses))
+        return ruling
+
+    def defer(self, candidate: Candidate) -> None:
+        """Leave a transaction to a later lane."""
+        self.deferred.setdefault(candidate.transaction.sender, []).append(candidate)
+
+    # --- for the pool
+
+    def refuse(self, transaction: Transaction, reason: str) -> None:
+        """Record a transaction that no block can include at present."""
+        self.invalid.append(Invalid(transaction.hash, reason))
+
+    def learn(self, candidate: Candidate) -> None:
+        """Record new knowledge about a transaction."""
+        self.learned[candidate.transaction.hash] = candidate
+        if candidate.wants_turn:
+            self.wants_turn = True
+            self.turn_gas = max(self.turn_gas, candidate.transaction.gas_limit)
+
+    def newest(self, candidate: Candidate) -> Candidate:
+        """The candidate with everything that the lanes have learned about it."""
+        learned = self.learned
+        return learned.get(candidate.transaction.hash, candidate) if learned else candidate
+
+    # --- for the master
+
+    def ask_for_turn(self) -> None:
+        """Record that a transaction of this shard's pool waits for a turn."""
+        self.wants_turn = True
+
+    def line_up_for_turn(self, transaction: Transaction) -> None:
+        """Enter a transaction for this epoch's turn, or ask for a later one."""
+        self.turn_gas = max(self.turn_gas, transaction.gas_limit)
+        self.wants_turn |= not self.has_turn

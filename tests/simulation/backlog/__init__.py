@@ -1,0 +1,1 @@
+"""A cluster under a steady backlog, whose time is counted work."""

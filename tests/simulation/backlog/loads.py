@@ -1,0 +1,68 @@
+"""The loads: contracts in all shards, and transactions of users who each send only one."""
+
+from functools import cache
+from random import Random
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.genesis import sum_up
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.state.account import Spread
+from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.types import home_key
+from tests.runners.assembler import assemble
+from tests.simulation.contracts import ROUTER, words
+from tests.simulation.scenery import genesis_of
+from tests.simulation.wallet import wallets
+
+SHARD_COUNT = 8
+USERS = 900
+"""In each shard."""
+GAS_LIMIT = 4_000_000
+"""An eighth of the usual one, because a call takes eight times as long here (`world`)."""
+CALL_GAS = 90_000
+
+TOKEN = assemble("ORIGIN 0 MSTORE 1 32 MSTORE 64 0 SHA3 DUP1 SLOAD 1 ADD SWAP1 SSTORE")
+"""Adds to the sender's balance."""
+MARKET = assemble("0 SLOAD 1 ADD 0 SSTORE 0 0 0 0 0 0 CALLDATALOAD GAS CALL")
+"""(token): changes its reserves, and calls the token."""
+
+_random = Random(0)
+ENTRANCE, SPREAD_TOKEN = _random.randbytes(20), _random.randbytes(20)
+PAIRS = [(_random.randbytes(20), _random.randbytes(20)) for _ in range(2 * SHARD_COUNT)]
+"""Markets and their tokens. The markets are dealt out to the shards, so most of them live away from home."""
+
+LOADS = {
+    "pairs": lambda random: (ENTRANCE, words(*random.choice(PAIRS))),
+    "one pool": lambda _: (ENTRANCE, words(*PAIRS[0])),
+    "spread pairs": lambda random: (ENTRANCE, words(random.choice(PAIRS)[0], SPREAD_TOKEN)),
+    "spread token": lambda _: (SPREAD_TOKEN, b""),
+}
+"""Each draws the target and the data of a call."""
+
+
+@cache
+def genesis():
+    def contract(at, code, key=None):
+        return {at: GenesisEntry(home_key(at) if key is None else key, 1, 0, code, {})}
+
+    # Like any token that is in use, it has holders in all its parts.
+    held = {words(each): 1 for each in range(3_000)}
+    spread = GenesisEntry(home_key(SPREAD_TOKEN), 1, 0, TOKEN, held, Spread.STORAGE)
+    alloc = contract(ENTRANCE, ROUTER) | {SPREAD_TOKEN: spread}
+    for key, (market, token) in enumerate(PAIRS):
+        alloc |= contract(market, MARKET, key) | contract(token, TOKEN)
+    for group in wallets(SHARD_COUNT, USERS).values():
+        for each in group:
+            alloc[each.recipient] = GenesisEntry(home_key(each.recipient), 0, 10**20, b"", {})
+    small = genesis_of(SHARD_COUNT, 0, 0, spreads=True)
+    return replace(small, gas_limit=GAS_LIMIT, alloc=sum_up(alloc))
+
+
+def calls(load, shard_id):
+    """The transactions of a shard's users, as a gateway sends them."""
+    random = Random(f"{load} {shard_id}")
+    for wallet in wallets(SHARD_COUNT, USERS)[shard_id]:
+        to, data = LOADS[load](random)
+        yield Candidate(wallet.sign(0, to, 0, data, CALL_GAS), home_key(to), True)
+    raise AssertionError("all users have sent their call")
