@@ -3,6 +3,7 @@
 All of them share these parts:
 
 local_cluster  starts and funds a cluster, and runs loads on it
+ordinary       loads with random addresses and new users
 bursts         gives several nodes short parts of a load in turn
 cpu_time       clocks
 results        makes a command of a benchmark: tables, JSON, exit status

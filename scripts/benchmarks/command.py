@@ -25,8 +25,11 @@ COMMANDS: Final = {
     "replication": "replication.command:replication",
     "report": "report.command:report",
     "reshard": "reshard.command:reshard",
-    "routers": "scale.routers:routers",
-    "spread": "scale.spread:spread",
+    "routers": "scale.aliases:routers",
+    "scale": "scale.command:scale",
+    "soak": "soak.command:soak",
+    "spread": "scale.aliases:spread",
+    "sustained": "sustained:sustained",
 }
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 import secrets
 import subprocess
@@ -50,9 +49,6 @@ REST_LOOKS_MAX: Final = 200
 LOG_LINES: Final = 20
 """The lines of a node's output that are shown when it fails."""
 ETHER: Final = 10**18
-FAKETIME: Final = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
-SPARE_CORES: Final = 2
-"""The cores for the master with its gateway, and for the load's generator."""
 
 _Given = ParamSpec("_Given")
 _Answer = TypeVar("_Answer")
@@ -155,20 +151,19 @@ def running_cluster(
     data_dir: Path | None = None,
     url: str | None = None,
     at_rest: bool = True,
-    slowdown: float = 1,
+    genesis: bytes | None = None,
     code: Path | None = None,
 ) -> Iterator[LocalCluster]:
     """Run a cluster with its own ports and folder. Raises Unavailable if it does not start.
 
-    Its genesis file is that of `write_genesis`; without `shards`, the launcher's own. It can also run in a given
-    `data_dir`. `url` then chooses one of the gateways that have been added there. Its clocks run `slowdown` times
-    as slowly as this machine's. `code` is a folder with the node of another commit.
+    Its genesis file is that of `write_genesis`; without `shards`, it is `genesis` or the launcher's own. It can also
+    run in a given `data_dir`. `url` then chooses one of the gateways that have been added there. `code` is a folder
+    with the node of another commit.
     """
     port = free_port()
     with scratch_folder() as folder:
         data_dir = data_dir or folder / "data"
         command = [
-            *_with_slow_clocks(slowdown),
             *_launcher(code),
             "--data-dir",
             data_dir,
@@ -178,6 +173,9 @@ def running_cluster(
         command += ["--rpc-port", port, "--admin-port", port + 1, *flags]
         command += ["--slaves", slaves] if slaves else []
         command += ["--genesis", write_genesis(folder, shards, accounts, code)] if shards else []
+        if genesis:
+            (folder / "genesis.json").write_bytes(genesis)
+            command += ["--genesis", folder / "genesis.json"]
         payers = funders(shards) if shards else funded_wallets()
         with running("the cluster", command) as (pid, wait_until):
             local = LocalCluster(url or f"http://{HOST}:{port}", pid, payers, data_dir)
@@ -193,24 +191,6 @@ def _launcher(code: Path | None) -> list[object]:
     # The other commit's script would install its own versions of the packages into this environment.
     start = "from cluster.local.launcher import main; main()"
     return ["env", f"PYTHONPATH={code}", sys.executable, "-P", "-c", start]
-
-
-def slowdown_for(slaves: int) -> float:
-    """By how much clocks are slowed, so that each slave gets a whole core's time in one of their seconds.
-
-    The lanes have time limits, so slaves that share cores would make much smaller blocks otherwise.
-    """
-    if FAKETIME is None:
-        console.print("Without libfaketime, slaves that share cores cost more.", style="yellow")
-        return 1
-    return max(1, (slaves + SPARE_CORES) / (os.cpu_count() or 1))
-
-
-def _with_slow_clocks(slowdown: float) -> list[str]:
-    """The words before a command. Clocks of CPU time aren't affected."""
-    if slowdown == 1:
-        return []
-    return ["env", f"LD_PRELOAD={FAKETIME}", f"FAKETIME=+0 x{1 / slowdown:f}"]
 
 
 @contextmanager

@@ -19,6 +19,7 @@ from benchmarks.cpu_time import US_PER_S, cpu_meter, cpu_times_s, own_memory_kib
 from benchmarks.local_cluster import READY_POLL_S, LocalCluster, running_cluster
 from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark
+from benchmarks.rounds import ratio
 from cluster.commands.loadtest.payments import Transfers
 from cluster.following.fetching import fetch
 from cluster.following.source_client import SourceClient
@@ -70,7 +71,7 @@ def _keeping_up(results: Results, producer: LocalCluster, transactions: int, rou
         [
             ("CPU of the producer for a payment, µs", made_us),
             ("CPU of the follower, µs", followed_us),
-            ("follower ÷ producer", f"{share:.2f}"),
+            ("CPU for a payment, follower ÷ producer", f"{share:.2f}"),
             ("delay of a block with one payment, p50, ms", delay_ms),
         ],
     )
@@ -135,8 +136,8 @@ def _serving(
     results.saved["serving"] = costs
     results.show(
         "CPU of the producer for a payment",
-        ("followers", "µs", "of the first"),
-        [("0", alone_us, "1.00"), (str(count), followed_us, f"{followed_us / alone_us:.2f}")],
+        ("followers", "µs", "÷ that without followers"),
+        [("0", alone_us, "1.00"), (str(count), followed_us, ratio(costs[count], costs[0]))],
     )
     if followed_us > SERVING_GOAL * alone_us:
         results.misses.append(

@@ -8,6 +8,7 @@ import sys
 import tarfile
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
 
 import orjson
 
@@ -35,10 +36,15 @@ def packed(package: str, *, without_npm: str) -> Path:
     return archive
 
 
-def bytecode_in(archive: Path, artifact: str) -> bytes:
-    """The creation code in a compiler's JSON file within a package. Raises Unavailable."""
+def artifact_in(archive: Path, artifact: str) -> Any:
+    """A compiler's JSON file within a package. Raises Unavailable."""
     with tarfile.open(archive) as opened:
         file = opened.extractfile(f"package/{artifact}")
         if file is None:
             raise Unavailable(f"{archive} has no file {artifact}; delete it")
-        return bytes.fromhex(orjson.loads(file.read())["bytecode"].removeprefix("0x"))
+        return orjson.loads(file.read())
+
+
+def bytecode_in(archive: Path, artifact: str) -> bytes:
+    """The creation code in a compiler's JSON file within a package. Raises Unavailable."""
+    return bytes.fromhex(artifact_in(archive, artifact)["bytecode"].removeprefix("0x"))

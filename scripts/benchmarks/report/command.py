@@ -6,6 +6,7 @@ The README's figures are read from the new page, so they can't differ from it.
 from __future__ import annotations
 
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -20,8 +21,8 @@ from benchmarks.local_cluster import scratch_folder, stop
 from benchmarks.report.contents import PART_NAMES, SLOW, SOURCES, Source, command_of
 from benchmarks.report.manual import (
     PAGE,
+    PICTURES,
     README,
-    batched_writes,
     markdown,
     parts_of,
     require_parts,
@@ -64,6 +65,8 @@ def write_report(root: Path, sources: Mapping[str, Source]) -> None:
         with scratch_folder() as folder:
             try:
                 write_manual(root, command, source, run(command, folder))
+                for picture in source.pictures:
+                    shutil.copyfile(folder / picture, root / PICTURES / picture)
             except Rejected as error:
                 failures.append(f"`scripts/bench {command}` keeps its old figures: {error}")
     console.print(f"\nEnded after {time.monotonic() - began:.0f} s.")
@@ -107,9 +110,12 @@ def write_manual(root: Path, command: str, source: Source, tables: Sequence[Figu
 
 def headlines(page: str) -> str:
     """The README's figures, from the page."""
-    rates = [(load, row["QuarkParsec/s"]) for load, row in batched_writes(page).items()]
+    rates = [
+        (f"{row['load']}, per second for {row['seconds']} s", row["committed/s"])
+        for row in rows_of(page, "sustained")
+    ]
     (idle,) = (row for row in rows_of(page, "latency") if row["load"] == "none")
     median_ms = idle["receipt after p50 / p99, ms"].partition(" /")[0]
     rows = [*rates, ("time to a receipt on an idle cluster", f"{median_ms} ms")]
-    cores = re.findall(r"\d+ cores", parts_of(page)["throughput"])[-1]
+    cores = re.findall(r"\d+ cores", parts_of(page)["sustained"])[-1]
     return markdown(Figures("", (f"with 4 shards on {cores}", "measured"), rows))

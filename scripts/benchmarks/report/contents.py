@@ -20,9 +20,17 @@ class Source(NamedTuple):
 
     options: str
     parts: Mapping[str, PagePart]
+    pictures: tuple[str, ...] = ()
+    """Files that it writes into its working directory, and that belong in docs/pictures."""
 
 
 SOURCES: Final = {
+    "sustained": Source("--seconds 10", {"sustained": PagePart()}),
+    "scale": Source(
+        "--warm 3 --epochs 2 --slaves 1 --slaves 2 --no-check --chart scale.svg",
+        {"scale": PagePart(without=("busiest", "wait, p50, ms"))},
+        pictures=("scale.svg",),
+    ),
     "against-anvil": Source(
         "--rounds 3 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
         {
@@ -43,7 +51,7 @@ SOURCES: Final = {
     ),
     "replication": Source(
         "--runs 1 --losses 2 --transactions 5000",
-        {"replication": PagePart(without=("committed/s",))},
+        {"replication": PagePart(without=("committed/s", "p50, ms"))},  # two losses have no median
     ),
     "reshard": Source(
         "--accounts 20000 --transactions 120000 --normal-s 3 --settle-s 0",
@@ -66,12 +74,6 @@ SOURCES: Final = {
                 without=("CPU of the producer for a payment, µs", "CPU of the follower, µs", "µs")
             )
         },
-    ),
-    "routers": Source(
-        "--rounds 2 --transactions 1280 --only v2 --only safes", {"routers": PagePart()}
-    ),
-    "spread": Source(
-        "--slaves 1 --slaves 4 --slaves 8 --transactions 1000", {"spread": PagePart()}
     ),
     "index": Source("--transactions 10000", {"index": PagePart()}),
     "aged": Source(

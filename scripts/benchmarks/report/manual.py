@@ -16,13 +16,7 @@ from quarkparsec.errors import InvalidInput
 
 README: Final = Path("README.md")
 PAGE: Final = Path("docs/performance.md")
-
-HEADLINES: Final = {
-    "payment": "payments a second",
-    "ERC-20, a token for each shard": "ERC-20 transfers a second, with a token for each shard",
-    "one ERC-20 token": "ERC-20 transfers a second, all of one token",
-}
-"""The loads that the README shows, and its words for them."""
+PICTURES: Final = Path("docs/pictures")
 
 PART: Final = re.compile(r"(<!-- figures(?:: ([\w-]+))? -->\n)(.*?)(<!-- /figures -->)", re.DOTALL)
 _TABLE: Final = re.compile(r"^\*(.+)\*\n\n((?:\|.*\n)+)", re.MULTILINE)
@@ -68,12 +62,3 @@ def tables_of(text: str) -> dict[str, list[dict[str, str]]]:
 def rows_of(page: str, part: str) -> list[dict[str, str]]:
     """The rows of all tables in a generated part."""
     return [row for rows in tables_of(parts_of(page)[part]).values() for row in rows]
-
-
-def batched_writes(page: str) -> dict[str, dict[str, str]]:
-    """The rows with the rates of the HEADLINES in batches, by the README's words."""
-    return {
-        HEADLINES[row["load"]]: row
-        for row in rows_of(page, "throughput")
-        if row["load"] in HEADLINES and "QuarkParsec/s" in row and row.get("in a request") != "1"
-    }

@@ -1,5 +1,13 @@
-"""What more slaves gain, by the CPU time of the busiest one.
+"""What a cluster would commit with a core for each process: a model that runs the node's own code on one core.
 
-routers  independent contracts that share a router or a factory
-spread   one token, spread and unspread
+virtual          event loops, threads and sockets whose clocks advance by the CPU time of their work
+stand_ins        puts those in the place of the real ones
+virtual_cluster  the node's processes on them
+measuring        such a cluster under a load
+model            one run, in a process of its own
+running          starts those processes
+check            the same loads on real, pinned processes
+chart            rate against slaves
+command          `scripts/bench scale`
+aliases          the commands that it has replaced
 """

@@ -5,7 +5,6 @@ one_token                  transfers of a token that senders of other shards use
 till                       the contract that they call
 uniswap, uniswap_code      swaps with Uniswap's own contracts
 separate_pairs, safes      independent children of one factory
-markets                    independent contracts behind one router
 deploying                  creates contracts in chosen shards
 applications               the loads that are compared with anvil
 """

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from functools import cache
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
-from benchmarks.npm import bytecode_in, packed
+from benchmarks.npm import artifact_in, bytecode_in, packed
 
 VERSIONS: Final = {
     "v2-core": "1.0.1",
@@ -27,6 +27,12 @@ def creation_code(package: str, name: str) -> bytes:
     """The code of a contract in a package, which is fetched if it is missing. Raises Unavailable."""
     folder = "build" if package.startswith("v2") else f"artifacts/contracts/{name}.sol"
     return bytecode_in(_archive(package), f"{folder}/{name}.json")
+
+
+@cache
+def deployed_v2(package: str, name: str) -> Any:
+    """solc's `deployedBytecode` of a contract of v2: its code, and where its immutables are. Raises Unavailable."""
+    return artifact_in(_archive(package), f"build/{name}.json")["evm"]["deployedBytecode"]
 
 
 def _archive(package: str) -> Path:

@@ -17,6 +17,7 @@ def test_the_options_fit_the_function_and_the_report(name: str) -> None:
     assert command.callback is not None
     options = SOURCES[name].options.split() if name in SOURCES else []
     given = command.make_context(name, options).params
-    if "json_path" in given:
+    signature = inspect.signature(command.callback)
+    if "results" in signature.parameters:
         given["results"] = given.pop("json_path")
-    inspect.signature(command.callback).bind(**given)
+    signature.bind(**given)

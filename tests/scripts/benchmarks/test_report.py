@@ -7,12 +7,12 @@ import shutil
 from pathlib import Path
 
 import pytest
-from benchmarks.anvil.loads import WRITES
 from benchmarks.report.command import headlines, write_manual, write_report
 from benchmarks.report.contents import SOURCES, command_of
 from benchmarks.report.manual import (
     PAGE,
     PART,
+    PICTURES,
     README,
     markdown,
     parts_of,
@@ -21,7 +21,6 @@ from benchmarks.report.manual import (
 )
 from benchmarks.report.stamp import fault_of, stamped
 from benchmarks.results import Figures
-from benchmarks.workloads.applications import APPLICATIONS
 
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput, Rejected
@@ -30,18 +29,13 @@ from quarkparsec.versions import RELEASE
 pytestmark = pytest.mark.quick
 
 TEXT = (ROOT / PAGE).read_text()
-PAYMENT, TOKENS = (each.title for each in WRITES.values())
-RATES = [
-    (PAYMENT, "100", "2,222 (2,000 to 2,300)"),
-    (PAYMENT, "1", "1,111"),
-    (TOKENS, "100", "3,333"),
-    (APPLICATIONS["token"].title, "100", "999"),
-]
+RATES = [("payments", "60", "2,222"), ("swaps", "58", "999")]
 RUNS = {
+    "sustained": [Figures("rates", ("load", "seconds", "committed/s"), RATES)],
     "against-anvil": [
-        Figures("rates", ("load", "in a request", "QuarkParsec/s"), RATES),
-        Figures("CPU", ("load", "in a request", "QuarkParsec"), [(PAYMENT, "100", "7")]),
-        Figures("bursts", ("load", "seconds"), [(PAYMENT, "1")]),
+        Figures("rates", ("load", "QuarkParsec/s"), [("payment", "1,111")]),
+        Figures("CPU", ("load", "QuarkParsec"), [("payment", "7")]),
+        Figures("bursts", ("load", "seconds"), [("payment", "1")]),
     ],
     "cluster": [
         Figures(
@@ -76,12 +70,27 @@ def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Pat
     assert PART.sub("", page) == PART.sub("", TEXT)
     assert PART.sub("", readme) == PART.sub("", (ROOT / README).read_text())
     changed = {name for name, text in parts_of(page).items() if text != parts_of(TEXT)[name]}
-    assert changed == {"throughput", "latency"}
+    assert changed == {"sustained", "throughput", "latency"}
     assert fault_of(parts_of(page)["latency"], "cluster --now", RELEASE) is None
     assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
     assert list(tables_of(parts_of(page)["throughput"])) == ["rates", "CPU"]
-    shown = re.findall(r"\| (\d.*) \|", parts_of(readme)[""])
-    assert shown == ["2,222 (2,000 to 2,300)", "3,333", "999", "44 ms"]
+    assert parts_of(readme)[""].splitlines()[2:] == [
+        "| payments, per second for 60 s | 2,222 |",
+        "| swaps, per second for 58 s | 999 |",
+        "| time to a receipt on an idle cluster | 44 ms |",
+    ]
+
+
+def test_a_benchmarks_picture_goes_into_the_manual(root: Path, monkeypatch) -> None:
+    def run(command: str, folder: Path) -> list[Figures]:
+        (folder / command.split()[-1]).write_text("<svg/>")
+        return [Figures("a model", ("load", "slaves"), [("payments", "4")])]
+
+    monkeypatch.setattr("benchmarks.report.command.run", run)
+    (root / PICTURES).mkdir()
+    write_report(root, {"scale": SOURCES["scale"]})
+    assert (root / PICTURES / "scale.svg").read_text() == "<svg/>"
+    assert "(pictures/scale.svg)" in TEXT
 
 
 def test_a_benchmark_without_its_table_keeps_its_figures(root: Path) -> None:

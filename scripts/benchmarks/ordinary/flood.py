@@ -1,0 +1,147 @@
+"""Keeps a backlog on a cluster, and counts what it commits. It is an ordinary client, of real and of virtual ones."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import islice
+from typing import Final, NamedTuple
+
+import aiohttp
+
+from benchmarks.ordinary.loads import Kind
+from cluster.commands.loadtest.signing import Signed
+from cluster.rpc_client import CALLS_PER_BATCH, RpcClient, encode_call
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected, Unavailable
+
+CONNECTIONS: Final = 4
+"""To each gateway."""
+STALL_S: Final = 60
+"""The time for which a cluster may commit nothing."""
+RECEIPTS: Final = 5
+"""The transactions of each block whose receipts are checked in the end. All would cost as much as the load."""
+
+
+class SeenBlock(NamedTuple):
+    """A block, as the client has seen it."""
+
+    at_s: float
+    waits_s: Sequence[float]
+    """For each of its transactions, the time since it was sent."""
+
+
+def rate_of(blocks: Sequence[SeenBlock]) -> float:
+    """Transactions a second, from the first block to the last."""
+    return sum(len(each.waits_s) for each in blocks[1:]) / (blocks[-1].at_s - blocks[0].at_s)
+
+
+def median_wait_ms(blocks: Sequence[SeenBlock]) -> float:
+    waits_s = sorted(wait for each in blocks[1:] for wait in each.waits_s) or [0]
+    return 1_000 * waits_s[len(waits_s) // 2]
+
+
+class Flood:
+    """Sends transactions in batches, as fast as blocks take them."""
+
+    def __init__(
+        self, unsent: Iterator[tuple[Kind, Signed]], shares: Mapping[Kind, float], backlog: int
+    ) -> None:
+        self.blocks: Final[list[SeenBlock]] = []
+        """From the first one with a transaction on."""
+        self.head = 0
+        """The number of the last one."""
+        self.is_used_up = False
+        self._unsent: Final = unsent
+        self._shares: Final = shares
+        self._backlog: Final = backlog
+        self._batch: Final = min(CALLS_PER_BATCH, backlog)
+        self._sent = 0
+        self._waiting: Final[dict[str, tuple[Kind, float]]] = {}
+        self._committed: Final = Counter[Kind]()
+        self._to_check: Final[list[str]] = []
+        self._progress: Final = asyncio.Event()
+
+    async def run(self, urls: Sequence[str], watched: str, is_over: Callable[[], bool]) -> None:
+        """Send to the gateways at `urls`, and read the blocks from `watched`. `is_over` is asked after each block.
+
+        It also ends when the transactions are used up. Raises Rejected if one is refused or fails, and Unavailable.
+        """
+        async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as session:
+            reader = RpcClient(session, watched)
+            heads = await session.ws_connect(watched)
+            await heads.send_str(encode_call("eth_subscribe", ["newHeads"]).decode())
+            await heads.receive()
+            works = [self._follow(heads, reader, is_over)]
+            works += [self._send(RpcClient(session, url)) for url in [*urls] * CONNECTIONS]
+            tasks = [asyncio.create_task(each) for each in works]
+            try:
+                done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            finally:
+                for task in tasks:
+                    task.cancel()
+                await asyncio.gather(*tasks, return_exceptions=True)
+            for task in done:
+                task.result()
+            await heads.close()
+            await self._check_receipts(reader)
+
+    def has_room(self) -> bool:
+        """Whether another batch may be sent. The slowest kind sets the pace, so that a mixture keeps its shares."""
+        paced = min(self._committed[kind] / share for kind, share in self._shares.items())
+        return not self._waiting or self._sent + self._batch <= paced + self._backlog
+
+    def take_batch(self) -> list[Signed]:
+        """The next transactions, which count as sent from now on."""
+        batch, now_s = list(islice(self._unsent, self._batch)), time.monotonic()
+        self._sent += len(batch)
+        self._waiting.update((data(each.hash), (kind, now_s)) for kind, each in batch)
+        return [each for _, each in batch]
+
+    def note_block(self, hashes: Sequence[str]) -> None:
+        """Count a block's transactions as committed."""
+        now_s, found = time.monotonic(), [self._waiting.pop(each) for each in hashes]
+        self._committed.update(kind for kind, _ in found)
+        self._to_check.extend(hashes[:: len(hashes) // RECEIPTS + 1])
+        self.blocks.append(SeenBlock(now_s, [now_s - sent_s for _, sent_s in found]))
+        self._progress.set()
+
+    async def _send(self, client: RpcClient) -> None:
+        while True:
+            while not self.has_room():
+                self._progress.clear()
+                await self._progress.wait()
+            if not (batch := self.take_batch()):
+                self.is_used_up = True
+                return
+            await client.all(("eth_sendRawTransaction", [data(each.raw)]) for each in batch)
+
+    async def _follow(
+        self,
+        heads: aiohttp.ClientWebSocketResponse,
+        reader: RpcClient,
+        is_over: Callable[[], bool],
+    ) -> None:
+        try:
+            async with asyncio.timeout(STALL_S) as stall:
+                async for head in heads:
+                    number = head.json()["params"]["result"]["number"]
+                    block = await reader.call("eth_getBlockByNumber", number, False)
+                    if block["transactions"]:
+                        stall.reschedule(asyncio.get_running_loop().time() + STALL_S)
+                    elif not self.blocks:
+                        continue
+                    self.head = int(number, 16)
+                    self.note_block(block["transactions"])
+                    if is_over():
+                        return
+        except TimeoutError:
+            raise Unavailable(f"nothing was committed for {STALL_S} s") from None
+        raise Unavailable("the gateway has ended the subscription")
+
+    async def _check_receipts(self, reader: RpcClient) -> None:
+        receipts = await reader.all(("eth_getTransactionReceipt", [one]) for one in self._to_check)
+        if failed := [each["transactionHash"] for each in receipts if each["status"] != "0x1"]:
+            raise Rejected(f"{len(failed)} of {len(receipts)} checked transactions have failed")

@@ -1,0 +1,47 @@
+"""The real keys of numbered users. Large numbers of them are handled on all cores."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
+from typing import Final, TypeVar
+
+from benchmarks.ordinary.loads import Order
+from cluster.commands.loadtest.signing import SIGNED_BY_ONE_PROCESS_MAX, Signed, Wallet
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.secp256k1 import public_key_of
+from quarkparsec.types import Recipient
+
+CHUNK: Final = 2_000
+
+_Given = TypeVar("_Given")
+_Made = TypeVar("_Made")
+
+
+def addresses(count: int) -> list[Recipient]:
+    """The addresses of the first users."""
+    return _map(_address_of, range(count))
+
+
+def sign_orders(orders: Sequence[Order]) -> list[Signed]:
+    return _map(_sign, orders)
+
+
+def _key_of(user: int) -> bytes:
+    return keccak(user.to_bytes(32))
+
+
+def _address_of(user: int) -> Recipient:
+    return Recipient(keccak(public_key_of(_key_of(user)))[12:])
+
+
+def _sign(order: Order) -> Signed:
+    return Wallet(_key_of(order.user)).sign(order.unsigned)
+
+
+def _map(work: Callable[[_Given], _Made], items: Sequence[_Given]) -> list[_Made]:
+    if len(items) <= SIGNED_BY_ONE_PROCESS_MAX:
+        return list(map(work, items))
+    with ProcessPoolExecutor(mp_context=get_context("spawn")) as executor:
+        return list(executor.map(work, items, chunksize=CHUNK))

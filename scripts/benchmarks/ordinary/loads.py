@@ -1,0 +1,170 @@
+"""The ordinary loads, and their transactions.
+
+Each user does one kind of thing. Users take turns, so one comes back only after all others of its kind.
+
+Rates depend on the shards in which tokens and pairs happen to live. So figures can be compared only as long as the
+addresses are drawn in the same order.
+"""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from enum import Enum, auto
+from typing import Final, NamedTuple
+
+from benchmarks.ordinary.allocation import CHAIN, Allocation
+from benchmarks.workloads.deploying import calldata
+from benchmarks.workloads.uniswap import AMOUNT, UNLIMITED
+from cluster.commands.loadtest.signing import DynamicFeeTransaction
+from cluster.commands.loadtest.token import TRANSFER_GAS, transfer_call
+from quarkparsec.types import Recipient
+
+CONTRACTS_PER_SHARD: Final = 4
+"""The tokens or pairs of a kind that has many."""
+PAYMENT_GAS, SWAP_GAS = 21_000, 180_000
+TIP, FEE_CAP, PAYMENT = 10**6, 10**11, 10**15
+_SWAP: Final = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
+
+
+class Kind(Enum):
+    """What a user does."""
+
+    PAYMENT = auto()
+    SPREAD_TOKEN = auto()
+    PLAIN_TOKEN = auto()
+    MANY_TOKENS = auto()
+    SEPARATE_PAIRS = auto()
+    WETH_PAIRS = auto()
+    HOT_PAIR = auto()
+
+
+_GAS_USED_MIN: Final = {
+    Kind.PAYMENT: PAYMENT_GAS,
+    **dict.fromkeys((Kind.SPREAD_TOKEN, Kind.PLAIN_TOKEN, Kind.MANY_TOKENS), 50_000),
+    **dict.fromkeys((Kind.SEPARATE_PAIRS, Kind.WETH_PAIRS, Kind.HOT_PAIR), 100_000),
+}
+
+
+class Load(NamedTuple):
+    """A mixture of kinds."""
+
+    title: str
+    shares: Mapping[Kind, float]
+    backlog: int
+    """The transactions without a block that keep one shard busy."""
+    is_weth_spread: bool = True
+
+    def users_for(self, epochs: int, backlog: int) -> int:
+        """The users for each shard with whom nobody sends twice in so many epochs, however fast they are."""
+        gas = sum(_GAS_USED_MIN[kind] * share for kind, share in self.shares.items())
+        in_a_block = min(backlog, int(int(CHAIN["gas_limit"], 16) / gas))
+        return backlog + (epochs + 1) * in_a_block
+
+
+_MIXED: Final = {Kind.PAYMENT: 0.3, Kind.SPREAD_TOKEN: 0.2, Kind.MANY_TOKENS: 0.25}
+LOADS: Final = {
+    "pay": Load("payments", {Kind.PAYMENT: 1}, 2_900),
+    "token": Load("transfers of one spread ERC-20 token", {Kind.SPREAD_TOKEN: 1}, 900),
+    "plain-token": Load("transfers of one plain ERC-20 token", {Kind.PLAIN_TOKEN: 1}, 300),
+    "pairs": Load("Uniswap v2 swaps on separate pairs", {Kind.SEPARATE_PAIRS: 1}, 300),
+    "weth": Load("swaps with plain WETH", {Kind.WETH_PAIRS: 1}, 200, is_weth_spread=False),
+    "weth-spread": Load("swaps with spread WETH", {Kind.WETH_PAIRS: 1}, 300),
+    "mix": Load(
+        "a mix, a tenth on one pair", _MIXED | {Kind.WETH_PAIRS: 0.15, Kind.HOT_PAIR: 0.1}, 400
+    ),
+    "mix-cold": Load("a mix without a hot pair", _MIXED | {Kind.WETH_PAIRS: 0.25}, 400),
+}
+
+
+class Order(NamedTuple):
+    """A transaction that a user has yet to sign."""
+
+    user: int
+    kind: Kind
+    unsigned: DynamicFeeTransaction
+
+
+class Traffic:
+    """A load among certain users. The same arguments give the same genesis file and the same transactions."""
+
+    def __init__(self, load: Load, shards: int, users: Sequence[Recipient]) -> None:
+        self.load: Final = load
+        self.users: Final = users
+        self._shards: Final = shards
+        self._chance: Final = random.Random(1)  # noqa: S311 - it is no secret
+        self.allocation: Final = Allocation(
+            shards, self._chance, is_weth_spread=load.is_weth_spread
+        )
+        self._numbers: Final[dict[Kind, range]] = {}
+        self._tokens: Final[list[Sequence[Recipient]]] = []
+        """For each user: none for payments, one for transfers, and the path for swaps."""
+        self._made: Final = Counter[Kind]()
+        for kind, share in load.shares.items():
+            first = len(self._tokens)
+            self._numbers[kind] = range(first, min(len(users), first + round(share * len(users))))
+            markets = self._add_contracts(kind)
+            self._tokens.extend(self._equip(users[each], markets) for each in self._numbers[kind])
+
+    @property
+    def has_repeated(self) -> bool:
+        """Whether any user has sent a second transaction."""
+        return any(self._made[kind] > len(numbers) for kind, numbers in self._numbers.items())
+
+    def next(self) -> Order:
+        """The next transaction, of the kind that is furthest behind its share."""
+        shares = self.load.shares
+        kind = min(shares, key=lambda each: self._made[each] / shares[each])
+        nonce, place = divmod(self._made[kind], len(self._numbers[kind]))
+        self._made[kind] += 1
+        user = self._numbers[kind][place]
+        fields = CHAIN["chain_id"], nonce, TIP, FEE_CAP, *self._action(user)
+        return Order(user, kind, DynamicFeeTransaction(*fields))
+
+    def once_each(self) -> Iterator[Order]:
+        """The next transactions, until a user would have to send a second one."""
+        while (order := self.next()).unsigned.nonce == 0:
+            yield order
+
+    def _action(self, user: int) -> tuple[int, bytes, int, bytes]:
+        """The gas limit, the destination, the value and the data."""
+        tokens, payee = self._tokens[user], self.allocation.new_address()
+        if not tokens:
+            return PAYMENT_GAS, payee, PAYMENT, b""
+        if len(tokens) == 1:
+            return TRANSFER_GAS, tokens[0], 0, transfer_call(payee, AMOUNT)
+        path_offset = 5 * 32
+        call = calldata(_SWAP, AMOUNT, 1, path_offset, self.users[user], UNLIMITED, 2, *tokens)
+        return SWAP_GAS, self.allocation.router, 0, call
+
+    def _add_contracts(self, kind: Kind) -> Sequence[Sequence[Recipient]]:
+        """The tokens or the pairs among which the users of a kind choose."""
+        add_token, add_pair = self.allocation.add_token, self.allocation.add_pair
+        many = range(CONTRACTS_PER_SHARD * self._shards)
+        match kind:
+            case Kind.PAYMENT:
+                return []
+            case Kind.SPREAD_TOKEN | Kind.PLAIN_TOKEN:
+                return [(add_token(is_spread=kind is Kind.SPREAD_TOKEN),)]
+            case Kind.MANY_TOKENS:
+                return [(add_token(),) for _ in many]
+            case Kind.SEPARATE_PAIRS:
+                return [add_pair(with_weth=False) for _ in many]
+            case Kind.WETH_PAIRS:
+                return [add_pair(with_weth=True) for _ in many]
+            case Kind.HOT_PAIR:
+                return [add_pair(with_weth=True)]
+
+    def _equip(
+        self, user: Recipient, markets: Sequence[Sequence[Recipient]]
+    ) -> Sequence[Recipient]:
+        """Choose a user's token, or its pair and direction, and give it what it needs for that."""
+        self.allocation.fund(user)
+        tokens = self._chance.choice(markets) if markets else ()
+        if len(tokens) == 2:
+            tokens = tokens[:: self._chance.choice((1, -1))]
+            self.allocation.approve_router(tokens[0], user)
+        if tokens:
+            self.allocation.give(tokens[0], user)
+        return tokens

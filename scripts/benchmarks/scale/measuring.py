@@ -1,0 +1,125 @@
+"""A virtual cluster under a load. Its clients take no time, and see it only through its ports."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import random
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import aiohttp
+
+from benchmarks.ordinary.flood import Flood, median_wait_ms, rate_of
+from benchmarks.ordinary.loads import LOADS, Kind, Order, Traffic
+from benchmarks.scale.model import Modelled, Setting
+from benchmarks.scale.stand_ins import SIGNATURE_MARK
+from benchmarks.scale.virtual.loop import VirtualProcess
+from benchmarks.scale.virtual.world import World
+from benchmarks.scale.virtual_cluster import VirtualCluster, scrape
+from cluster.commands.loadtest.signing import DYNAMIC_FEE, Signed
+from cluster.metrics.catalogue import Metric
+from cluster.open_files import allow_open_files
+from quarkparsec.codec import rlp
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.types import Recipient
+
+YOUNG_OBJECTS_MAX: Final = 50_000
+NEVER: Final = 10**6
+"""The old generations hold the objects of all processes, so searching them would take each one too long."""
+SETTLING_S: Final = 1
+"""The slaves connect to each other within this time."""
+_IN_ALL_LANES: Final = Metric.SHARD_TRANSACTIONS_TOTAL.full_name
+_IN_LANE_3: Final = f'{Metric.TRANSACTIONS_TOTAL.full_name} lane="transfers"'
+"""Payments to other shards, which are run once, and not where runs are counted."""
+
+
+class _Mark(NamedTuple):
+    """The counts when a block was seen."""
+
+    number: int
+    busy_s: dict[VirtualProcess, float]
+    scrape: asyncio.Task[dict[str, float]]
+
+
+def measure(world: World, folder: Path, setting: Setting, runs: Counter[int]) -> Modelled:
+    """Run a cluster in a folder. Raises Rejected, Unavailable."""
+    allow_open_files()
+    gc.disable()
+    users = [Recipient(keccak(each.to_bytes(64))[12:]) for each in range(setting.users)]
+    traffic = Traffic(LOADS[setting.load], setting.slaves, users)
+    cluster = VirtualCluster(world, folder, traffic.allocation.genesis(), setting.slaves)
+    clients = VirtualProcess(world, "clients", is_free=True)
+    return world.run(clients.start(_load(world, cluster, traffic, setting, runs)))
+
+
+async def _load(
+    world: World, cluster: VirtualCluster, traffic: Traffic, setting: Setting, runs: Counter[int]
+) -> Modelled:
+    flood = Flood(_transactions(traffic), traffic.load.shares, setting.backlog)
+    processes = [each for kind in cluster.processes.values() for each in kind]
+    marks: list[_Mark] = []
+
+    def is_over() -> bool:
+        if len(flood.blocks) in (setting.warm, setting.warm + setting.epochs):
+            busy_s = {each: each.busy_s for each in processes}
+            url = (
+                cluster.urls[0] if marks else cluster.watched
+            )  # a gateway would repeat its answer
+            marks.append(_Mark(flood.head, busy_s, asyncio.create_task(scrape(session, url))))
+        return len(marks) == 2
+
+    async with aiohttp.ClientSession() as session:
+        await cluster.until_ready(session)
+        await asyncio.sleep(SETTLING_S)
+        gc.freeze()
+        gc.set_threshold(YOUNG_OBJECTS_MAX, NEVER, NEVER)
+        gc.enable()
+        world.is_timed = True
+        await flood.run(cluster.urls, cluster.watched, is_over)
+        first, last = marks
+        before, after = await first.scrape, await last.scrape
+    counted = flood.blocks[setting.warm - 1 :]
+    seconds, rate = counted[-1].at_s - counted[0].at_s, rate_of(counted)
+    gains = {name: gain for name in after if (gain := after[name] - before.get(name, 0))}
+    counted_runs = sum(runs[each] for each in range(first.number + 1, last.number + 1))
+    lane_3_share = gains.get(_IN_LANE_3, 0) / gains.get(_IN_ALL_LANES, 1)
+    return Modelled(
+        per_s=rate,
+        wait_ms=median_wait_ms(counted),
+        runs=counted_runs / max(1, rate * seconds) + lane_3_share,
+        busy={
+            kind: [(last.busy_s[each] - first.busy_s[each]) / seconds for each in some]
+            for kind, some in cluster.processes.items()
+        },
+        blocks=[len(each.waits_s) for each in flood.blocks],
+        has_repeated=traffic.has_repeated,
+        metrics=gains,
+    )
+
+
+def _transactions(traffic: Traffic) -> Iterator[tuple[Kind, Signed]]:
+    chance = random.Random(2)  # noqa: S311 - it is no secret
+    while True:
+        order = traffic.next()
+        yield order.kind, _with_stand_in_signature(order, chance)
+
+
+def _with_stand_in_signature(order: Order, chance: random.Random) -> Signed:
+    """Real keys would make a run take half as long again. The signature has the size of a real one."""
+    own = order.unsigned
+    numbers = own.chain_id, own.nonce, own.tip, own.fee_cap, own.gas_limit
+    fields = [
+        *map(rlp.encode_scalar, numbers),
+        rlp.encode_bytes(own.to),
+        rlp.encode_scalar(own.value),
+        rlp.encode_bytes(own.data),
+        rlp.encode_sequence([]),
+        rlp.encode_scalar(1),
+        rlp.encode_bytes(b"\x55" + chance.randbytes(27) + order.user.to_bytes(4)),
+        rlp.encode_bytes(SIGNATURE_MARK + chance.randbytes(28)),
+    ]
+    raw = DYNAMIC_FEE + rlp.encode_sequence(fields)
+    return Signed(raw, keccak(raw))

@@ -1,0 +1,70 @@
+"""One run of the model. It needs a process of its own, whose clocks are replaced before the node is imported."""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from benchmarks.scale.stand_ins import replace_in_node, replace_library
+from benchmarks.scale.virtual.world import World
+
+
+class Setting(NamedTuple):
+    """A cluster with a shard and a gateway for each slave, and its load."""
+
+    load: str
+    slaves: int
+    users: int
+    backlog: int
+    """Like the users, for all shards together."""
+    warm: int
+    """The epochs before those that count."""
+    epochs: int
+    round_trip_ms: float
+    is_scaled: bool = True
+    """Whether its cores are reference cores, and not this machine's."""
+
+
+class Modelled(NamedTuple):
+    """What the counted epochs have come to."""
+
+    per_s: float
+    wait_ms: float
+    runs: float
+    """For each committed transaction."""
+    busy: dict[str, list[float]]
+    """By kind of process, the share of the time for which each has worked."""
+    blocks: list[int]
+    """The transactions of every block, also of those that don't count."""
+    has_repeated: bool
+    """Whether any user has sent a second transaction."""
+    metrics: dict[str, float]
+    """What the node's counters and histograms have gained, summed over processes and shards."""
+    cpu_s: float = 0
+    """What the run has really taken."""
+
+
+def main(folder: Path) -> None:
+    """Read setting.json in a folder, and write modelled.json."""
+    setting = msgspec.json.decode((folder / "setting.json").read_bytes(), type=Setting)
+    world = World(setting.round_trip_ms / 2_000)
+    replace_library(world)
+    runs = replace_in_node(world)
+    from benchmarks.scale.measuring import measure
+
+    logging.basicConfig(level=logging.WARNING)
+    if setting.is_scaled:
+        world.scale_to_reference_core()
+    found = measure(world, folder, setting, runs)._replace(cpu_s=time.process_time())
+    (folder / "modelled.json").write_bytes(msgspec.json.encode(found))
+    os._exit(0)  # the virtual processes are still running, and their data is thrown away
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))

@@ -1,0 +1,69 @@
+"""Starts runs of the model, several at once."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from benchmarks.local_cluster import LOG_LINES, scratch_folder
+from benchmarks.results import console
+from benchmarks.scale.model import Modelled, Setting
+from cluster import ROOT
+from quarkparsec.errors import Unavailable
+
+TIMEOUT_S: Final = 3_600
+"""The time that one run may take."""
+
+
+def run_all(settings: Sequence[Setting], jobs: int, code: Path = ROOT) -> list[Modelled]:
+    """Model the node in the folder `code`, with so many runs at once. Raises Unavailable if one fails."""
+
+    async def together() -> list[Modelled]:
+        cores = asyncio.Semaphore(jobs)
+        # The longest begin first, so that all cores end at about the same time.
+        by_size = sorted(settings, key=lambda each: (each.slaves, each.users), reverse=True)
+        found = await asyncio.gather(*(_run(each, cores, code) for each in by_size))
+        return [found[by_size.index(each)] for each in settings]
+
+    return asyncio.run(together())
+
+
+async def _run(setting: Setting, cores: asyncio.Semaphore, code: Path) -> Modelled:
+    async with cores:
+        with scratch_folder() as folder:
+            (folder / "setting.json").write_bytes(msgspec.json.encode(setting))
+            name = f"{setting.load} on {setting.slaves} slaves"
+            if await _status_of_run(folder, code):
+                lines = (folder / "output").read_text().splitlines()[-LOG_LINES:]
+                raise Unavailable("\n".join([f"the model of {name} has failed:", *lines]))
+            found = msgspec.json.decode((folder / "modelled.json").read_bytes(), type=Modelled)
+    console.print(
+        f"{name}: {found.per_s:,.0f} a second, after {found.cpu_s:.0f} s of CPU", style="dim"
+    )
+    return found
+
+
+async def _status_of_run(folder: Path, code: Path) -> int:
+    paths = os.pathsep.join(map(str, (code, ROOT / "scripts")))
+    with (folder / "output").open("wb") as output:
+        process = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-P", "-m", "benchmarks.scale.model", folder),
+            env=os.environ | {"PYTHONPATH": paths},
+            stdout=output,
+            stderr=output,
+        )
+    try:
+        return await asyncio.wait_for(process.wait(), TIMEOUT_S)
+    except TimeoutError:
+        raise Unavailable(f"a run of the model took more than {TIMEOUT_S} s") from None
+    finally:
+        with suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()

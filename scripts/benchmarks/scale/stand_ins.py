@@ -1,0 +1,101 @@
+"""Puts a virtual world in the place of the real one, for the rest of this process's life.
+
+Only four public names of the node are replaced: a fault of the model could hide behind each.
+"""
+
+from __future__ import annotations
+
+import concurrent.futures
+import functools
+import os
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+from unittest.mock import patch
+
+from benchmarks.scale.virtual import costs
+from benchmarks.scale.virtual.threads import VirtualPool
+from benchmarks.scale.virtual.world import World
+
+SIGNATURE_MARK: Final = b"\x2a\x5c\xa1\xe0"
+"""How s begins in a stand-in signature. Its r ends with the user's number, which is also the public key."""
+
+
+def replace_library(world: World) -> None:
+    """Replace clocks, threads, syncs and caches. Modules that import them by name must be imported afterwards."""
+    now, ahead_s = world.now, time.time() - world.now()
+    patch.multiple(
+        time,
+        monotonic=now,
+        thread_time=now,  # only differences within a job are used
+        monotonic_ns=lambda: int(now() * 1e9),
+        clock_gettime_ns=lambda _: int(now() * 1e9),
+        time=lambda: now() + ahead_s,
+        time_ns=lambda: int((now() + ahead_s) * 1e9),
+    ).start()
+    patch.multiple(os, fsync=lambda _: world.sync(), fdatasync=lambda _: world.sync()).start()
+    pool = functools.partial(VirtualPool, world)
+    patch.object(concurrent.futures, "ThreadPoolExecutor", pool).start()
+    patch.object(functools, "lru_cache", _lru_cache_for_each_process(world)).start()
+
+
+def replace_in_node(world: World) -> Counter[int]:
+    """Charge for syncs and signatures instead of making them. Returns a counter of transactions' runs, by block."""
+    from cluster.disk.leveldb import LevelDBStore
+    from cluster.slave.calls import Calls
+    from quarkparsec.crypto import signatures
+    from quarkparsec.crypto.secp256k1 import recover_public_key
+    from quarkparsec.runners import dispatch, validity
+
+    runs = Counter[int]()
+    real_write = LevelDBStore.write
+
+    def write(store: LevelDBStore, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
+        real_write(store, batch, sync=False)
+        if sync:
+            world.sync()
+
+    def recover(digest: bytes, signature: bytes) -> bytes | None:
+        if signature[32:36] != SIGNATURE_MARK:
+            return recover_public_key(digest, signature)
+        world.charge(costs.RECOVERY_S)
+        return signature[28:32].rjust(64, b"\0")
+
+    def check(
+        state: Any, transaction: Any, block: Any, *more: Any, **named: Any
+    ) -> validity.GasTerms:
+        runs[block.number] += 1  # in lanes 1 and 2, each begins with this check
+        return validity.check(state, transaction, block, *more, **named)
+
+    patch.object(LevelDBStore, "write", write).start()
+    patch.object(signatures, "recover_public_key", recover).start()
+    patch.object(dispatch, "check", check).start()
+    patch.object(Calls, "start", lambda _: None).start()  # sandboxes are real processes
+    return runs
+
+
+def _lru_cache_for_each_process(world: World) -> Callable[..., Any]:
+    """With shared caches, one process would decode a root block, and all others would get it for free."""
+    real = functools.lru_cache
+
+    def lru_cache(maxsize: Any = 128, typed: bool = False) -> Any:
+        if not sys._getframe(1).f_globals["__name__"].startswith(("quarkparsec", "cluster")):
+            return real(maxsize, typed)
+
+        def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
+            caches: dict[object, Callable[..., Any]] = {}
+
+            @functools.wraps(function)
+            def cached(*given: Any, **named: Any) -> Any:
+                own = caches.get(world.process)
+                if own is None:
+                    own = caches[world.process] = real(maxsize, typed)(function)
+                return own(*given, **named)
+
+            return cached
+
+        return decorate
+
+    return lru_cache

@@ -1,0 +1,9 @@
+"""A discrete-event simulation of asyncio processes, each with a core of its own. It knows nothing of the node.
+
+world    the virtual time, and which process runs next
+speed    measures how fast this machine is at the moment
+costs    what is charged as a constant
+loop     a process with its event loop
+threads  thread pools
+sockets  connections
+"""

@@ -1,0 +1,131 @@
+"""The node's own master, slaves and gateways as virtual processes."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import os
+from collections import defaultdict
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+import aiohttp
+import orjson
+
+from benchmarks.scale.virtual.loop import VirtualProcess
+from benchmarks.scale.virtual.world import World
+from cluster.following.keys import DEVNET_KEY
+from cluster.gateway.process import run_gateway
+from cluster.identity import Identity, load_identity
+from cluster.master.process import run_master
+from cluster.rpc_client import RpcClient
+from cluster.slave.process import run_slave
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.versions import DATA_FORMAT
+
+HOST: Final = "127.0.0.1"
+FIRST_PORT: Final = 2_000
+"""No real port is opened."""
+START_LOOKS_MAX: Final = 600
+
+
+class VirtualCluster:
+    """A master, and a shard and a gateway for each slave.
+
+    One more gateway serves whoever watches the blocks, and its work takes no time. That in the master stays unused.
+    """
+
+    def __init__(self, world: World, folder: Path, genesis: bytes, slaves: int) -> None:
+        self._world: Final = world
+        self._identity: Final = load_identity(_write_files(folder, genesis, slaves))
+        self._tasks: Final[list[asyncio.Task[None]]] = []
+        config = self._identity.config
+        _, watching, *gateways = config.gateways
+        self.urls: Final = [f"http://{HOST}:{each.port}" for each in gateways]
+        self.watched: Final = f"http://{HOST}:{watching.port}"
+        self.processes: Final = {
+            "master": [self._start(run_master, each.name) for each in config.masters],
+            "slave": [self._start(run_slave, each.name) for each in config.slaves],
+            "gateway": [self._start(run_gateway, each.name) for each in gateways],
+        }
+        self._start(run_gateway, watching.name, is_free=True)
+
+    def _start(
+        self,
+        run: Callable[[Identity, str, asyncio.Event], Awaitable[None]],
+        name: str,
+        *,
+        is_free: bool = False,
+    ) -> VirtualProcess:
+        async def forever() -> None:
+            await run(self._identity, name, asyncio.Event())
+
+        def ended(task: asyncio.Task[None]) -> None:
+            process.call_exception_handler({"message": "has ended", "exception": task.exception()})
+
+        process = VirtualProcess(self._world, name, is_free=is_free)
+        self._tasks.append(process.start(forever()))
+        self._tasks[-1].add_done_callback(ended)
+        return process
+
+    async def until_ready(self, session: aiohttp.ClientSession) -> None:
+        """Wait until all shards take part. Raises Unavailable."""
+        for _ in range(START_LOOKS_MAX):
+            await asyncio.sleep(0.1)
+            with suppress(Rejected, Unavailable):
+                found = await RpcClient(session, self.watched).call("qp_getCluster")
+                if all(each["available"] for each in found["shards"]):
+                    return
+        raise Unavailable("the virtual cluster did not start")
+
+
+async def scrape(session: aiohttp.ClientSession, url: str) -> dict[str, float]:
+    """The totals among the cluster's metrics, from one gateway."""
+    async with session.get(f"{url}/metrics") as answer:
+        answer.raise_for_status()
+        return totals_of(await answer.text())
+
+
+def totals_of(exposition: str) -> dict[str, float]:
+    """The counters, and the sums and counts of the histograms, without the labels of processes and shards."""
+    totals = defaultdict[str, float](float)
+    for line in exposition.splitlines():
+        series, _, value = line.rpartition(" ")
+        name, _, labels = series.removesuffix("}").partition("{")
+        if name.startswith("quarkparsec_") and name.endswith(("_total", "_sum", "_count")):
+            kept = [one for one in labels.split(",") if not one.startswith(("process=", "shard="))]
+            totals[" ".join([name, *kept]).strip()] += float(value)
+    return dict(totals)
+
+
+def _write_files(folder: Path, genesis: bytes, slaves: int) -> Path:
+    """Write a data directory, and return the path of its configuration."""
+    ports = itertools.count(FIRST_PORT)
+
+    def place(**fields: object) -> dict[str, Any]:
+        return {"host": HOST, "port": next(ports), **fields}
+
+    config = {
+        "genesis": "genesis.json",
+        "secret": "secret",
+        "token": "token",
+        "format": DATA_FORMAT,
+        "masters": [place(name="master-0")],
+        "slaves": [place(name=f"slave-{each}") for each in range(slaves)],
+        "gateways": [
+            place(name=f"gateway-{each}", admin=place(), page=False) for each in range(slaves + 2)
+        ],
+    }
+    files = {
+        "cluster.json": orjson.dumps(config),
+        "genesis.json": genesis,
+        "secret": os.urandom(32),
+        "token": os.urandom(32).hex().encode(),
+        "producer.key": DEVNET_KEY.hex().encode(),
+    }
+    for name, content in files.items():
+        (folder / name).touch(0o600)
+        (folder / name).write_bytes(content)
+    return folder / "cluster.json"

@@ -1,0 +1,54 @@
+"""A soak run commits all that it sends, across a split, and tells what grows from what is flat."""
+
+from __future__ import annotations
+
+import shutil
+
+import orjson
+import pytest
+from benchmarks.command import main
+from benchmarks.results import Results
+from benchmarks.soak.command import show
+from benchmarks.soak.samples import Sample
+from click.testing import CliRunner
+
+
+def misses_of(memory_mib=lambda _: 300, files=lambda _: 40, committed=lambda at: 100 * at):
+    results = Results()
+    samples = [
+        Sample(at, committed(at), at / 10, {}, {"slave": memory_mib(at)}, {"slave": files(at)})
+        for at in range(121)
+    ]
+    show(results, "a run", samples)
+    return results.misses
+
+
+def test_caches_that_fill_twice_and_a_peak_are_flat():
+    assert misses_of(lambda at: 10 * min(at, 20) + 10 * min(max(at - 60, 0), 20)) == []
+    assert misses_of(files=lambda at: 400 if at == 118 else 40) == []
+
+
+def test_what_keeps_growing_or_falling_is_named():
+    assert misses_of(lambda at: 300 + at / 2) == ["not flat: slave: memory, MiB"]
+    assert misses_of(files=lambda at: 40 + at // 4) == ["not flat: slave: open files"]
+    assert misses_of(committed=lambda at: 100 * at - 10 * max(at - 90, 0)) == [
+        "not flat: committed/s"
+    ]
+
+
+@pytest.mark.processes
+@pytest.mark.skipif(shutil.which("npm") is None, reason="Uniswap's contracts come from npm")
+def test_all_is_committed_and_read_across_a_split(tmp_path):
+    options = "--seconds 8 --rate 20 --users 100 --shards 2"
+    # In so short a run, nothing needs to be flat.
+    done = CliRunner().invoke(
+        main, f"soak {options} --json '{tmp_path}/saved.json'", catch_exceptions=False
+    )
+    saved = orjson.loads((tmp_path / "saved.json").read_bytes())
+    assert saved["sound"], done.output
+    run = saved["soak"]
+    assert 0 < run["sent"] == run["committed"] <= 160
+    assert (run["shards"], run["reads"] > 15) == (4, True)
+    last = run["samples"][-1]
+    assert {"master-0", "slave-0", "slave-1's sandboxes"} <= last["memory_mib"].keys()
+    assert min(last["open_files"].values()) > 0
