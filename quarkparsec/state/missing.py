@@ -43,10 +43,10 @@ _SMALL_SLOT: Final = bytes(24)
 class KeysNeeded(QuarkparsecError):
     """The running transaction touches something that this shard doesn't have."""
 
-    def __init__(self, *needs: Need) -> None:
+    def __init__(self, *needs: Need, gas_left: int | None = None) -> None:
         super().__init__("the transaction needs entries of other shards")
         self.needs: Final = needs
-        self.gas_left: int | None = None
+        self.gas_left = gas_left
         """The gas that was left in all frames; None if none had begun."""
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import repeat
 from typing import Final
 
@@ -57,21 +57,19 @@ def hash_parts(count: int, own: Mapping[int, bytes]) -> list[Part]:
     trie = _ListTrie(count)
     ranks = sorted(map(trie.rank, own))
     parts: list[Part] = []
-
-    def descend(start: int, stop: int, depth: int, first: int, last: int) -> None:
-        """`ranks[first:last]` are the own leaves below this node."""
+    # Each node with its own leaves, which are `ranks[first:last]`. A recursive closure would be a reference cycle.
+    waiting = [(0, count, 0, 0, len(ranks))] if own else []
+    while waiting:
+        start, stop, depth, first, last = waiting.pop()
         if last - first == stop - start:
             parts.append((start, stop, trie.hash(own, start, stop, depth)))
-            return
+            continue
         fork = trie.fork(start, stop, depth)
-        while first < last:
-            begin, end = trie.child(ranks[first], start, stop, fork)
-            after = bisect_left(ranks, end, first, last)
-            descend(begin, end, fork + 1, first, after)
-            first = after
-
-    if own:
-        descend(0, count, 0, 0, len(ranks))
+        while first < last:  # from the right, so that the parts come from the left
+            begin, end = trie.child(ranks[last - 1], start, stop, fork)
+            before = bisect_left(ranks, begin, first, last)
+            waiting.append((begin, end, fork + 1, before, last))
+            last = before
     return parts
 
 
@@ -80,16 +78,7 @@ def join_parts(count: int, parts: Iterable[Part]) -> Hash32:
     if not count:
         return EMPTY_TRIE_ROOT
     known = {(start, stop): reference for start, stop, reference in parts}
-    trie = _ListTrie(count)
-
-    def subtree(start: int, stop: int, depth: int) -> Reference:
-        if (reference := known.get((start, stop))) is not None:
-            return reference
-        if stop - start == 1:
-            raise InvalidInput(f"no part has item {trie.index(start)} of the list")
-        return trie.branch(start, stop, depth, subtree)
-
-    return _root(subtree(0, count, 0))
+    return _root(_ListTrie(count).join(known, 0, count, 0))
 
 
 class _ListTrie:
@@ -138,6 +127,16 @@ class _ListTrie:
             return branch
         shared = pack(_path(self.index(start))[depth:fork], is_leaf=False)
         return _reference(rlp.encode_bytes(shared) + branch)
+
+    def join(
+        self, known: Mapping[tuple[int, int], Reference], start: int, stop: int, depth: int
+    ) -> Reference:
+        """The node above some leaves, from the subtrees that are known. Raises InvalidInput if one is missing."""
+        if (reference := known.get((start, stop))) is not None:
+            return reference
+        if stop - start == 1:
+            raise InvalidInput(f"no part has item {self.index(start)} of the list")
+        return self.branch(start, stop, depth, partial(self.join, known))
 
     def hash(
         self, items: Sequence[bytes] | Mapping[int, bytes], start: int, stop: int, depth: int

@@ -13,6 +13,7 @@ from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import InvalidInput
 from quarkparsec.trie.building import rebuild
 from quarkparsec.trie.lists import hash_parts, join_parts, ordered_root
+from tests.garbage import cyclic_garbage_of
 from tests.trie.stored_trie import reference_trie
 
 
@@ -78,3 +79,8 @@ def test_a_missing_part_is_named():
     parts = hash_parts(20, dict.fromkeys(set(range(20)) - {7}, b"item"))
     with pytest.raises(InvalidInput, match="no part has item 7"):
         join_parts(20, parts)
+
+
+def test_parts_leave_no_reference_cycle_that_holds_their_items() -> None:
+    items = dict.fromkeys(range(40), b"item")
+    assert cyclic_garbage_of(lambda: join_parts(40, hash_parts(40, items))) == 0

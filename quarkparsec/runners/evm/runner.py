@@ -161,9 +161,8 @@ def _run(
         gas = limit - terms.intrinsic_gas
         outermost = run_outermost(world, transaction.to, transaction.value, transaction.data, gas)
         if journal.accounts.missing:
-            stop = KeysNeeded()
-            stop.gas_left = outermost.gas_left
-            raise stop
+            # In a variable, it would form a cycle with its traceback, and keep the whole round in memory.
+            raise KeysNeeded(gas_left=outermost.gas_left)
     gas_used = gas_after_refund(world, limit, outermost.gas_left, terms.floor_gas)
     journal.add_balance(sender, (limit - gas_used) * terms.gas_price)
     return outermost, Gas(gas_used)

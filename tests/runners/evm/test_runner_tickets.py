@@ -24,6 +24,7 @@ from quarkparsec.types import (
     shard_of,
 )
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
+from tests.garbage import cyclic_garbage_of
 from tests.runners.assembler import assemble, deploying, returning
 from tests.runners.scene import ETHER, KEY, SENDER, Scene, done, recipient
 
@@ -256,6 +257,11 @@ def test_one_run_finds_everything_that_is_missing_but_depends_on_nothing_missing
         LockType.WRITE,
         LockType.READ,
     ]
+
+
+def test_a_run_that_needs_more_leaves_no_reference_cycle() -> None:
+    stage = scene(f"{pay(VISITOR, 9)} STOP")
+    assert cyclic_garbage_of(lambda: needs_of(run(stage, CONTRACT))) == 0
 
 
 def test_a_run_that_needs_more_is_rolled_back_and_says_how_much_gas_it_used() -> None:
