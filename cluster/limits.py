@@ -83,6 +83,10 @@ ADMISSION_QUEUE_MAX: Final = 20_000
 ADMISSION_BATCH_MAX: Final = 256
 """Transactions given to a thread at once: 12 ms of sender recovery."""
 
+ADMISSION_MESSAGE_WANTED: Final = 16
+"""A batch gathers transactions that are waiting anyway until it has so many for each slave. A message costs both ends
+as much as five transactions in it."""
+
 ADMISSION_INLINE_BYTES_MAX: Final = 6_000
 """Fewer bytes of transactions are decoded on the event loop, in 3 ms at most. A thread would cost more than it
 saves."""
@@ -118,6 +122,9 @@ a port does after this many connections. Otherwise, a million malformed requests
 
 KNOWN_RESPONSES_MAX: Final = 8_192
 """Accounts, and as many results of calls, that a gateway remembers of the latest block: 45 MB at most, usually 8."""
+
+CONTRACT_FILTER_RETRY_MS: Final = 1_000
+"""A gateway asks the master for its filter of contracts at most this often. The filter may have megabytes."""
 
 BATCH_MAX: Final = 128
 """Quick reads in one message. A slave reads so many accounts in a millisecond."""

@@ -6,6 +6,9 @@ loop serves other requests. A few senders are recovered on the loop itself. Tran
 of their own, so a wallet doesn't wait behind thousands that others have sent in batches. Batches pause while
 a block is late (quarkparsec/gateway/backpressure.py).
 
+The more slaves there are, the more messages a batch falls into. So it then gathers more: whatever is in the queue,
+and whatever arrives while its senders are recovered. It never waits for transactions that haven't arrived.
+
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
 leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
 because its pool may be gone (quarkparsec/gateway/resubmission.py). After a handover, the new producer is offered
@@ -20,16 +23,19 @@ import asyncio
 import contextlib
 import logging
 from collections import defaultdict, deque
-from collections.abc import Callable, Coroutine, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Final, NamedTuple
 
 from cluster.driver import now_ms
 from cluster.following.forwarding import Forwarder
+from cluster.gateway.pointer_post import PointerPost
 from cluster.gateway.router import Router
 from cluster.limits import (
     ADMISSION_BATCH_MAX,
     ADMISSION_INLINE_BYTES_MAX,
+    ADMISSION_MESSAGE_WANTED,
     ADMISSION_QUEUE_MAX,
     ADMISSION_THREADS,
 )
@@ -55,12 +61,18 @@ _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 HAND_ON_TRIES: Final = 30
 """How often a former producer's gateway asks again for a pool whose shard doesn't answer."""
 
+GATHERED_BYTES_MAX: Final = FRAME_BYTES_MAX // 4
+"""A batch with so many bytes takes no further request. All of it may go to one slave."""
+
 log = logging.getLogger("gateway")
 
 Verdict = Acknowledged | QuarkparsecError
 
 _Waiting = dict[int, Transaction]
 """Transactions without a verdict, by their positions in a batch."""
+
+_Decoded = tuple[_Waiting, dict[int, Verdict]]
+"""The valid transactions and the errors of the others, by their positions."""
 
 
 class _Request(NamedTuple):
@@ -73,11 +85,27 @@ class _Request(NamedTuple):
 class _AdmissionBatch:
     """Requests that are admitted together. Each is answered once its own transactions have their verdicts."""
 
-    def __init__(self, requests: Sequence[_Request]) -> None:
-        self.raws: Final = [raw for request in requests for raw in request.raws]
-        self.accepted_count = 0
-        self._requests: Final = requests
+    def __init__(self, gather: Callable[[_AdmissionBatch], None]) -> None:
+        self.raws: Final[list[bytes]] = []
+        self.size_bytes = self.accepted_count = 0
+        self._gather: Final = gather
+        self._requests: Final[list[_Request]] = []
         self._verdicts: Final[dict[int, Verdict]] = {}
+
+    def add(self, request: _Request) -> None:
+        """Take one more request."""
+        self._requests.append(request)
+        self.raws.extend(request.raws)
+        self.size_bytes += sum(map(len, request.raws))
+
+    def parts(self) -> Iterator[range]:
+        """The positions of the transactions. After each part, the batch may gather another one."""
+        start = 0
+        while start < len(self.raws):
+            positions = range(start, len(self.raws))
+            yield positions
+            start = positions.stop
+            self._gather(self)
 
     def decide(self, verdicts: Mapping[int, Verdict]) -> None:
         """Give transactions their verdicts, by their positions."""
@@ -98,7 +126,15 @@ class _AdmissionBatch:
 class _Entrance:
     """A queue of requests, and the tasks that admit its batches."""
 
-    def __init__(self, admit: Callable[[_AdmissionBatch], Coroutine[None, None, None]]) -> None:
+    def __init__(
+        self,
+        admit: Callable[[_AdmissionBatch], Coroutine[None, None, None]],
+        wanted_count: Callable[[], int] = lambda: 0,
+    ) -> None:
+        """`wanted_count`: a batch goes on gathering until it has so many transactions."""
+        self._wanted_count: Final = wanted_count
+        self._gathering: _AdmissionBatch | None = None
+        """The batch that will take the next requests. No other one starts meanwhile."""
         self.waiting_count = 0
         """The transactions in the queue."""
         self._queue: Final = deque[_Request]()
@@ -119,22 +155,36 @@ class _Entrance:
 
     def _start_batch(self) -> None:
         """Start one, unless nothing waits or enough are running."""
-        if self._queue and len(self._batches) < ADMISSION_THREADS:
-            task = asyncio.get_running_loop().create_task(self._admit_next())
+        if self._queue and self._gathering is None and len(self._batches) < ADMISSION_THREADS:
+            batch = self._gathering = _AdmissionBatch(self._gather)
+            task = asyncio.get_running_loop().create_task(self._admit_next(batch))
             self._batches.add(task)
-            task.add_done_callback(self._batch_done)
+            task.add_done_callback(partial(self._batch_done, batch))
 
-    async def _admit_next(self) -> None:
-        requests, count = [], 0
-        while self._queue and count + len(self._queue[0].raws) <= ADMISSION_BATCH_MAX:
-            requests.append(self._queue.popleft())
-            count += len(requests[-1].raws)
-        self.waiting_count -= count
-        if requests:
-            await self._admit(_AdmissionBatch(requests))
+    async def _admit_next(self, batch: _AdmissionBatch) -> None:
+        self._gather(batch)
+        await self._admit(batch)
 
-    def _batch_done(self, task: asyncio.Task[None]) -> None:
+    def _gather(self, batch: _AdmissionBatch) -> None:
+        """Give a batch the requests that wait. It has gathered enough once there are none, or it is large enough."""
+        if batch is not self._gathering:
+            return
+        queue, before, wanted = self._queue, len(batch.raws), self._wanted_count()
+        while (
+            queue
+            and len(batch.raws) + len(queue[0].raws) <= max(ADMISSION_BATCH_MAX, wanted)
+            and batch.size_bytes < GATHERED_BYTES_MAX
+        ):
+            batch.add(queue.popleft())
+        self.waiting_count -= len(batch.raws) - before
+        if queue or not before < len(batch.raws) < wanted:
+            self._gathering = None
+            self._start_batch()
+
+    def _batch_done(self, batch: _AdmissionBatch, task: asyncio.Task[None]) -> None:
         self._batches.discard(task)
+        if batch is self._gathering:
+            self._gathering = None
         self._start_batch()
 
 
@@ -151,8 +201,9 @@ class Admission:
         self._threads: Final = ThreadPoolExecutor(ADMISSION_THREADS, "recover")
         self._alone: Final = _Entrance(self._admit_batch)
         self._in_batches: Final = _Entrance(
-            self._admit_batch if development else self._admit_in_turn
+            self._admit_batch if development else self._admit_in_turn, self._wanted_count
         )
+        self._pointers: Final = PointerPost(router.slaves)
         self._backpressure: Final = Backpressure()
         self._local: Final = LocalTransactions()
         self._first_epochs: Final = Cache[Hash32, Epoch](BLOCK_WAITS_MAX)
@@ -190,7 +241,7 @@ class Admission:
 
     async def submissions(self, raws: Sequence[bytes]) -> list[Submission]:
         """Say where transactions would go, without sending them. Raises the error of the first malformed one."""
-        valid, refused = await self._decode(raws)
+        valid, refused = await self._decode(raws, range(len(raws)))
         for verdict in refused.values():
             if isinstance(verdict, QuarkparsecError):
                 raise verdict
@@ -210,11 +261,12 @@ class Admission:
         self._local.forget(transaction_hash)
 
     def close(self) -> None:
-        """Stop the threads."""
+        """Stop the threads, and send no more pointers."""
+        self._pointers.close()
         self._threads.shutdown(wait=False, cancel_futures=True)
 
     async def _forward(self, raws: Sequence[bytes]) -> list[Verdict]:
-        valid, refused = self._decode_all(raws, _ANYBODY)
+        valid, refused = self._decode_all(raws, 0, _ANYBODY)
         outcomes = await self.forwarder.submit([raws[each] for each in valid]) if valid else ()
         verdicts = refused | dict(zip(valid, outcomes, strict=True))
         return [verdicts[each] for each in range(len(raws))]
@@ -263,6 +315,13 @@ class Admission:
         for start in range(0, len(raws), ADMISSION_BATCH_MAX):
             await self.submit(raws[start : start + ADMISSION_BATCH_MAX])
 
+    def _wanted_count(self) -> int:
+        """The transactions with which a batch has messages of a good size for all slaves."""
+        try:
+            return ADMISSION_MESSAGE_WANTED * len(set(self._router.slaves.topology.holders))
+        except Unavailable:  # the batch will be refused
+            return 0
+
     async def _admit_in_turn(self, batch: _AdmissionBatch) -> None:
         router = self._router
         with contextlib.suppress(TimeoutError, Unavailable):  # without a head, it is refused below
@@ -275,9 +334,12 @@ class Admission:
 
     async def _admit_batch(self, batch: _AdmissionBatch) -> None:
         try:
-            waiting, refused = await self._decode(batch.raws)
-            if refused:
-                batch.decide(refused)
+            waiting: _Waiting = {}
+            for positions in batch.parts():
+                valid, refused = await self._decode(batch.raws, positions)
+                waiting |= valid
+                if refused:
+                    batch.decide(refused)
             while waiting:
                 known = self._router.arrangement
                 waiting = await self._send_all(batch, waiting, known.shard_count)
@@ -288,20 +350,31 @@ class Admission:
         finally:
             batch.fail(Unavailable("the transaction could not be admitted"))
 
-    async def _decode(self, raws: Sequence[bytes]) -> tuple[_Waiting, dict[int, Verdict]]:
-        if sum(map(len, raws)) <= ADMISSION_INLINE_BYTES_MAX:
-            return self._decode_all(raws)
-        loop = asyncio.get_running_loop()
-        return await loop.run_in_executor(self._threads, self._decode_all, raws)
+    async def _decode(self, raws: Sequence[bytes], positions: range) -> _Decoded:
+        """Decode the transactions at some positions. The threads share many."""
+        some, start = raws[positions.start : positions.stop], positions.start
+        if sum(map(len, some)) <= ADMISSION_INLINE_BYTES_MAX:
+            return self._decode_all(some, start)
+        run = partial(asyncio.get_running_loop().run_in_executor, self._threads, self._decode_all)
+        jobs = [
+            run(some[first : first + ADMISSION_BATCH_MAX], start + first)
+            for first in range(0, len(some), ADMISSION_BATCH_MAX)
+        ]
+        valid, refused = await jobs[0]
+        for job in jobs[1:]:
+            more_valid, more_refused = await job
+            valid |= more_valid
+            refused |= more_refused
+        return valid, refused
 
     def _decode_all(
-        self, raws: Sequence[bytes], sender: Recipient | None = None
-    ) -> tuple[_Waiting, dict[int, Verdict]]:
-        """The valid transactions and the errors of the others, by their positions."""
+        self, raws: Sequence[bytes], start: int, sender: Recipient | None = None
+    ) -> _Decoded:
+        """Decode transactions, the first of which is at position `start`."""
         chain_id, limits = self._router.genesis.chain_id, self._router.limits
         valid: _Waiting = {}
         refused: dict[int, Verdict] = {}
-        for position, raw in enumerate(raws):
+        for position, raw in enumerate(raws, start):
             named = impersonated_in(raw) if self._is_development else sender
             try:
                 transaction = decode_transaction(raw, named, cluster=chain_id)
@@ -327,8 +400,10 @@ class Admission:
         by_slave = defaultdict[str, dict[int, Submission]](dict)
         for position, submission in zip(waiting, submissions, strict=True):
             by_slave[holders[submission.shard_id]][position] = submission
+        if not self._is_development:
+            self._pointers.add(zip(waiting.values(), submissions, strict=True))
         sends = [
-            self._send(batch, waiting, slave, some, shard_count)
+            self._send(batch, waiting, slave, some, shard_count, self._pointers.take(slave))
             for slave, some in by_slave.items()
         ]
         returned = [await sends[0]] if len(sends) == 1 else await asyncio.gather(*sends)
@@ -341,9 +416,11 @@ class Admission:
         slave: str,
         submissions: Mapping[int, Submission],
         shard_count: int,
+        pointers: bytes,
     ) -> list[int]:
         """Send one slave its transactions. Returns the positions of those that must be sent again."""
-        slaves, message = self._router.slaves, Admit(shard_count, list(submissions.values()))
+        slaves = self._router.slaves
+        message = Admit(shard_count, list(submissions.values()), pointers)
         try:
             answer = await slaves.request(slave, message, Admitted)
         except QuarkparsecError as error:

@@ -1,7 +1,8 @@
 """Sends a gateway's queries to the right shard, and so to the right slave.
 
 Each gateway has one router. It keeps a connection to the master, which sends every root block and the topology, and
-one to each slave. It asks the master's directory for the locations that `quarkparsec/gateway/placement.py` needs.
+one to each slave. It asks the master's directory for the locations that `quarkparsec/gateway/placement.py` needs,
+and for the filter that spares most of those questions.
 
 Shards may be split or moved while a query is on its way. Then the slave answers Elsewhere. The master will soon
 tell the gateway about the change, and the router asks again.
@@ -22,11 +23,11 @@ from cluster.gateway.root_tracker import RootTracker
 from cluster.gateway.slaves import Slaves
 from cluster.gateway.start import Start
 from cluster.identity import Identity
-from cluster.limits import REQUEST_TIMEOUT_MS
+from cluster.limits import CONTRACT_FILTER_RETRY_MS, REQUEST_TIMEOUT_MS
 from quarkparsec.calls.messages import SandboxQuery
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.errors import Elsewhere, Unavailable, answer_of
+from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable, answer_of
 from quarkparsec.gateway.placement import Placement
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.limits import (
@@ -36,13 +37,21 @@ from quarkparsec.limits import (
 from quarkparsec.queries.accounts import ReadAccount, ReadCode
 from quarkparsec.queries.query import Query
 from quarkparsec.queries.table import encode_query, read_response
+from quarkparsec.root.contract_filter import ContractFilter
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import QueryRequest, Response, SearchQuery, Submission
-from quarkparsec.wire.root_queries import Locate, Located, Location, RemovedLogs
+from quarkparsec.wire.root_queries import (
+    FilterOfContracts,
+    Locate,
+    Located,
+    Location,
+    ReadContractFilter,
+    RemovedLogs,
+)
 
 Outcome = TypeVar("Outcome")
 
@@ -81,6 +90,7 @@ class Router:
         self.on_way_back: Callable[[], None] = lambda: None
         """Called when a development chain has gone back."""
         self._returns = 0
+        self._needs_filter: Final = asyncio.Event()
         self.head_changed = asyncio.Event()
         """Set and replaced when there is a new block, or the arrangement changes."""
         if local and isinstance(self.root, LocalRoot):
@@ -90,9 +100,11 @@ class Router:
         """Stay connected to the master and all slaves until the task is cancelled."""
         slaves = self.slaves
         starting = self.start.begin(self.root, lambda: slaves.topology, slaves.is_connected)
+        fetching = asyncio.create_task(self._keep_fetching_filter())
         try:
             await self.root.run()
         finally:
+            fetching.cancel()
             starting.cancel()
             self.slaves.close()
 
@@ -122,6 +134,8 @@ class Router:
         known = self.placement.known(recipients)
         unknown = [recipient for recipient in recipients if recipient not in known]
         if unknown:
+            if self.placement.needs_filter:
+                self._needs_filter.set()
             asked_at = self.root.head().number
             found = await self._ask_directory(unknown)
             self.placement.learn(found, asked_at)
@@ -250,6 +264,18 @@ class Router:
             "the master", await self.root.request(Locate(list(recipients))), Located
         )
         return dict(zip(recipients, answer.locations, strict=True))
+
+    async def _keep_fetching_filter(self) -> None:
+        """No request waits for the filter: the master may be building it, or be of a release that has none."""
+        while True:
+            await self._needs_filter.wait()
+            with contextlib.suppress(QuarkparsecError):
+                answer = await self.root.request(ReadContractFilter())
+                if isinstance(answer, FilterOfContracts):
+                    self.placement.learn_filter(ContractFilter.of(answer))
+                del answer  # or its megabytes would stay until the next time
+            await asyncio.sleep(CONTRACT_FILTER_RETRY_MS / 1000)
+            self._needs_filter.clear()
 
     def _take_block(self, block: RootBlock) -> None:
         self.placement.take(block)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.gateway.router import Router
 from quarkparsec.errors import QuarkparsecError
+from quarkparsec.gateway.pointers import has_pointers, keeper_of
 from quarkparsec.gateway.search import (
     HOW_FAR,
     WHERE,
@@ -23,8 +25,17 @@ from quarkparsec.gateway.search import (
     SlaveResponse,
     Sought,
 )
-from quarkparsec.types import Hash32, ShardId
-from quarkparsec.wire.queries import FindTransaction, FoundStatus, FoundTransaction
+from quarkparsec.types import Hash32, ShardId, ShardKey
+from quarkparsec.wire.queries import (
+    FindTransaction,
+    FoundStatus,
+    FoundTransaction,
+    Pointer,
+    ReadPointer,
+)
+
+POINTER_TIMEOUT_MS: Final = 1_000
+"""A search goes on without a pointer whose slave takes longer."""
 
 
 class TransactionSearch:
@@ -50,7 +61,12 @@ class TransactionSearch:
     ) -> Sought | None:
         self._router.root.hurry()
         slaves = self._router.slaves
-        search = Search(kind, epoch, self._router.placement.keys_of(transaction_hash))
+        keys = self._router.placement.keys_of(transaction_hash)
+        if (
+            not keys and kind.request is FindTransaction
+        ):  # a wrong pointer could hide a later stage
+            keys = await self._read_pointer(transaction_hash)
+        search = Search(kind, epoch, keys)
         effect = search.step(Begin(slaves.topology))
         while isinstance(effect, AskSlaves | Pause):
             if isinstance(effect, AskSlaves):
@@ -62,6 +78,18 @@ class TransactionSearch:
         if isinstance(effect, SearchFailed):
             raise effect.error
         return None if isinstance(effect, Nowhere) else effect.found
+
+    async def _read_pointer(self, transaction_hash: Hash32) -> Sequence[ShardKey]:
+        """The keys of a transaction that another gateway has admitted, if a slave still knows them."""
+        slaves = self._router.slaves
+        if self._router.genesis.development or not has_pointers(slaves.topology):
+            return ()
+        keeper = keeper_of(transaction_hash, slaves.topology)
+        try:
+            async with asyncio.timeout(POINTER_TIMEOUT_MS / 1000):
+                return (await slaves.request(keeper, ReadPointer(transaction_hash), Pointer)).keys
+        except (QuarkparsecError, TimeoutError):
+            return ()
 
     async def _ask(
         self,

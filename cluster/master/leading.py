@@ -29,6 +29,7 @@ from cluster.identity import Identity
 from cluster.limits import DISK_LOOK_MS
 from cluster.master.addresses import SlaveAddresses
 from cluster.master.etcd_log import Deposed
+from cluster.master.filter_keeper import FilterKeeper
 from cluster.master.health import HealthMonitor
 from cluster.master.moves import MasterMoves
 from cluster.master.root_reads import read_root
@@ -90,6 +91,7 @@ from quarkparsec.wire.root_queries import (
     Hurry,
     Leading,
     Lease,
+    ReadContractFilter,
     ReadLease,
     ReadRootBlock,
     ReadRootChain,
@@ -142,6 +144,7 @@ class Master:
         """Set once the term is durable, so that no other master can have the same one."""
         self._chain: Final = RootStore(store)
         self._directory: Final = Directory(self._store, identity.genesis)
+        self._filter: Final = FilterKeeper(self._directory)
         self._slaves: Final[dict[str, Connection]] = {}
         self._waiting_slaves: Final[dict[str, Connection]] = {}
         """Slaves that are connected but not members, at most STRANGE_SLAVES_MAX."""
@@ -216,6 +219,7 @@ class Master:
             peer.close()
         self.moves.close()
         self._addresses.close()
+        self._filter.close()
         self._failover.close()
         self._health.close()
         self._poller.close()
@@ -271,6 +275,8 @@ class Master:
                 return Nothing()
             case ReadLease():
                 return Lease(self._left_ms(), len(self._gateways))
+            case ReadContractFilter():
+                return self._filter.answer()
             case ReadMeasurements():
                 return await self._measure(connection)
             case Follow():
@@ -460,6 +466,7 @@ class Master:
             self._tell_trouble()
         elif isinstance(effect, EpochCommitted):
             self._store.write(self._directory.take(effect.block), sync=False)
+            self._filter.take(effect.block)
             block, first_kept, pace = (
                 effect.block.encode(),
                 self._chain.first_kept(),

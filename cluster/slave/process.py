@@ -43,6 +43,7 @@ from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
 from quarkparsec.gateway.filter_store import FilterStore
+from quarkparsec.gateway.pointers import PointerStore
 from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import the_evm
@@ -114,6 +115,7 @@ class Slave:
         self._indexer: Final = asyncio.create_task(indexing.run())
         self._arrivals: Final = Arrivals(_wall_clock_ms())
         self._filters: Final = FilterStore()
+        self._pointers: Final = PointerStore()
         self._shortage = ""
         """What the last report said about the disk."""
         self._handlers: Final = self._request_handlers()
@@ -267,6 +269,8 @@ class Slave:
         lookup = TransactionLookup(self.registry)
         return {
             queries.Admit: self._admit,
+            queries.KeepPointers: self._keep_pointers,
+            queries.ReadPointer: lambda it: queries.Pointer(self._pointers.keys_of(it.hash)),
             queries.FindTransaction: lookup.find,
             queries.FindStatus: lookup.find_status,
             queries.ReadArrivals: lambda it: self._arrivals.after(_wall_clock_ms(), it.after),
@@ -279,6 +283,10 @@ class Slave:
             ClearPools: self.registry.pools.clear,
             PoolPassedOn: self.registry.pools.answer,
         }
+
+    def _keep_pointers(self, message: queries.KeepPointers) -> queries.Nothing:
+        self._pointers.keep(message.pointers)
+        return queries.Nothing()
 
     async def _make_ready(self, _: MakeReady) -> queries.Nothing:
         await self.registry.make_ready()
@@ -312,6 +320,8 @@ class Slave:
     async def _admit(self, message: queries.Admit) -> queries.Admitted:
         """Put transactions into the pools, provided that all their shards are open and the disk has room."""
         check_room(self.registry.folders.path)
+        if message.pointers:
+            self._pointers.keep(message.pointers)
         submissions, by_shard = message.submissions, defaultdict[ShardId, list[int]](list)
         for position, submission in enumerate(submissions):
             by_shard[submission.shard_id].append(position)

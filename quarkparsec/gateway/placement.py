@@ -13,10 +13,12 @@ transaction's frames:
 
 That key is a guess from what the gateway knows. The executing shard corrects it (`shard.lanes.frame_keys`).
 
-The master's directory (root/directory.py) knows the keys of contracts. A gateway asks once about each recipient, and
-caches the answer. A block that creates a contract there makes the answer outdated:
+The master's directory (root/directory.py) knows the keys of contracts. A gateway asks once about each recipient that
+passes its Bloom filter of the directory (root/contract_filter.py), and caches the answer. Without a filter, it asks
+about all. A block that creates a contract makes both outdated:
 
-4. Such a block removes the recipient from the cache. If the gateway has missed blocks, it empties the cache.
+4. Such a block removes the recipient from the cache, and adds it to the filter. If the gateway has missed blocks, it
+   empties the cache and drops the filter.
 5. If a block arrives before the directory's answer, the answer is used once but not cached.
 6. A contract that an admitted transaction will create can be called and named at once, in the nonce order of its
    creator, before a block contains it.
@@ -39,6 +41,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.transaction import AccessList, Transaction
 from quarkparsec.limits import LOCATION_CACHE_MAX, SUBMITTED_CACHE_MAX
+from quarkparsec.root.contract_filter import ContractFilter
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of, is_portable
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
@@ -58,6 +61,7 @@ class Placement:
         self._head = Epoch(0)
         """The number of the last root block that arrived."""
         self._locations: Cache[Recipient, Location] = Cache(LOCATION_CACHE_MAX)
+        self._filter: ContractFilter | None = None
         self._expected: Cache[Recipient, Location] = Cache(SUBMITTED_CACHE_MAX)
         """Contracts of admitted transactions that aren't in a block yet."""
         self._is_anchor: Cache[Recipient, bool] = Cache(LOCATION_CACHE_MAX)
@@ -144,8 +148,27 @@ class Placement:
     # --- what the gateway knows
 
     def known(self, recipients: Iterable[Recipient]) -> dict[Recipient, Location]:
-        """The cached locations. The directory has to be asked for the others."""
-        return self._locations.get_all(recipients)
+        """The locations that the filter or the cache tells. The directory has to be asked for the others."""
+        if self._filter is None:
+            return self._locations.get_all(recipients)
+        may_have, allocated = self._filter.may_have, self._genesis.key_of_contract
+        users, others = {}, []
+        for recipient in recipients:
+            if may_have(recipient) or allocated(recipient) is not None:
+                others.append(recipient)
+            else:
+                users[recipient] = Location(home_key(recipient), False)
+        return users | self._locations.get_all(others) if others else users
+
+    @property
+    def needs_filter(self) -> bool:
+        """Whether to ask the master for its filter. A development chain's directory is in the same process."""
+        return not self._genesis.development and (self._filter is None or self._filter.is_outgrown)
+
+    def learn_filter(self, contracts: ContractFilter) -> None:
+        """Use the master's filter, unless a later block has overtaken it."""
+        if contracts.epoch >= self._head:
+            self._filter = contracts
 
     def learn(self, locations: Mapping[Recipient, Location], asked_at: Epoch) -> None:
         """Cache the directory's answer, if root block `asked_at` is still the last one."""
@@ -165,6 +188,10 @@ class Placement:
         """Follow the root chain by one block."""
         if block.number != self._head + 1:
             self._locations = Cache(LOCATION_CACHE_MAX)
+        if self._filter is not None and block.number == self._filter.epoch + 1:
+            self._filter.take(block)
+        elif self._filter is not None and block.number > self._filter.epoch:
+            self._filter = None
         self._head = block.number
         rules = rules_in_force(block.next_rules, self._genesis.rules)
         self._everywhere = self._genesis.everywhere | PRECOMPILES[rules.fork]

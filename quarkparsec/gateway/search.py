@@ -5,8 +5,8 @@
                                               └──────────────────────── Begin ────────────────────┘
 
 A transaction waits in its sender's shard, and ends in a block of that shard or of the one that executed it. The
-gateway that admitted it knows both, and asks their slaves first. If the call has taken a route, its sender's shard
-says where to. Then the gateway asks all slaves, by these rules:
+gateway that admitted it knows both, and another one reads them from a pointer (pointers.py). It asks their slaves
+first. If the call has taken a route, its sender's shard says where to. Then it asks all slaves, by these rules:
 
 1. Shards don't commit an epoch at the same instant. So a transaction may have left one shard's pool before the other
    shard shows its block. That block is no later than the last one that the first shard has applied. So if no slave

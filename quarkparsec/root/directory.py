@@ -9,6 +9,7 @@ that delegate to code (EIP-7702) are registered, too, because paying them is a c
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import islice
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
@@ -49,6 +50,11 @@ class Directory:
         if allocated is None:
             return Location(home_key(recipient), False)
         return Location(allocated, True)
+
+    def recipients(self, after: bytes, count: int) -> list[bytes]:
+        """The next registered recipients, in order. Those of the genesis file aren't among them."""
+        rows = self._reader.scan(_KEY + after + b"\0", prefix_stop(_KEY))
+        return [key[len(_KEY) :] for key, _ in islice(rows, count)]
 
     def missing(self, chain: RootStore) -> Iterator[RootBlock]:
         """The root blocks that haven't been applied and may create contracts, in order, and the last one."""

@@ -114,6 +114,8 @@ class Admit(BusMessage, frozen=True):
     shard_count: int
     """The number of shards with which the gateway computed the shards."""
     submissions: list[Submission]
+    pointers: bytes = b""
+    """Pointers for the slave to keep, as in `KeepPointers`."""
 
 
 class TransactionAck(msgspec.Struct, frozen=True):
@@ -206,6 +208,24 @@ class Written(BusMessage, frozen=True):
 
 
 # --- to a slave: searches for transactions
+
+
+class KeepPointers(BusMessage, frozen=True):
+    """Keep encoded pointers to transactions (gateway/pointers.py): Nothing."""
+
+    pointers: bytes
+
+
+class ReadPointer(BusMessage, frozen=True):
+    """Read the pointer to a transaction: Pointer."""
+
+    hash: bytes
+
+
+class Pointer(BusMessage, frozen=True):
+    """The keys of a transaction's sender and of its frames; none if the slave has no pointer."""
+
+    keys: tuple[ShardKey, ...]
 
 
 class FindTransaction(BusMessage, frozen=True):
@@ -478,6 +498,9 @@ QueryMessage = (
     | FilterResponse
     | WriteFilter
     | Written
+    | KeepPointers
+    | ReadPointer
+    | Pointer
     | FindTransaction
     | TransactionResponse
     | FindStatus

@@ -120,6 +120,18 @@ class Located(BusMessage, frozen=True):
     locations: list[Location]
 
 
+class ReadContractFilter(BusMessage, frozen=True):
+    """Read the Bloom filter of the directory: FilterOfContracts, or Nothing while it is being built."""
+
+
+class FilterOfContracts(BusMessage, frozen=True):
+    """A `root.contract_filter.ContractFilter`."""
+
+    epoch: int
+    bits: bytes
+    count: int
+
+
 class ReadRootChain(BusMessage, frozen=True):
     """From a master that doesn't lead: read the root blocks after this epoch, as many as fit: RootChain."""
 
@@ -154,6 +166,8 @@ RootQueryMessage = (
     | ReadRootBlock
     | Locate
     | Located
+    | ReadContractFilter
+    | FilterOfContracts
     | ReadRootChain
     | RootChain
 )

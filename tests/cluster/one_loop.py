@@ -43,18 +43,21 @@ def contract(code: bytes, key: ShardKey = PLACED_KEY) -> dict[str, str]:
 
 
 def make_identity(
-    folder: Path, alloc: Mapping[Recipient, dict[str, str]] | None = None, **chain: Any
+    folder: Path,
+    alloc: Mapping[Recipient, dict[str, str]] | None = None,
+    slave_count: int = 2,
+    **chain: Any,
 ) -> Identity:
     """A new data directory of the development chain, on free ports.
 
     `alloc` adds accounts to the genesis file, and `chain` changes its other fields.
     """
     directory = DataDirectory(folder)
-    options = ORDINARY
+    options = ORDINARY._replace(slaves=slave_count)
     if alloc or chain:
         options = options._replace(genesis=_changed_genesis(folder, alloc or {}, chain))
     config = directory.prepare(options)
-    ports = iter([free_port() for _ in range(3)])
+    ports = iter([free_port() for _ in range(slave_count + 1)])
     slaves = [SlaveConfig(one.name, one.host, next(ports)) for one in config.slaves]
     moved = ClusterConfig(
         genesis=config.genesis,

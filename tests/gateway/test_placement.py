@@ -9,6 +9,7 @@ import pytest
 
 from quarkparsec.chain.creation import PLACEMENT, create_address
 from quarkparsec.gateway.placement import Placement
+from quarkparsec.root.contract_filter import ContractFilter
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Address, Epoch, Recipient, ShardKey, home_key
 from quarkparsec.wire.root_queries import Location
@@ -53,6 +54,28 @@ def test_missed_blocks_clear_the_remembered_locations(number: int) -> None:
     placement.learn({CONTRACT: AT_HOME}, Epoch(3))
     placement.take(root_block(number, summary(0), summary(1)))
     assert placement.known([CONTRACT]) == {}
+
+
+def test_with_a_filter_only_contracts_are_left_to_the_directory() -> None:
+    placement = placement_at(3)
+    placement.learn_filter(ContractFilter(Epoch(3)))
+    well_known = next(iter(genesis_with({}, 2).well_known))
+    assert placement.known([CONTRACT, well_known]) == {CONTRACT: AT_HOME}
+    placement.take(root_block(4, summary(0), summary(1, Address(CONTRACT, KEY))))
+    assert placement.known([CONTRACT]) == {}
+    assert not placement.needs_filter
+
+
+def test_a_filter_that_lacks_a_block_is_not_used() -> None:
+    placement = placement_at(3)
+    placement.learn_filter(ContractFilter(Epoch(2)))
+    assert (placement.known([CONTRACT]), placement.needs_filter) == ({}, True)
+    placement.learn_filter(ContractFilter(Epoch(4)))
+    for number in 4, 5:
+        placement.take(root_block(number, summary(0), summary(1)))
+        assert placement.known([CONTRACT]) == {CONTRACT: AT_HOME}
+    placement.take(root_block(7, summary(0), summary(1)))
+    assert (placement.known([CONTRACT]), placement.needs_filter) == ({}, True)
 
 
 def test_an_admitted_creations_location_is_remembered_until_it_is_in_a_block() -> None:
