@@ -61,6 +61,7 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pages import page
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback
 from quarkparsec.jsonrpc.service import Answers, Service
+from quarkparsec.jsonrpc.streams import Reply
 from quarkparsec.versions import RELEASE
 from quarkparsec.wire.session import Role
 
@@ -311,7 +312,7 @@ def _answer(
         obstacle=partial(lost_blocks_error, cluster),
     )
 
-    async def answer(body: bytes, client: Client) -> bytes:
+    async def answer(body: bytes, client: Client) -> Reply:
         if meter is not None and cluster.start.lasts:
             await cluster.start.until_master()
         began_s = time.monotonic()

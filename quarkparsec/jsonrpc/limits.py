@@ -63,8 +63,11 @@ NAMED_BLOCK_WAITS_MAX: Final = 1_024
 """Requests that wait for a block that they name. After every block, each only looks into the gateway's memory."""
 
 RPC_RESPONSE_BYTES_MAX: Final = 60_000_000
-"""One answer: four full blocks of call data, with two digits for each byte. It fits in half of MEMORY_BUDGET_BYTES,
-which is what one client may use."""
+"""One answer that isn't streamed: four full blocks of call data, with two digits for each byte. It fits in half
+of MEMORY_BUDGET_BYTES, which is what one client may use."""
+
+STREAM_BYTES: Final = 16 * 2**20
+"""What a streamed answer counts as in MEMORY_BUDGET_BYTES: its pages of the shards' blocks, and its next piece."""
 
 RPC_BATCH_RESPONSE_BYTES_MAX: Final = 25_000_000
 """All answers of a batch, as in geth. Later requests of the batch are refused."""

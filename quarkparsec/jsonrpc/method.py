@@ -17,7 +17,7 @@ from quarkparsec.jsonrpc.pubsub.kinds import SubscriptionKind
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, RpcError
 
 Run = Callable[..., Awaitable[Any]]
-"""(node, *arguments) → a JSON value. Raises the errors in errors.py."""
+"""(node, *arguments) → a JSON value, or its `Stream`. Raises the errors in errors.py."""
 
 RunMany = Callable[..., Awaitable[Sequence[Any | QuarkparsecError]]]
 """(node, the arguments of each request) → a JSON value or an error for each request; None postpones a read."""

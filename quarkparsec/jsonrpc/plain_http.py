@@ -15,6 +15,7 @@ from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.policy import AccessPolicy, RequestHead, cors_headers, refuse
 
 END_OF_HEAD: Final = b"\r\n\r\n"
+LAST_CHUNK: Final = b"0\r\n\r\n"
 
 _HEAD: Final = re.compile(rb"POST / HTTP/1\.1((?:\r\n[a-zA-Z0-9-]+:[ -~]*){1,32})", re.ASCII)
 _LENGTH: Final = re.compile(r"[1-9][0-9]{0,5}", re.ASCII)
@@ -30,11 +31,17 @@ class PlainHead(NamedTuple):
     forwarded_client: str | None = None
     """The client that `X-Forwarded-For` names. It counts only if the peer is a trusted proxy."""
 
-    def of_answer(self, size_bytes: int, date: bytes, *, is_last: bool = False) -> bytes:
-        """The head of the answer. `is_last`: the connection closes after it."""
+    def of_answer(self, size_bytes: int | None, date: bytes, *, is_last: bool = False) -> bytes:
+        """The head of the answer, in chunks if it has no size. `is_last`: the connection closes after it."""
         start = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
         if is_last:
             start += b"Connection: close\r\n"
+        if size_bytes is None:
+            return b"%b%bDate: %b\r\nTransfer-Encoding: chunked\r\n\r\n" % (
+                start,
+                self.granted,
+                date,
+            )
         return b"%b%bDate: %b\r\nContent-Length: %d\r\n\r\n" % (
             start,
             self.granted,
@@ -69,6 +76,11 @@ def read_plain_head(head: bytes, policy: AccessPolicy) -> PlainHead | None:
     forwarded_for = headers.get("x-forwarded-for")
     client = policy.proxies.client_in(forwarded_for) if forwarded_for else None
     return PlainHead(int(length), text.encode(), client)
+
+
+def chunk(piece: bytes) -> bytes:
+    """A piece of a body without a stated length. It may not be empty."""
+    return b"%x\r\n%b\r\n" % (len(piece), piece)
 
 
 def unavailable(reason: str, date: bytes) -> bytes:

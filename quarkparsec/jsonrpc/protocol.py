@@ -11,7 +11,7 @@ answer. Anything else is an invalid request.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any, Final, NamedTuple, Union
 
 from msgspec import Struct
@@ -24,6 +24,7 @@ from quarkparsec.jsonrpc.limits import (
     RPC_PUNCTUATION_MAX,
 )
 from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, RpcError
+from quarkparsec.jsonrpc.streams import Reply, Stream, joined
 
 Id = Union[int, float, str, None]
 
@@ -84,6 +85,17 @@ def read_request(message: object) -> Request | InvalidRequest:
 def encode_result(request_id: Id, result: object) -> bytes:
     """Encode an answer with a result."""
     return to_json({"jsonrpc": "2.0", "id": request_id, "result": result})
+
+
+def stream_result(request_id: Id, result: Stream) -> Stream:
+    """An answer whose result is streamed."""
+    return joined([encode_result(request_id, None).removesuffix(b"null}"), result, b"}"])
+
+
+def stream_batch(answers: Sequence[Reply]) -> Stream:
+    """Join the answers of a batch, of which some are streamed."""
+    parts = [part for answer in answers for part in (b",", answer)]
+    return joined([b"[", *parts[1:], b"]"])
 
 
 def encode_error(request_id: Id, error: RpcError) -> bytes:

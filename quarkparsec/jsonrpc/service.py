@@ -14,7 +14,8 @@ reads only travel together if the whole batch has one method.
 The members of all batches of one network take turns, so a single request doesn't wait behind thousands.
 
 The size of each answer is counted as soon as it is made. If the server has no room for it, the whole body gets no
-answer, which leaves the room to requests that are nearly done.
+answer, which leaves the room to requests that are nearly done. A streamed answer is made while it is sent, so a body
+counts once for all its streams.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from itertools import chain, groupby
 from operator import attrgetter
+from types import AsyncGeneratorType
 from typing import Any, Final, NamedTuple, Union, cast
 
 from msgspec import Struct
@@ -37,6 +39,7 @@ from quarkparsec.jsonrpc.limits import (
     RPC_FREE_VALUES_MAX,
     RPC_PARSING_COST_MAX,
     RPC_RESPONSE_BYTES_MAX,
+    STREAM_BYTES,
 )
 from quarkparsec.jsonrpc.method import Client, Method
 from quarkparsec.jsonrpc.named_blocks import Places, named_blocks, places_of_blocks, until_named
@@ -51,6 +54,8 @@ from quarkparsec.jsonrpc.protocol import (
     invalid_request,
     parse_body,
     read_request,
+    stream_batch,
+    stream_result,
 )
 from quarkparsec.jsonrpc.rpc_error import (
     INTERNAL_ERROR,
@@ -59,8 +64,9 @@ from quarkparsec.jsonrpc.rpc_error import (
     as_rpc_error,
     method_not_found,
 )
+from quarkparsec.jsonrpc.streams import Reply
 
-Answers = list[bytes | None]
+Answers = list[Reply | None]
 """The encoded answer to each of some requests; None for a read that is postponed."""
 
 Together = Callable[[Sequence[Coroutine[Any, Any, Answers]]], Awaitable[Sequence[Answers]]]
@@ -132,7 +138,7 @@ class Service:
         self._together = together
         self._report_fault = report_fault
 
-    async def handle(self, body: bytes, client: Client) -> bytes:
+    async def handle(self, body: bytes, client: Client) -> Reply:
         """Answer a body; b"" if it only has notifications. Raises Unavailable if there is no room for the answer."""
         try:
             if (
@@ -151,11 +157,11 @@ class Service:
         ):
             await until_named(self._node, client, blocks)
         answer = await self._run_alone(request)
-        if not client.add_bytes(len(answer)):
+        if not client.add_bytes(len(answer) if isinstance(answer, bytes) else STREAM_BYTES):
             raise Unavailable(_NO_ROOM)
         return answer
 
-    async def _handle_batch(self, messages: list[object], client: Client) -> bytes:
+    async def _handle_batch(self, messages: list[object], client: Client) -> Reply:
         if not messages:
             return self._encode_error(None, invalid_request("empty batch"))
         if len(messages) > RPC_BATCH_MAX:
@@ -166,7 +172,7 @@ class Service:
             blocks += self._named(method, [*map(_arguments_of, calls)]) if method else ()
         if blocks:
             await until_named(self._node, client, blocks)
-        answers, spent_bytes = [_SILENCE] * len(prepared), 0
+        answers, spent_bytes = list[Reply]([_SILENCE] * len(prepared)), 0
         waiting = deque(_units(prepared))
         while waiting:
             wave = [waiting.popleft() for _ in range(min(len(waiting), RPC_BATCH_PARALLEL_MAX))]
@@ -180,10 +186,9 @@ class Service:
                     postponed.append([cast("_Call", request)])
                 else:
                     answers[request.position] = answer
-                    spent_bytes += len(answer)
+                    spent_bytes += len(answer) if isinstance(answer, bytes) else 0
             waiting.extendleft(reversed(postponed))
-        heard = [answer for answer in answers if answer]
-        return encode_batch(heard) if heard else _SILENCE
+        return _of_batch([answer for answer in answers if answer], client)
 
     def _prepare(self, messages: list[object], client: Client) -> list[_Call | _Refusal]:
         """Read requests and their arguments, and let the client pay for them."""
@@ -223,7 +228,8 @@ class Service:
         """The answers to a unit's requests; none if there is no room for them."""
         async with client.batch_turn:
             answers = await self._run(unit)
-            return answers if client.add_bytes(sum(map(len, filter(None, answers)))) else []
+            size_bytes = sum([len(each) for each in answers if isinstance(each, bytes)])
+            return answers if client.add_bytes(size_bytes) else []
 
     async def _run(self, unit: _Unit) -> Answers:
         if isinstance(unit, _Refusal) or len(unit) == 1 or not (run := unit[0].method.run_many):
@@ -237,7 +243,7 @@ class Service:
         except Exception as error:  # noqa: BLE001 no exception may get past this point
             return [self._encode(call, error) for call in unit]
 
-    async def _run_alone(self, request: _Call | _Refusal) -> bytes:
+    async def _run_alone(self, request: _Call | _Refusal) -> Reply:
         if isinstance(request, _Refusal):
             return self._encode(request, request.error)
         try:
@@ -245,13 +251,15 @@ class Service:
         except Exception as error:  # noqa: BLE001 no exception may get past this point
             return self._encode(request, error)
 
-    def _encode(self, request: _Call | _Refusal, outcome: object) -> bytes:
+    def _encode(self, request: _Call | _Refusal, outcome: object) -> Reply:
         """The answer to a request, from its result or its exception."""
         error = self._expected(request, outcome) if isinstance(outcome, Exception) else None
         if request.is_notification:
             return _SILENCE
         if error is not None:
             return self._encode_error(request.id, error)
+        if isinstance(outcome, AsyncGeneratorType):
+            return stream_result(request.id, outcome)
         if len(answer := encode_result(request.id, outcome)) > RPC_RESPONSE_BYTES_MAX:
             return self._encode_error(request.id, _TOO_LARGE)
         return answer
@@ -274,6 +282,16 @@ class Service:
     def _encode_error(self, request_id: Id, error: RpcError) -> bytes:
         self._counts.errors[error.code] += 1
         return encode_error(request_id, error)
+
+
+def _of_batch(answers: Sequence[Reply], client: Client) -> Reply:
+    """The answers of a batch as one. Raises Unavailable if there is no room for its streams."""
+    whole = [each for each in answers if isinstance(each, bytes)]
+    if len(whole) == len(answers):
+        return encode_batch(whole) if whole else _SILENCE
+    if not client.add_bytes(STREAM_BYTES):
+        raise Unavailable(_NO_ROOM)
+    return stream_batch(answers)
 
 
 def _drop_frames(error: Exception) -> None:

@@ -93,6 +93,39 @@ class ReadReceipts(BlockQuery[list[bytes], Sequence[Receipt]], frozen=True):
         return [Receipt.decode_stored(encoded) for encoded in sent]
 
 
+class ReadBodySize(BlockQuery[int, int], frozen=True):
+    """Read the stored size of the block's transactions and receipts."""
+
+    def handle(self, shard: Shard) -> int:
+        return shard.blocks().body_bytes(self.epoch)
+
+    def read(self, sent: int) -> int:
+        return sent
+
+
+class ReadPage(
+    BlockQuery[list[tuple[BodyEntry, bytes]], Sequence[tuple[BodyEntry, bytes]]], frozen=True
+):
+    """Read the block's transactions from a position on, each with its stored receipt or with b""."""
+
+    first: int
+    size_bytes: int
+    """The page ends with the transaction that reaches this stored size."""
+    has_receipts: bool
+
+    def handle(self, shard: Shard) -> list[tuple[BodyEntry, bytes]]:
+        page, size_bytes = [], 0
+        for each in shard.blocks().transactions(self.epoch, self.first):
+            page.append((each.entry, each.encoded_receipt if self.has_receipts else b""))
+            size_bytes += len(each.entry.raw) + len(each.encoded_receipt)
+            if size_bytes >= self.size_bytes:
+                break
+        return page
+
+    def read(self, sent: list[tuple[BodyEntry, bytes]]) -> Sequence[tuple[BodyEntry, bytes]]:
+        return sent
+
+
 class ReadTransaction(ShardQuery[FoundTransaction | None, MinedTransaction | None], frozen=True):
     """Read the transaction with a fingerprint in a shard; None if there is none."""
 

@@ -23,9 +23,11 @@ from quarkparsec.queries.accounts import (
 from quarkparsec.queries.activity import ReadGlances, SumBalances
 from quarkparsec.queries.blocks import (
     ReadBlock,
+    ReadBodySize,
     ReadEntries,
     ReadIndexProgress,
     ReadOldestState,
+    ReadPage,
     ReadReceipts,
     ReadSize,
     ReadTransaction,
@@ -51,6 +53,8 @@ QUERIES: Final = (
     ReadBlock,
     ReadEntries,
     ReadReceipts,
+    ReadBodySize,
+    ReadPage,
     ReadTransaction,
     ReadSize,
     ReadOldestState,

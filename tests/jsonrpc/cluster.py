@@ -526,6 +526,8 @@ class Door:
         self.faults: list[tuple[str, Exception]] = []
         self.budget = 10**9
         self.room_bytes = 10**9
+        self.pieces: list[bytes] = []
+        """The pieces of the last answer, if it was streamed."""
         self.subscriber: Subscriber | None = None
         self.service = Service(
             node,
@@ -543,7 +545,13 @@ class Door:
             nullcontext(),
             subscriber=self.subscriber,
         )
-        return run_steadily(self.service.handle(body, client))
+
+        async def answer() -> bytes:
+            reply = await self.service.handle(body, client)
+            self.pieces = [] if isinstance(reply, bytes) else [piece async for piece in reply]
+            return reply if isinstance(reply, bytes) else b"".join(self.pieces)
+
+        return run_steadily(answer())
 
     def exchange(self, message: object) -> Any:
         """The parsed answer to a message or batch; None for silence."""

@@ -11,6 +11,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import PrunedHistory
 from quarkparsec.index.progress import IndexProgress
 from quarkparsec.queries.blocks import BlockId
+from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
@@ -148,12 +149,15 @@ class _Blocks:
     def entries(self, epoch: Epoch) -> list[BodyEntry]:
         return list(self.block(epoch).entries)
 
-    def transactions(self, epoch: Epoch) -> list[StoredTransaction]:
+    def transactions(self, epoch: Epoch, first: int = 0) -> list[StoredTransaction]:
         return [
             StoredTransaction(one.entry, one.receipt.encode_stored(), one.first_log_index)
             for one in self._cluster.mined.values()
             if one.block == (self._shard_id, epoch)
-        ]
+        ][first:]
+
+    def body_bytes(self, epoch: Epoch) -> int:
+        return sum(len(rows.entry_row(each)) for each in self.transactions(epoch))
 
     def place_of(self, fingerprint: Fingerprint) -> TransactionPlace | None:
         order = self.block(fingerprint.epoch).serial_order

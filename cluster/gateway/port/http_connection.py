@@ -18,11 +18,12 @@ import asyncio
 import math
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from email.utils import formatdate
 from functools import lru_cache
 from typing import Final, Protocol, cast
 
+from cluster.gateway.port.pacing import BrokenStream
 from cluster.limits import (
     HTTP_BODY_TIMEOUT_MS,
     HTTP_HALF_CLOSED_MS,
@@ -36,7 +37,8 @@ from cluster.limits import (
 )
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
-from quarkparsec.jsonrpc.plain_http import END_OF_HEAD, PlainHead, unavailable
+from quarkparsec.jsonrpc.plain_http import END_OF_HEAD, PlainHead, chunk, unavailable
+from quarkparsec.jsonrpc.streams import Stream
 from quarkparsec.wire.connection_limiter import network_of
 
 TIMED_OUT: Final = "request timed out"
@@ -129,6 +131,19 @@ class HttpConnection(asyncio.BufferedProtocol):
         await self._write(head + answer[:HTTP_PIECE_BYTES])
         for start in range(HTTP_PIECE_BYTES, len(answer), HTTP_PIECE_BYTES):
             await self._write(answer[start : start + HTTP_PIECE_BYTES])
+        self._is_sending = False
+
+    async def send_stream(self, stream: Stream, *, has_chunks: bool = True) -> None:
+        """Send a streamed body, except for the empty chunk that ends it. If it breaks, the connection is closed."""
+        with suppress(BrokenStream), ExitStack() as unless_complete:
+            unless_complete.callback(self.transport.abort)
+            while not self.transport.is_closing():
+                self._cancel_timer()  # the stream has a deadline for each piece
+                self._is_sending = True
+                if (piece := await anext(stream, None)) is None:
+                    unless_complete.pop_all()
+                    break
+                await self.send(b"", chunk(piece) if has_chunks else piece)
         self._is_sending = False
 
     def end(self) -> None:

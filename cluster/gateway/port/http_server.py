@@ -29,6 +29,7 @@ from cluster.driver import now_ms
 from cluster.gateway.port.acceptor import Acceptor
 from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection, http_date
 from cluster.gateway.port.outbox import Outbox
+from cluster.gateway.port.pacing import paced
 from cluster.gateway.port.publisher import Publisher
 from cluster.gateway.port.shared_port import PortShare
 from cluster.gateway.port.websocket import Conversation, Inbox, new_socket
@@ -57,7 +58,7 @@ from quarkparsec.jsonrpc.limits import (
 )
 from quarkparsec.jsonrpc.method import Client, Subscriber
 from quarkparsec.jsonrpc.pages import Page
-from quarkparsec.jsonrpc.plain_http import PlainHead, read_plain_head
+from quarkparsec.jsonrpc.plain_http import LAST_CHUNK, PlainHead, read_plain_head
 from quarkparsec.jsonrpc.policy import (
     AccessPolicy,
     RequestHead,
@@ -67,12 +68,13 @@ from quarkparsec.jsonrpc.policy import (
     refuse_socket,
 )
 from quarkparsec.jsonrpc.quotas import MemoryBudget, RateLimiter, ResponseBytes
+from quarkparsec.jsonrpc.streams import Reply
 from quarkparsec.types import ShardKey
 from quarkparsec.wire.connection_limiter import ConnectionLimiter
 
 log = logging.getLogger("http")
 
-Handler = Callable[[bytes, Client], Awaitable[bytes]]
+Handler = Callable[[bytes, Client], Awaitable[Reply]]
 """Answers the body of a client's request."""
 
 AtKey = Callable[[ShardKey], Handler]
@@ -222,8 +224,13 @@ class HttpServer:
         with self._holding(connection) as held:
             held.add(len(body))
             answer = await self._work(connection, self._answer, body, held)
-            start = head.of_answer(len(answer), http_date(), is_last=connection.ending.is_set())
-            await connection.send(start, answer)
+            date, is_last = http_date(), connection.ending.is_set()
+            if isinstance(answer, bytes):
+                await connection.send(head.of_answer(len(answer), date, is_last=is_last), answer)
+            else:
+                await connection.send(head.of_answer(None, date, is_last=is_last), b"")
+                await connection.send_stream(answer)
+                await connection.send(LAST_CHUNK, b"")
 
     def general_protocol(self) -> asyncio.Protocol:
         self._handed_over += 1
@@ -349,7 +356,7 @@ class HttpServer:
         body: bytes,
         held: ResponseBytes,
         subscriber: Subscriber | None = None,
-    ) -> bytes:
+    ) -> Reply:
         """Answer a body for which the connection has no deadline. Raises TimeoutError, Unavailable."""
         async with asyncio.timeout((HTTP_RESPONSE_TIMEOUT_MS + self.extra_wait_ms) / 1000):
             return await self._work(connection, answer_at, body, held, subscriber)
@@ -361,7 +368,7 @@ class HttpServer:
         body: bytes,
         held: ResponseBytes,
         subscriber: Subscriber | None = None,
-    ) -> bytes:
+    ) -> Reply:
         """Answer a body. Raises Unavailable."""
         network = self._network(connection.network)
         client = Client(
@@ -375,7 +382,8 @@ class HttpServer:
         try:
             if debt_ms := network.debt_ms():
                 await asyncio.sleep(debt_ms / 1000)
-            return await answer_at(body, client)
+            answer = await answer_at(body, client)
+            return answer if isinstance(answer, bytes) else paced(answer, network.pay_bytes)
         finally:
             self._limiter.end_work(connection, now_ms())
 
@@ -446,17 +454,25 @@ def _connection_of(request: web.BaseRequest) -> HttpConnection:
 
 
 async def _send(
-    request: web.BaseRequest, answer: bytes, headers: dict[str, str]
+    request: web.BaseRequest, answer: Reply, headers: dict[str, str]
 ) -> web.StreamResponse:
     """Send an answer: aiohttp writes the head, and the connection the body."""
     response = web.StreamResponse(headers=headers)
-    response.content_length = len(answer)
+    has_chunks = (
+        request.version >= HttpVersion11
+    )  # then aiohttp announces them, and writes the last one
+    if isinstance(answer, bytes):
+        response.content_length = len(answer)
+    elif not has_chunks:
+        response.force_close()
     with contextlib.suppress(ConnectionError):
         connection = _connection_of(request)
         if connection.ending.is_set():
             response.force_close()
         await response.prepare(request)
-        if request.method != "HEAD":
+        if not isinstance(answer, bytes):
+            await connection.send_stream(answer, has_chunks=has_chunks)
+        elif request.method != "HEAD":
             await connection.send(b"", answer)
     return response
 

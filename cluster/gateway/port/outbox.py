@@ -15,9 +15,10 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Final
 
+from cluster.gateway.port.pacing import BrokenStream
 from cluster.limits import (
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
@@ -32,6 +33,7 @@ from quarkparsec.jsonrpc.pubsub.frames import message, notifications
 from quarkparsec.jsonrpc.pubsub.kinds import Namespace
 from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription
 from quarkparsec.jsonrpc.quotas import MemoryBudget
+from quarkparsec.jsonrpc.streams import Reply, Stream
 
 
 class Outbox:
@@ -65,15 +67,14 @@ class Outbox:
         if not self._has_budget():
             self._transport.abort()
 
-    async def respond(self, text: bytes) -> None:
+    async def respond(self, answer: Reply) -> None:
         """Send an answer, and return when the client has read most of it. Disconnects a client that doesn't."""
         async with self._turn:
             with self.holding_notifications():
-                for frame in message(text):
-                    self._transport.write(frame)
-                    if not await self._is_read():
-                        self._transport.abort()
-                        return
+                if not isinstance(answer, bytes):
+                    await self._send_stream(answer)
+                elif not await self._send(message(answer)):
+                    self._transport.abort()
 
     async def is_ready(self) -> bool:
         """Wait until the client has read most of its notifications. Returns False if it is gone, or takes too
@@ -109,6 +110,26 @@ class Outbox:
             self._review.cancel()
         self._budget.give_back(self.network, self._held_bytes)
         self._held_bytes = 0
+
+    async def _send(self, frames: Iterable[bytes]) -> bool:
+        """Returns whether the client reads them in time."""
+        for frame in frames:
+            self._transport.write(frame)
+            if not await self._is_read():
+                return False
+        return True
+
+    async def _send_stream(self, stream: Stream) -> None:
+        """Send a streamed answer. Unless all of it is made and read in time, the client is disconnected."""
+        with suppress(BrokenStream), ExitStack() as unless_complete:
+            unless_complete.callback(self._transport.abort)
+            piece, is_first = await anext(stream), True
+            async for following in stream:
+                if not await self._send(message(piece, is_first=is_first, is_last=False)):
+                    return
+                piece, is_first = following, False
+            if await self._send(message(piece, is_first=is_first)):
+                unless_complete.pop_all()
 
     async def _is_read(self) -> bool:
         """Wait until at most one piece is unread. Returns False if that takes too long."""

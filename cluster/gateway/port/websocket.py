@@ -26,10 +26,11 @@ from quarkparsec.jsonrpc.protocol import encode_refusal
 from quarkparsec.jsonrpc.pubsub.kinds import SubscriptionKind
 from quarkparsec.jsonrpc.quotas import MemoryBudget, ResponseBytes
 from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE, RpcError
+from quarkparsec.jsonrpc.streams import Reply
 
 STOPPING: Final = "this gateway is stopping, connect again or use another one"
 
-Respond = Callable[[bytes, ResponseBytes, Subscriber], Awaitable[bytes]]
+Respond = Callable[[bytes, ResponseBytes, Subscriber], Awaitable[Reply]]
 """Answers a message. Raises TimeoutError, Unavailable."""
 
 Hold = Callable[[], AbstractContextManager[ResponseBytes]]

@@ -21,7 +21,7 @@ from quarkparsec.jsonrpc.arguments.block import (
 from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_hash, parse_recipient
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.debug import find_trace
-from quarkparsec.jsonrpc.methods.eth.blocks import get_block, get_block_receipts
+from quarkparsec.jsonrpc.methods.eth.blocks import whole_block, whole_receipts
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.searches.accounts import AccountSearch
 from quarkparsec.jsonrpc.searches.history import read_history
@@ -72,16 +72,21 @@ async def get_transaction_error(
 
 async def get_block_details(node: Node, which: BlockReference) -> dict[str, Any] | None:
     """A block without its transactions, with their number and the sum of their fees."""
-    block, receipts = await get_block(node, which, False), await get_block_receipts(node, which)
-    return None if block is None or receipts is None else details_view(block, receipts)
+    block = await find_block(node, which)
+    if block is None:
+        return None
+    return details_view(await whole_block(node, block, False), await whole_receipts(node, block))
 
 
 async def get_block_transactions(
     node: Node, which: BlockReference, page: int, size: int
 ) -> dict[str, Any] | None:
     """A page of a block's transactions, with short inputs, and their receipts without logs."""
-    block, receipts = await get_block(node, which, True), await get_block_receipts(node, which)
-    return None if block is None or receipts is None else page_view(block, receipts, page, size)
+    block = await find_block(node, which)
+    if block is None:
+        return None
+    view, receipts = await whole_block(node, block, True), await whole_receipts(node, block)
+    return page_view(view, receipts, page, size)
 
 
 async def get_header(node: Node, which: BlockReference) -> dict[str, Any] | None:

@@ -35,12 +35,12 @@ def notifications(namespace: str, subscription_id: str, results: Iterable[bytes]
     return b"".join(frames)
 
 
-def message(text: bytes) -> Iterator[bytes]:
-    """The frames of one message. A long one has several, so that pings can pass between them."""
-    kind = _TEXT
+def message(text: bytes, *, is_first: bool = True, is_last: bool = True) -> Iterator[bytes]:
+    """The frames of one message, or of a part of it. A long one has several, so that pings can pass between them."""
+    kind = _TEXT if is_first else _CONTINUATION
     for start in range(0, len(text), FRAGMENT_BYTES):
         piece = text[start : start + FRAGMENT_BYTES]
-        final = _FINAL if start + FRAGMENT_BYTES >= len(text) else 0
+        final = _FINAL if is_last and start + FRAGMENT_BYTES >= len(text) else 0
         yield _head(kind | final, len(piece)) + piece
         kind = _CONTINUATION
 

@@ -13,7 +13,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.node import Node
-from quarkparsec.jsonrpc.rpc_error import RESPONSE_TOO_LARGE, RangeTooWide, RpcError
+from quarkparsec.jsonrpc.rpc_error import RangeTooWide
 from quarkparsec.jsonrpc.searches.deadline import Deadline
 from quarkparsec.operator_limits import Limits
 from quarkparsec.types import ShardId
@@ -22,16 +22,16 @@ from quarkparsec.wire.queries import LogRow, LogsResponse, ReadLogs
 PAGE_LOGS_MIN: Final = 256
 """The shards share the limit on results, but smaller pages would take too many rounds."""
 
-_JSON_BYTES_MARGIN: Final = 100
-"""A log's JSON is at most so much smaller than its estimate."""
-
 FoundLog = tuple[ShardId, LogRow]
 
 
 async def search_logs(
     node: Node, client: Client, wanted: LogFilter, first: int, last: int
-) -> list[FoundLog]:
-    """The matching logs of the epochs first … last, in any order. Raises RangeTooWide, Unavailable."""
+) -> list[FoundLog] | None:
+    """The matching logs of the epochs first … last, in any order. Raises RangeTooWide, Unavailable.
+
+    None if that is one block, whose logs have to be streamed.
+    """
     recipients = list[bytes](sorted(wanted.recipients))
     topics = [list[bytes](sorted(choices or ())) for choices in wanted.topics]
     places = {ShardId(each): (first, 0) for each in range(node.head().shard_count)}
@@ -45,6 +45,8 @@ async def search_logs(
         ]
         pages = dict(zip(places, await node.search(asked, LogsResponse), strict=True))
         results.add(pages)
+        if first == last and results.size_bytes > RPC_RESPONSE_BYTES_MAX:
+            return None
         places = {
             shard_id: page.next
             for shard_id, page in pages.items()
@@ -66,23 +68,17 @@ class _Results:
         self._client: Final = client
         self._limits: Final = limits
         self._first: Final = first
-        self._size_bytes = self._held_bytes = 0
+        self.size_bytes = self._held_bytes = 0
 
     def add(self, pages: dict[ShardId, LogsResponse]) -> None:
         """Raises RangeTooWide if only the first block is left, and Unavailable if the gateway has no room now."""
         for shard_id, page in pages.items():
             self.found += [(shard_id, row) for row in page.logs]
-            self._size_bytes += page.size_bytes
-        if self._first < self.last and self._excess(len(self.found), self._size_bytes):
+            self.size_bytes += page.size_bytes
+        if self._first < self.last and self._excess(len(self.found), self.size_bytes):
             self._cut()
-        if self._size_bytes - _JSON_BYTES_MARGIN * len(self.found) > RPC_RESPONSE_BYTES_MAX:
-            raise RpcError(
-                RESPONSE_TOO_LARGE,
-                f"response too large: these logs take more than {RPC_RESPONSE_BYTES_MAX} bytes; "
-                "ask for fewer addresses or topics, or for each transaction's receipt",
-            )
         # What one block has beyond the limit is paid for with the answer, as its receipts are.
-        missing_bytes = min(self._size_bytes, self._limits.log_bytes) - self._held_bytes
+        missing_bytes = min(self.size_bytes, self._limits.log_bytes) - self._held_bytes
         if missing_bytes > 0 and not self._client.add_bytes(missing_bytes):
             raise Unavailable("too many large searches at once, try again in a moment")
         self._held_bytes += max(missing_bytes, 0)
@@ -101,7 +97,7 @@ class _Results:
         if self.refusal is not None and self.last == self._first:
             raise self.refusal
         self.found = [each for each in self.found if each[1].epoch <= self.last]
-        self._size_bytes = sum(row.json_bytes for _, row in self.found)
+        self.size_bytes = sum(row.json_bytes for _, row in self.found)
 
     def _excess(self, count: int, size_bytes: int) -> str:
         """Why so many results are refused; empty if they aren't."""

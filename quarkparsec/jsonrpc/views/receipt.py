@@ -45,14 +45,18 @@ def receipt_view(
 
 def mined_receipt_view(mined: MinedTransaction, block: RootBlock) -> dict[str, Any]:
     """The receipt of a transaction in `block`."""
+    transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
+    return receipt_view(transaction, mined.receipt, mark(block), start_of(mined, block))
+
+
+def start_of(mined: MinedTransaction, block: RootBlock) -> Offsets:
+    """What `block` has before one of its transactions."""
     shift = block.order.shift(mined.block.shard_id, mined.transaction_index)
-    start = Offsets(
+    return Offsets(
         shift.transactions + mined.transaction_index,
         shift.logs + mined.first_log_index,
         shift.gas + mined.receipt.cumulative_gas_used - mined.receipt.gas_used,
     )
-    transaction = decode_transaction(mined.entry.raw, mined.entry.sender)
-    return receipt_view(transaction, mined.receipt, mark(block), start)
 
 
 def block_receipts_view(

@@ -108,13 +108,13 @@ class BlockStore:
         row = self._header_row(epoch)
         return None if row is None else rows.crossings_in(row)
 
-    def transactions(self, epoch: Epoch) -> Iterator[StoredTransaction]:
-        """The transactions of a block, in order."""
-        if not self._shows(epoch):
-            return
-        start, stop = rows.epoch_key(rows.ENTRY, epoch), rows.epoch_key(rows.ENTRY, epoch + 1)
-        for _, row in self._reader.scan(start, stop):
-            yield rows.decode_entry_row(row)
+    def transactions(self, epoch: Epoch, first: int = 0) -> Iterator[StoredTransaction]:
+        """The transactions of a block in order, from a position on."""
+        return map(rows.decode_entry_row, self._entry_rows(epoch, first))
+
+    def body_bytes(self, epoch: Epoch) -> int:
+        """The stored size of a block's transactions and receipts."""
+        return sum(map(len, self._entry_rows(epoch, 0)))
 
     def receipts(self, epoch: Epoch) -> tuple[Receipt, ...]:
         """The receipts of a block, in order."""
@@ -177,6 +177,12 @@ class BlockStore:
     def incarnation(self) -> int:
         """The number of the shard's last start; 0 before the first."""
         return int.from_bytes(self._reader.get(rows.INCARNATION) or b"", "big")
+
+    def _entry_rows(self, epoch: Epoch, first: int) -> Iterator[bytes]:
+        if self._shows(epoch):
+            start = rows.entry_key(TransactionPlace(epoch, first))
+            for _, row in self._reader.scan(start, rows.epoch_key(rows.ENTRY, epoch + 1)):
+                yield row
 
     def _first_root(self, epoch: int) -> tuple[Epoch, Hash32] | None:
         """The first root block from this one on whose hash is kept."""

@@ -1,6 +1,5 @@
 """One block's logs can always be read, and any other refusal names the longest range that works."""
 
-import json
 import random
 
 import pytest
@@ -82,17 +81,6 @@ def test_one_block_is_read_however_long_that_takes(door, cluster):
     seal(cluster, {0: 12_000})
     cluster.search_ms = 2 * SEARCH_TIME_MS
     assert len(door.request("eth_getLogs", {})) == 12_000
-
-
-def test_a_block_whose_logs_fit_in_no_answer_is_refused_with_advice(door, cluster, monkeypatch):
-    seal(cluster, {0: 100})
-    size_bytes = len(json.dumps(door.request("eth_getLogs", {}), separators=(",", ":")))
-    monkeypatch.setattr(logs, "RPC_RESPONSE_BYTES_MAX", size_bytes)
-    assert len(door.request("eth_getLogs", {})) == 100
-    seal(cluster, {0: 110})
-    refusal = door.refusal("eth_getLogs", {})
-    assert refusal["code"] == -32003
-    assert refusal["message"].endswith("or for each transaction's receipt")
 
 
 def test_a_search_ends_when_the_gateway_has_no_room_for_what_it_finds(door):

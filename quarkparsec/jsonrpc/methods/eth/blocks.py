@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import quantity
+from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
     BlockReference,
@@ -14,9 +17,16 @@ from quarkparsec.jsonrpc.arguments.block import (
 )
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_hash, parse_uint64
 from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
+from quarkparsec.jsonrpc.long_blocks import (
+    HASH_JSON_BYTES,
+    LOG_JSON_BYTES,
+    TRANSACTION_JSON_BYTES,
+    is_long,
+)
 from quarkparsec.jsonrpc.method import Client, Cost, Method
-from quarkparsec.jsonrpc.methods.eth.revert_reasons import block_revert_reasons
+from quarkparsec.jsonrpc.methods.eth.revert_reasons import block_revert_reasons, revert_reasons
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.jsonrpc.streams import Stream, streamed_list
 from quarkparsec.jsonrpc.views.block import block_view
 from quarkparsec.jsonrpc.views.marks import log_count, transaction_count
 from quarkparsec.jsonrpc.views.receipt import block_receipts_view
@@ -27,31 +37,43 @@ _FULL: Final = Argument("full transactions", parse_bool)
 _INDEX: Final = Argument("index", parse_uint64)
 
 
-async def get_block(node: Node, which: BlockReference, full: bool) -> dict[str, Any] | None:
+async def get_block(
+    node: Node, which: BlockReference, full: bool
+) -> dict[str, Any] | Stream | None:
     """A block with its transactions, or only with their hashes."""
     block = await find_block(node, which)
     if block is None:
         return None
+    if await is_long(node, block, TRANSACTION_JSON_BYTES if full else HASH_JSON_BYTES):
+        return long_blocks.stream_block(node, block, full)
+    return await whole_block(node, block, full)
+
+
+async def whole_block(node: Node, block: RootBlock, full: bool) -> dict[str, Any]:
+    """A block in memory, with its transactions or only with their hashes."""
     entries = await read_entries(node, block)
     return await node.render_view(
         transaction_count(block), lambda: block_view(block, entries, full)
     )
 
 
-async def get_receipts_with_reasons(
-    node: Node, client: Client, which: BlockReference
-) -> list[dict[str, Any]] | None:
-    """All receipts of a block."""
-    return await get_block_receipts(node, which, client)
-
-
 async def get_block_receipts(
-    node: Node, which: BlockReference, client: Client | None = None
-) -> list[dict[str, Any]] | None:
-    """All receipts of a block. They have their `revertReason` if there is a client who pays for finding it."""
+    node: Node, client: Client, which: BlockReference
+) -> list[dict[str, Any]] | Stream | None:
+    """All receipts of a block."""
     block = await find_block(node, which)
     if block is None:
         return None
+    if await is_long(node, block, TRANSACTION_JSON_BYTES, LOG_JSON_BYTES):
+        find_reasons = partial(revert_reasons, node, client, block)
+        return streamed_list(long_blocks.receipts(node, block, find_reasons))
+    return await whole_receipts(node, block, client)
+
+
+async def whole_receipts(
+    node: Node, block: RootBlock, client: Client | None = None
+) -> list[dict[str, Any]]:
+    """A block's receipts in memory. They have their `revertReason` if there is a client who pays for finding it."""
     entries, receipts = await read_entries(node, block), await read_receipts(node, block)
     reasons = await block_revert_reasons(node, client, block, entries, receipts) if client else {}
     return await node.render_view(
@@ -80,7 +102,7 @@ METHODS: Final = (
     Method("eth_getBlockByNumber", get_block, (_HEIGHT, _FULL), Cost.BLOCK),
     Method(
         "eth_getBlockReceipts",
-        get_receipts_with_reasons,
+        get_block_receipts,
         (Argument("block", parse_block),),
         Cost.BLOCK,
         sees_client=True,

@@ -29,6 +29,7 @@ from quarkparsec.jsonrpc.pubsub.kinds import new_id
 from quarkparsec.jsonrpc.pubsub.log_pages import removed_pages
 from quarkparsec.jsonrpc.pubsub.reports import incoming_views
 from quarkparsec.jsonrpc.rpc_error import RangeTooWide
+from quarkparsec.jsonrpc.streams import Stream
 from quarkparsec.root.gaps import end_of_gap
 from quarkparsec.types import Epoch
 from quarkparsec.wire.connection_limiter import network_of
@@ -56,7 +57,7 @@ async def new_pending_transaction_filter(node: Node, client: Client, full: bool)
     return await _create(node, client, IncomingFilter(dict((await node.arrivals({})).place), full))
 
 
-async def get_filter_changes(node: Node, client: Client, filter_id: str) -> list[Any]:
+async def get_filter_changes(node: Node, client: Client, filter_id: str) -> list[Any] | Stream:
     """What a filter has collected since it was last asked."""
     while True:
         stored = await _find(node, filter_id)
@@ -72,7 +73,7 @@ async def get_filter_changes(node: Node, client: Client, filter_id: str) -> list
             return changes
 
 
-async def get_filter_logs(node: Node, client: Client, filter_id: str) -> list[Any]:
+async def get_filter_logs(node: Node, client: Client, filter_id: str) -> list[Any] | Stream:
     """All logs that match a filter, as from eth_getLogs."""
     found = decode_filter((await _find(node, filter_id)).value)
     if not isinstance(found, LogsFilter):
@@ -88,7 +89,9 @@ async def uninstall_filter(node: Node, client: Client, filter_id: str) -> bool:
     return await _remove(node, client, filter_id, stored)
 
 
-async def _changes(node: Node, client: Client, before: Filter) -> tuple[Filter, list[Any]]:
+async def _changes(
+    node: Node, client: Client, before: Filter
+) -> tuple[Filter, list[Any] | Stream]:
     """The filter after this poll, and what it returns."""
     if isinstance(before, IncomingFilter):
         new = await node.arrivals(before.place)
@@ -105,10 +108,12 @@ async def _changes(node: Node, client: Client, before: Filter) -> tuple[Filter, 
         hashes = await node.block_hashes(Epoch(first), last)
         return replace(before, position=position), list(map(data, hashes))
     reached, logs = await _new_logs(node, client, before.query, Epoch(first), last)
+    if removed and not isinstance(logs, list):  # the next poll streams them
+        return replace(before, position=position._replace(epoch=known)), removed
     after = replace(
         before, position=position if reached == last else position._replace(epoch=reached)
     )
-    return after, removed + logs
+    return after, removed + logs if isinstance(logs, list) else logs
 
 
 def _removed_logs(node: Node, before: LogsFilter) -> list[Any]:
@@ -134,7 +139,7 @@ async def _past_gap(node: Node, last: Epoch) -> Epoch:
 
 async def _new_logs(
     node: Node, client: Client, query: LogQuery, first: Epoch, last: Epoch
-) -> tuple[Epoch, list[Any]]:
+) -> tuple[Epoch, list[Any] | Stream]:
     """The logs of as many blocks as fit in an answer, and the last of these blocks."""
     if not (numbers := query.within(first, last)):
         return last, []

@@ -9,6 +9,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.block_order import Offsets
 from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, check_kept, find_block
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
@@ -20,13 +21,14 @@ from quarkparsec.jsonrpc.rpc_error import (
     invalid_params,
 )
 from quarkparsec.jsonrpc.searches.logs import FoundLog, search_logs
+from quarkparsec.jsonrpc.streams import Stream, streamed_list
 from quarkparsec.jsonrpc.views.marks import BlockMark, mark
 from quarkparsec.jsonrpc.views.receipt import log_view
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.queries import LogRow
 
 
-async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str, Any]]:
+async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str, Any]] | Stream:
     """The logs that match a filter."""
     first, last = await _range(node, query)
     check_kept(node, first)
@@ -35,9 +37,13 @@ async def get_logs(node: Node, client: Client, query: LogQuery) -> list[dict[str
 
 async def find_logs(
     node: Node, client: Client, wanted: LogFilter, first: Epoch, last: Epoch
-) -> list[dict[str, Any]]:
+) -> list[dict[str, Any]] | Stream:
     """The matching logs of the epochs first … last. Raises RangeTooWide."""
-    return await _views(node, await search_logs(node, client, wanted, first, last))
+    found = await search_logs(node, client, wanted, first, last)
+    if found is not None:
+        return await _views(node, found)
+    (block,) = await node.root_blocks([first])
+    return streamed_list(long_blocks.logs(node, block, wanted))
 
 
 async def _range(node: Node, query: LogQuery) -> tuple[int, int]:

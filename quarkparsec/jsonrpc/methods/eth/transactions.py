@@ -23,12 +23,14 @@ from quarkparsec.jsonrpc.limits import (
     SYNC_WAIT_MS,
     SYNC_WAIT_MS_MAX,
 )
+from quarkparsec.jsonrpc.long_blocks import is_long_receipt, stream_receipt
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.revert_reasons import revert_reasons
 from quarkparsec.jsonrpc.node import Node, TransactionStatus
 from quarkparsec.jsonrpc.rpc_error import NOT_READY, TIMED_OUT, RpcError
+from quarkparsec.jsonrpc.streams import Stream
 from quarkparsec.jsonrpc.views.marks import index_of, mark
-from quarkparsec.jsonrpc.views.receipt import mined_receipt_view, with_reason
+from quarkparsec.jsonrpc.views.receipt import mined_receipt_view, start_of, with_reason
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
 from quarkparsec.queries.blocks import MinedTransaction, ReadEntries
 from quarkparsec.types import Hash32, Stage
@@ -71,7 +73,7 @@ async def get_transaction_by_hash(node: Node, wanted: Hash32) -> dict[str, Any] 
 
 async def get_transaction_receipt(
     node: Node, client: Client, wanted: Hash32
-) -> dict[str, Any] | None:
+) -> dict[str, Any] | Stream | None:
     """The receipt of a transaction; null until it is committed. If that will happen soon, the answer waits for it"""
     found = await node.find_transaction(wanted)
     if isinstance(found, BodyEntry):
@@ -83,7 +85,7 @@ async def get_transaction_receipt(
 
 async def send_raw_transaction_sync(
     node: Node, client: Client, raw: bytes, limit_ms: int
-) -> dict[str, Any] | None:
+) -> dict[str, Any] | Stream | None:
     """Send a signed transaction, and return its receipt once it is committed (EIP-7966)."""
     (outcome,) = await node.submit([raw])
     if isinstance(outcome, QuarkparsecError):
@@ -138,10 +140,12 @@ async def _entry_at(node: Node, block: RootBlock | None, index: int) -> BodyEntr
 
 async def _receipt(
     node: Node, client: Client, found: MinedTransaction | None
-) -> dict[str, Any] | None:
+) -> dict[str, Any] | Stream | None:
     block = await _block_of(node, found)
     if found is None or block is None:
         return None
+    if is_long_receipt(found.receipt):
+        return stream_receipt(found.entry, found.receipt, mark(block), start_of(found, block))
     view = await node.render_view(
         len(found.receipt.logs), lambda: mined_receipt_view(found, block)
     )

@@ -1,0 +1,39 @@
+"""Lets a streamed answer (quarkparsec.jsonrpc.streams) keep the limits of a whole one, piece by piece."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Callable
+from typing import Final
+
+from cluster.limits import HTTP_RESPONSE_TIMEOUT_MS
+from quarkparsec.errors import QuarkparsecError
+from quarkparsec.jsonrpc.streams import Stream
+
+log = logging.getLogger("http")
+
+PAYMENT_POLL_MS: Final = 20
+"""How often a stream looks whether its client's budget has refilled."""
+
+
+class BrokenStream(Exception):
+    """The rest of an answer can't be made. Only closing the connection can tell the client."""
+
+
+async def paced(stream: Stream, pay_bytes: Callable[[int], bool]) -> Stream:
+    """The pieces that aren't empty, each in time and paid for. Other clients go first. Raises BrokenStream."""
+    while True:
+        try:
+            async with asyncio.timeout(HTTP_RESPONSE_TIMEOUT_MS / 1000):
+                await asyncio.sleep(0)
+                piece = await anext(stream, None)
+                while piece and not pay_bytes(len(piece)):  # noqa: ASYNC110 - a budget tells nobody
+                    await asyncio.sleep(PAYMENT_POLL_MS / 1000)
+        except (QuarkparsecError, TimeoutError) as error:
+            log.info("a long answer was cut off: %s", str(error) or "it took too long")
+            raise BrokenStream from error
+        if piece is None:
+            return
+        if piece:
+            yield piece

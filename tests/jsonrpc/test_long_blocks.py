@@ -1,0 +1,117 @@
+"""A streamed block, its receipts and its logs are the same as whole ones, and come in small pieces."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.jsonrpc import long_blocks
+from quarkparsec.jsonrpc.limits import STREAM_BYTES
+from quarkparsec.jsonrpc.searches import logs
+from quarkparsec.queries.blocks import ReadBodySize
+from quarkparsec.types import Recipient
+from tests.jsonrpc.cluster import Did, Door, MemoryCluster, sign, transfer_log
+
+OTHER_TOKEN = Recipient(b"\x77" * 20)
+LOUD = sign(nonce=99)
+
+REQUESTS = [
+    ("eth_getBlockByNumber", "latest", True),
+    ("eth_getBlockByNumber", "latest", False),
+    ("eth_getBlockReceipts", "latest"),
+    ("debug_getRawBlock", "latest"),
+    ("debug_getRawReceipts", "latest"),
+    ("eth_getLogs", {}),
+    ("eth_getLogs", {"address": "0x" + OTHER_TOKEN.hex()}),
+    ("eth_getTransactionReceipt", "0x" + keccak(LOUD).hex()),
+]
+
+
+@pytest.fixture
+def mixed(cluster: MemoryCluster) -> MemoryCluster:
+    """The last block has the transactions of three shards in turn, and one with many logs."""
+    done = [
+        (
+            each % 3,
+            Did(sign(nonce=10 + each), 30_000 + each, logs=(transfer_log(each),) * (each % 3)),
+        )
+        for each in range(40)
+    ]
+    many = tuple(transfer_log(each, OTHER_TOKEN) for each in range(50))
+    done[7:7] = [(1, Did(LOUD, 90_000, logs=many)), (2, Did(sign(nonce=98), 22_000, status=0))]
+    cluster.seal_in_order(*done)
+    return cluster
+
+
+def stream_everything(monkeypatch: pytest.MonkeyPatch) -> None:
+    for module in long_blocks, logs:
+        monkeypatch.setattr(module, "RPC_RESPONSE_BYTES_MAX", 0)
+    monkeypatch.setattr(long_blocks, "PAGE_BYTES_MAX", 600)
+    monkeypatch.setattr(long_blocks, "PIECE_LOGS_MAX", 4)
+
+
+@pytest.mark.parametrize("asked", REQUESTS, ids=str)
+def test_a_stream_has_the_same_result(
+    mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch, asked: Any
+) -> None:
+    whole = door.request(*asked)
+    assert whole
+    assert not door.pieces
+    stream_everything(monkeypatch)
+    assert door.request(*asked) == whole
+    assert len(door.pieces) > 10
+    assert max(map(len, door.pieces)) < sum(map(len, door.pieces)) / 2
+    assert not door.faults
+
+
+def test_a_filter_streams_the_logs_of_a_long_block(
+    cluster: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    filter_id = door.request("eth_newFilter", {})
+    cluster.seal({0: [Did(LOUD, logs=(transfer_log(),) * 9)]})
+    whole = door.request("eth_getLogs", {})
+    stream_everything(monkeypatch)
+    assert door.request("eth_getFilterChanges", filter_id) == whole
+    assert door.pieces
+    assert door.request("eth_getFilterChanges", filter_id) == []
+
+
+def test_a_batch_with_streams_is_in_order_and_needs_room_for_one(
+    mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    batch = [
+        {"jsonrpc": "2.0", "id": number, "method": method, "params": params}
+        for number, (method, *params) in enumerate([("eth_chainId",), *REQUESTS, ("nothing",)])
+    ]
+    whole = door.exchange(batch)
+    stream_everything(monkeypatch)
+    door.room_bytes = 2 * STREAM_BYTES - 1
+    assert door.exchange(batch) == whole
+    for message in batch, batch[1]:
+        door.room_bytes = STREAM_BYTES - 1
+        with pytest.raises(Unavailable):
+            door.exchange(message)
+
+
+def test_a_block_that_only_its_gas_makes_seem_long_is_not_streamed(
+    mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(long_blocks, "RPC_RESPONSE_BYTES_MAX", 200_000)
+    assert mixed.head().header.gas_used // 4 > 200_000
+    assert len(door.request("eth_getBlockReceipts", "latest")) == 42
+    assert not door.pieces
+
+
+def test_slaves_without_pages_still_give_a_whole_block(
+    mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def unknown(*_: object) -> int:
+        raise InvalidInput("a malformed query")
+
+    stream_everything(monkeypatch)
+    monkeypatch.setattr(ReadBodySize, "handle", unknown)
+    assert len(door.request("eth_getBlockReceipts", "latest")) == 42
+    assert not door.pieces
