@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import mmap
 import time
+from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -26,7 +28,13 @@ from quarkparsec.chain.genesis import (
     parse_accounts,
     parse_genesis,
 )
-from quarkparsec.chain.genesis.file import plain_fields, without_accounts, without_producer
+from quarkparsec.chain.genesis.accounts import Wanted
+from quarkparsec.chain.genesis.file import (
+    parse_some_accounts,
+    plain_fields,
+    without_accounts,
+    without_producer,
+)
 from quarkparsec.chain.genesis.importing import Imported, import_genesis
 from quarkparsec.codec.json_text import GENESIS_LIMITS, JsonPastLimit, read_typed_json
 from quarkparsec.errors import MALFORMED, InvalidInput
@@ -37,6 +45,9 @@ DEVNET: Final = GENESIS_FILES / "devnet.json"
 TESTNET: Final = GENESIS_FILES / "testnet.json"
 
 DEVNET_CHAIN_ID: Final = 20_803
+
+LARGE_GENESIS_BYTES: Final = 500_000
+"""Some thousand accounts. A smaller file is stored in a fraction of a second."""
 
 FUTURE_S_MAX: Final = 86_400
 """How far a new chain's timestamp may be ahead of the clock. This allows for any time zone."""
@@ -53,17 +64,30 @@ class Summary(msgspec.Struct, frozen=True):
 
     def genesis(self, path: Path, track: Track = untracked) -> Genesis:
         """The chain. If its accounts are needed, they are read from `path`. Raises InvalidInput."""
-        return parse_genesis(
-            self.fields, Alloc(self.alloc, lambda: self._accounts(path, track), track)
-        )
+        read, read_some = partial(self._accounts, path, track), partial(self._some, path, track)
+        return parse_genesis(self.fields, Alloc(self.alloc, read, track, read_some))
 
     def _accounts(self, path: Path, track: Track) -> Entries:
         text = read_genesis(path)
+        self._check(path, text)
+        return parse_accounts(text, track)
+
+    def _some(self, path: Path, track: Track, wanted: Wanted) -> Entries:
+        """The file is mapped, so the slaves of a host share one copy of it."""
+        try:
+            with path.open("rb") as file:
+                text = mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ)
+        except (OSError, ValueError) as error:
+            raise InvalidInput(f"cannot read {path}: {error}") from error
+        with text:
+            self._check(path, text)
+            return parse_some_accounts(text, wanted, track)
+
+    def _check(self, path: Path, text: bytes | mmap.mmap) -> None:
         if hashlib.sha256(text).digest() != self.sha256:
             raise InvalidInput(
                 f"{path} has changed since this process started; restore it, or restart the cluster"
             )
-        return parse_accounts(text, track)
 
 
 def load_genesis(path: Path, track: Track = untracked) -> Genesis:
@@ -73,9 +97,17 @@ def load_genesis(path: Path, track: Track = untracked) -> Genesis:
         return held.genesis(path, track)
     text = read_genesis(path)
     genesis = parse_genesis(text, track=track)
+    summary = summary_of(text, genesis)
     with contextlib.suppress(OSError):  # the next start will take as long as this one
-        save_summary(path, summary_of(text, genesis))
-    return genesis
+        save_summary(path, summary)
+    return summary.genesis(path, track) if is_large(path) else genesis  # that frees the accounts
+
+
+def is_large(path: Path) -> bool:
+    """Whether it takes long to read a genesis file's accounts, and to store them."""
+    with contextlib.suppress(OSError):  # reading the accounts will say what is wrong
+        return path.stat().st_size >= LARGE_GENESIS_BYTES
+    return False
 
 
 def save_genesis(path: Path, text: bytes, genesis: Genesis) -> None:

@@ -68,8 +68,10 @@ class MemoryStore:
             index = bisect_right(self._keys, key) if has_moved else index + 1
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:
-        if not self._values:  # inserting a genesis state key by key would take quadratic time
-            self._values = {key: value for key, value in batch.items() if value is not None}
+        # Inserting a genesis state key by key would take quadratic time.
+        if not self._values or len(batch) > ROWS_AT_ONCE:
+            merged = {**self._values, **batch}
+            self._values = {key: value for key, value in merged.items() if value is not None}
             self._keys = sorted(self._values)
             return
         for key, value in batch.items():

@@ -221,6 +221,7 @@ def main(
         _finish_sync(console, directory, config, rollback)
         if not plan.keeps_processes or others:  # they write data that needs their configuration
             rollback.commit()
+        del plan  # it has the genesis file and all its accounts
         lock.share()
         asyncio.run(
             run(

@@ -22,6 +22,7 @@ from cluster.gateway.process import serve
 from cluster.identity import Identity
 from cluster.master.etcd import Access, Etcd, load_access
 from cluster.master.etcd_log import Deposed, EtcdLog, LogStore
+from cluster.master.first_roots import first_roots
 from cluster.master.health import HealthMonitor
 from cluster.master.leadership import Leadership
 from cluster.master.leading import Master
@@ -33,6 +34,7 @@ from quarkparsec.root.failover.leader_transfer import LeaderTransfer
 from quarkparsec.root.failover.master_failover import check_alone
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.retention.pruner import RootPruner
+from quarkparsec.root.store import RootStore
 from quarkparsec.store import Store
 from quarkparsec.wire.session import Role
 
@@ -83,8 +85,10 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
     while True:
         try:
             with closing(LevelDBStore(identity.folder / name)) as database:
+                is_new, config = not RootStore(database).is_begun(), identity.config
+                roots = await first_roots(identity, name) if is_new else {}
                 open_root_chain(
-                    database, identity.genesis, identity.config.places(), identity.config.replicas
+                    database, identity.genesis, config.places(), config.replicas, roots
                 )
                 if access is None:
                     check_alone(database)

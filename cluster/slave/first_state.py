@@ -1,43 +1,48 @@
 """Opens a shard's database, and fills a new one from the genesis file.
 
 A large genesis file takes seconds or minutes. So a thread does this, and the slave goes on answering its peers.
+The master of such a chain has all slaves do it before the chain begins, and takes their state roots for block 0
+(cluster/master/first_roots.py).
 """
 
 from __future__ import annotations
 
 import asyncio
 import threading
-from contextlib import ExitStack, suppress
+from collections.abc import Mapping
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final
 
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
+from cluster.genesis_file import is_large
 from cluster.identity import Identity
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.shard_state import is_created
-from quarkparsec.types import ShardId
-
-LARGE_GENESIS_BYTES: Final = 500_000
-"""Some thousand accounts. A smaller file is stored in a fraction of a second."""
+from quarkparsec.types import Hash32, ShardId
+from quarkparsec.wire.copies import BuildFirstStates, FirstRoots
 
 _filling: Final = threading.Lock()
 """Shards are filled one by one, so that the accounts are read only once."""
 
+_ahead: Final[dict[Path, threading.Event]] = {}
+"""The databases that are being filled for the master. Each event is set once its database is closed again."""
+
 
 def takes_long(path: Path, identity: Identity) -> bool:
-    """Whether the folder has no database yet, and the genesis file is large."""
-    if (path / "CURRENT").exists():
-        return False
-    with suppress(OSError):  # reading the accounts will say what is wrong
-        return (identity.folder / identity.config.genesis).stat().st_size >= LARGE_GENESIS_BYTES
-    return False
+    """Whether a database still has to be filled from a large genesis file."""
+    is_new = not (path / "CURRENT").exists()
+    return path in _ahead or (is_new and is_large(identity.folder / identity.config.genesis))
 
 
 def open_filled(path: Path, genesis: Genesis, shard_id: ShardId, sharers: int = 1) -> LevelDBStore:
     """The database with a state in it. Raises Unavailable, Corrupt."""
+    if (is_free := _ahead.get(path)) is not None:
+        is_free.wait()
     store = open_database(path, shard_id, sharers)
     with ExitStack() as on_failure:
         on_failure.callback(store.close)
@@ -59,3 +64,44 @@ async def open_in_thread(path: Path, genesis: Genesis, shard_id: ShardId) -> Lev
         with suppress(QuarkparsecError):  # the next one to open it will meet that again
             (await opening).close()
         raise
+
+
+class FirstStates:
+    """Fills the databases of a slave that has no topology yet, because its chain hasn't begun."""
+
+    def __init__(self, genesis: Genesis, folders: ShardFolders) -> None:
+        self._genesis: Final = genesis
+        self._folders: Final = folders
+        self._shards: tuple[ShardId, ...] = ()
+        self._filled: asyncio.Future[list[Hash32]] | None = None
+
+    async def answer(self, order: BuildFirstStates, *, has_begun: bool) -> FirstRoots:
+        """Fill the databases once, however many masters ask. Raises Rejected, and the errors of filling."""
+        if self._filled is None and not has_begun:
+            self._shards = order.shards
+            paths = {each: self._folders.shard(each) for each in order.shards}
+            _ahead.update(dict.fromkeys(paths.values(), is_free := threading.Event()))
+            self._filled = asyncio.get_running_loop().run_in_executor(
+                None, self._fill, paths, is_free
+            )
+        if self._filled is None or order.shards != self._shards:
+            raise Rejected("this slave has begun with the chain already")
+        try:
+            return FirstRoots(await asyncio.shield(self._filled))
+        except OSError as error:
+            raise Rejected(f"the first states can't be stored: {error}") from error
+
+    def _fill(self, paths: Mapping[ShardId, Path], is_free: threading.Event) -> list[Hash32]:
+        genesis, roots = self._genesis.for_shards(paths), []
+        try:
+            for shard_id, path in paths.items():
+                with closing(open_database(path, shard_id)) as store:
+                    state = open_shard(store, genesis, shard_id)
+                    if state.head:
+                        raise Rejected(f"shard {shard_id} has blocks already")
+                    roots.append(state.root)
+        finally:
+            for path in paths.values():
+                del _ahead[path]
+            is_free.set()
+        return roots

@@ -29,6 +29,7 @@ from cluster.exit_status import Removed
 from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.slave.calls import Calls
+from cluster.slave.first_state import FirstStates
 from cluster.slave.lane_links import LaneLinks
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.maintenance.pruner import keep_proof_window, keep_pruning
@@ -52,7 +53,7 @@ from quarkparsec.shard.transaction_status import acknowledge
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.types import ShardId
 from quarkparsec.wire import queries
-from quarkparsec.wire.copies import CopyQuery
+from quarkparsec.wire.copies import BuildFirstStates, CopyQuery
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages
@@ -115,6 +116,7 @@ class Slave:
         self._indexer: Final = asyncio.create_task(indexing.run())
         self._arrivals: Final = Arrivals(_wall_clock_ms())
         self._filters: Final = FilterStore()
+        self._first_states: Final = FirstStates(identity.genesis, self.registry.folders)
         self._pointers: Final = PointerStore()
         self._shortage = ""
         """What the last report said about the disk."""
@@ -279,6 +281,9 @@ class Slave:
             ),
             queries.WriteFilter: lambda it: queries.Written(self._filters.write(now_ms(), it)),
             ReadMeasurements: lambda _: self.registry.measure(),
+            BuildFirstStates: lambda it: self._first_states.answer(
+                it, has_begun=self.registry.version > 0
+            ),
             MakeReady: self._make_ready,
             ClearPools: self.registry.pools.clear,
             PoolPassedOn: self.registry.pools.answer,

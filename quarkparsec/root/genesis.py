@@ -6,6 +6,10 @@ slaves of the configuration at this point only; later, the topology in the datab
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Final
+
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import root_state_root
 from quarkparsec.chain.genesis import Genesis
@@ -16,12 +20,21 @@ from quarkparsec.root.store import RootStore, block_batch, topology_batch
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.shard.blocks.genesis import genesis_header
 from quarkparsec.store import Store, WriteBatch
-from quarkparsec.types import Epoch, Gas, ShardId, Wei
+from quarkparsec.types import Epoch, Gas, Hash32, ShardId, Wei
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, check_format
+
+Roots = Mapping[ShardId, Hash32]
+"""The first state roots that are known. The others are computed from the genesis file."""
+
+_UNKNOWN: Final[Roots] = MappingProxyType({})
 
 
 def open_root_chain(
-    store: Store, genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1
+    store: Store,
+    genesis: Genesis,
+    slaves: tuple[SlavePlace, ...],
+    replicas: int = 1,
+    roots: Roots = _UNKNOWN,
 ) -> RootStore:
     """Open the root chain. An empty store first gets the genesis block, with `replicas` of each shard on `slaves`.
 
@@ -29,7 +42,7 @@ def open_root_chain(
     """
     chain = RootStore(store)
     if not chain.is_begun():
-        store.write(first_batch(genesis, slaves, replicas), sync=True)
+        store.write(first_batch(genesis, slaves, replicas, roots), sync=True)
     mark = store.get(FORMAT_ROW)
     check_format("the root chain", mark or FIRST_MARK)
     if mark is None:
@@ -37,18 +50,22 @@ def open_root_chain(
     return chain
 
 
-def first_batch(genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1) -> WriteBatch:
+def first_batch(
+    genesis: Genesis, slaves: tuple[SlavePlace, ...], replicas: int = 1, roots: Roots = _UNKNOWN
+) -> WriteBatch:
     """The first rows of a root chain."""
     topology = first_topology(slaves, genesis.shard_count, replicas)
-    rows = block_batch(genesis_root_block(genesis)) | topology_batch(topology)
+    rows = block_batch(genesis_root_block(genesis, roots)) | topology_batch(topology)
     return {**rows, FORMAT_ROW: FIRST_MARK}
 
 
-def genesis_root_block(genesis: Genesis) -> RootBlock:
+def genesis_root_block(genesis: Genesis, roots: Roots = _UNKNOWN) -> RootBlock:
     """Root block 0."""
     if genesis.migration is not None:
         return genesis.migration.block_0
-    summaries = tuple(_summary(genesis, ShardId(shard)) for shard in range(genesis.shard_count))
+    summaries = tuple(
+        _summary(genesis, ShardId(shard), roots) for shard in range(genesis.shard_count)
+    )
     header = Header(
         parent_hash=ZERO_HASH,
         coinbase=genesis.coinbase,
@@ -68,6 +85,9 @@ def genesis_root_block(genesis: Genesis) -> RootBlock:
     return RootBlock(header, summaries, (), genesis.shard_count, Wei(0), genesis.supply)
 
 
-def _summary(genesis: Genesis, shard_id: ShardId) -> ShardSummary:
-    header = genesis_header(genesis, shard_id).encode()
-    return ShardSummary(shard_id, header, 0, 0, Wei(0), Wei(0), ())
+def _summary(genesis: Genesis, shard_id: ShardId, roots: Roots) -> ShardSummary:
+    if shard_id in roots:
+        header = genesis_header(genesis, shard_id, roots[shard_id])
+    else:
+        header = genesis_header(genesis, shard_id)
+    return ShardSummary(shard_id, header.encode(), 0, 0, Wei(0), Wei(0), ())

@@ -1,6 +1,6 @@
 """One account during an epoch: its working copy, and what the epoch changed about it.
 
-A `GenesisEntry` is an account that the genesis file defines. Writing it is the change that epoch 0 makes.
+A `GenesisEntry` is an account that the genesis file defines.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.types import Hash32, Nonce, Recipient, ShardKey, Slot, Wei
 
@@ -134,15 +134,3 @@ class GenesisEntry(NamedTuple):
     code: bytes
     storage: dict[Slot, int]
     spread: Spread = Spread.NOTHING
-
-    def change(self) -> EntryChange:
-        """The change that creates it in epoch 0."""
-        account = Account(
-            Nonce(self.nonce),
-            Wei(self.balance),
-            EMPTY_TRIE_ROOT,
-            keccak(self.code),
-            self.shard_key,
-            self.spread,
-        )
-        return EntryChange(None, account, self.storage, dict.fromkeys(self.storage, 0))

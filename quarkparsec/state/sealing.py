@@ -14,34 +14,28 @@ proofs of earlier states need, but not its storage: the shard that owns it has t
 from __future__ import annotations
 
 from collections.abc import Mapping
-from itertools import islice
 from types import MappingProxyType
 from typing import Final
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.progress import Track, track_if_many
 from quarkparsec.state.account import Account
-from quarkparsec.state.entry import EntryChange, GenesisEntry
+from quarkparsec.state.entry import EntryChange
 from quarkparsec.state.saved_tries import OldNodes
 from quarkparsec.state.sweeping import Rewrite
 from quarkparsec.state.tables import (
     ACCOUNT_NODE,
     GARBAGE_STORAGE,
     account_key,
-    code_key,
     storage_key,
     storage_node_prefix,
     storage_prefix,
 )
-from quarkparsec.store import MemoryStore, Overlay, Reader, WriteBatch, prefix_stop
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache, Read
 from quarkparsec.trie.trie import Trie
 from quarkparsec.trie.update import Replaced
 from quarkparsec.types import Hash32, Recipient, Slot
-
-_ACCOUNTS_AT_ONCE: Final = 5_000
-"""A first state is built in parts of this size, so that it can show its progress. One takes about 0.2 s."""
 
 
 class Sealing:
@@ -136,24 +130,6 @@ class Sealing:
         self.batch[key] = value
         # The first value counts: a slot may be dropped and then written again.
         self.before.setdefault(key, before)
-
-
-def seal_first_state(
-    accounts: Mapping[Recipient, GenesisEntry], stage: str, track: Track
-) -> tuple[Hash32, WriteBatch]:
-    """The root and the rows of a state that has only these accounts."""
-    root = EMPTY_TRIE_ROOT
-    rows: WriteBatch = {}
-    # In the order of the trie, each part changes only one path of the earlier ones.
-    left = iter(track_if_many(track, stage, sorted(accounts, key=keccak)))
-    while changes := {each: accounts[each].change() for each in islice(left, _ACCOUNTS_AT_ONCE)}:
-        sealing = Sealing(Overlay(MemoryStore(), rows), NodeCache())
-        root, _ = sealing.run(root, changes)
-        rows.update(sealing.batch)
-        for recipient, change in changes.items():
-            if change.account and change.account.has_code:
-                rows[code_key(change.account.code_hash)] = accounts[recipient].code
-    return root, rows
 
 
 def _encoded(account: Account | None) -> bytes | None:

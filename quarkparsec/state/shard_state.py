@@ -29,10 +29,11 @@ from quarkparsec.progress import Track, untracked
 from quarkparsec.state import history
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.entry import EntryChange, GenesisEntry
+from quarkparsec.state.first_rows import put_first_rows
 from quarkparsec.state.place import Place
 from quarkparsec.state.rewinding import rewind_state
 from quarkparsec.state.saved_tries import Saving, TrieSaver
-from quarkparsec.state.sealing import Sealing, seal_first_state
+from quarkparsec.state.sealing import Sealing
 from quarkparsec.state.stored import (
     StateHead,
     check_marks,
@@ -46,6 +47,7 @@ from quarkparsec.state.stored import (
 from quarkparsec.state.sweeping import FIRST, Piece, Rewrite, next_piece, no_piece
 from quarkparsec.state.tables import (
     ACCOUNT,
+    FILLING_KEY,
     GARBAGE,
     GENESIS_KEY,
     HEAD_KEY,
@@ -64,7 +66,7 @@ from quarkparsec.state.tables import (
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import Reader, Store, WriteBatch, prefix_stop
+from quarkparsec.store import Reader, Store, WriteBatch, prefix_stop, write_in_pieces
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import (
     Address,
@@ -86,6 +88,9 @@ ACCOUNT_CACHE_MAX: Final = 200_000
 
 WORD_CACHE_MAX: Final = 100_000
 """Storage words that a shard caches: about 20 MB. The same holders of a token pay in block after block."""
+
+FIRST_ROWS_AT_ONCE: Final = 50_000
+"""Rows in one write of a first state: some ten megabytes."""
 
 
 class SealedState(NamedTuple):
@@ -371,10 +376,23 @@ def create_state(
 ) -> Hash32:
     """Write the state after the chain's first block to an empty store, and return its root.
 
-    Everything is one synced write batch, so after a power cut the store has either all of it or nothing.
+    The store counts as created only with the last write batch, which is synced. If a large state was cut short
+    before that, its rows are deleted first: the genesis file may be another one now.
     """
     invariant(not is_created(store), "a state is created once")
-    root, batch = seal_first_state(accounts, f"building shard {place.shard_id}", track)
+    if store.get(FILLING_KEY) is not None:
+        left = store.snapshot().scan(b"", b"\xff")
+        write_in_pieces(store, ((key, None) for key, _ in left if key != FILLING_KEY))
+    batch: WriteBatch = {}
+
+    def put(key: bytes, value: bytes) -> None:
+        batch[key] = value
+        if len(batch) >= FIRST_ROWS_AT_ONCE:
+            store.write({FILLING_KEY: b"\1", **batch}, sync=False)
+            batch.clear()
+
+    root = put_first_rows(accounts, put, f"building shard {place.shard_id}", track)
+    batch[FILLING_KEY] = None
     batch[HEAD_KEY] = StateHead(epoch, root).encode()
     batch[OLDEST_KEY] = encode_epoch(epoch)
     batch[PLACE_KEY], batch[SWEEP_KEY] = place.encode(), b""

@@ -39,6 +39,8 @@ from typing import Final
 from quarkparsec.types import Epoch, Hash32, Recipient, Slot
 
 GENESIS_KEY: Final = b"m:genesis"
+FILLING_KEY: Final = b"m:filling"
+"""Present while a large first state is only partly written."""
 HEAD_KEY: Final = b"m:head"
 """epoch (8 bytes) ‖ state root."""
 OLDEST_KEY: Final = b"m:oldest"

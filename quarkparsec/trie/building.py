@@ -4,13 +4,15 @@
 one share are shared by all of them.
 
 `rebuild` makes a whole trie, and so defines what a root means. `Trie.update` gets the same root much faster; audits
-compare the two.
+compare the two. `build_in_order` makes the same nodes, but holds only a few thousand leaves at a time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from typing import Final, TypeVar
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.trie.lists import ordered_root as ordered_root  # a release had it here
@@ -28,6 +30,12 @@ from quarkparsec.trie.nodes import (
     shared_length,
 )
 from quarkparsec.types import Hash32
+
+KEY_BYTES: Final = 32
+"""The keys of a state's tries are hashes."""
+
+LEAVES_AT_ONCE: Final = 4_096
+"""The leaves of a subtree that `build_in_order` holds in memory."""
 
 Item = tuple[bytes, bytes]
 """The nibbles of a whole key, and its value."""
@@ -80,14 +88,43 @@ def rebuild(leaves: Iterable[tuple[bytes, bytes]], visit: Visit) -> Hash32:
     items = sorted((nibbles(key), value) for key, value in leaves)
     if not items:
         return EMPTY_TRIE_ROOT
+    return _root_of(build(items, 0, partial(_settle, visit)), visit)
 
-    def settle(node: Node, path: bytes) -> Reference:
-        encoded = encode(node)
-        if len(encoded) <= INLINE_BYTES_MAX:
-            return encoded
-        visit(path, encoded)
-        return hash_reference(keccak(encoded))
 
-    top = encode(build(items, 0, settle))
-    visit(b"", top)
-    return keccak(top)
+def build_in_order(keys: Sequence[bytes], values: Iterator[bytes], visit: Visit) -> Hash32:
+    """The root over sorted keys, of which the first `KEY_BYTES` count. Their values are taken in the same order."""
+    settle = partial(_settle, visit)
+
+    def path_of(key: bytes, length: int | None = None) -> bytes:
+        return nibbles(key[:KEY_BYTES])[:length]
+
+    def node(start: int, stop: int, depth: int) -> Node:
+        if stop - start <= LEAVES_AT_ONCE:
+            return build([(path_of(key), next(values)) for key in keys[start:stop]], depth, settle)
+        first, children = path_of(keys[start]), [EMPTY] * BRANCH_WIDTH
+        fork = depth + shared_length(first, path_of(keys[stop - 1]), depth)
+        while start < stop:
+            path = path_of(keys[start], fork + 1)
+            end = bisect_right(keys, path, start, stop, key=partial(path_of, length=fork + 1))
+            children[path[-1]], start = settle(node(start, end, fork + 1), path), end
+        if fork == depth:
+            return children
+        return Extension(first[depth:fork], settle(children, first[:fork]))
+
+    root = _root_of(node(0, len(keys), 0), visit) if keys else EMPTY_TRIE_ROOT
+    next(values, None)  # a generator gets to its end
+    return root
+
+
+def _settle(visit: Visit, node: Node, path: bytes) -> Reference:
+    encoded = encode(node)
+    if len(encoded) <= INLINE_BYTES_MAX:
+        return encoded
+    visit(path, encoded)
+    return hash_reference(keccak(encoded))
+
+
+def _root_of(top: Node, visit: Visit) -> Hash32:
+    encoded = encode(top)
+    visit(b"", encoded)
+    return keccak(encoded)

@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from quarkparsec.errors import InvalidInput, malformed_as
+from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.moves import MoveId
 from quarkparsec.wire.queries import AtShard, BusMessage
@@ -100,8 +101,29 @@ class RootHashes(BusMessage, frozen=True):
     hashes: list[bytes]
 
 
+class BuildFirstStates(BusMessage, frozen=True):
+    """From the master of a chain that hasn't begun: fill these shards from the genesis file: FirstRoots."""
+
+    shards: tuple[ShardId, ...]
+
+
+class FirstRoots(BusMessage, frozen=True):
+    """The state root of each of those shards."""
+
+    roots: list[Hash32]
+
+
 CopyQuery = ReadRows | ReadBlocksAfter | ReadPool
-CopyMessage = CopyQuery | Rows | BlocksAfter | PoolPart | ReadRootHashes | RootHashes
+CopyMessage = (
+    CopyQuery
+    | Rows
+    | BlocksAfter
+    | PoolPart
+    | ReadRootHashes
+    | RootHashes
+    | BuildFirstStates
+    | FirstRoots
+)
 
 _unpacker: Final = msgspec.msgpack.Decoder(list[Row])
 

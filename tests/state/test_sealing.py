@@ -2,23 +2,18 @@
 
 from __future__ import annotations
 
-import pytest
-
-from quarkparsec.crypto.keccak import keccak
-from quarkparsec.state import sealing
-from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.sealing import Sealing
-from quarkparsec.state.shard_state import ShardState, create_state
+from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import STORAGE_NODE, account_key, storage_key, storage_node_prefix
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.trie.nodes import NodeCache
-from quarkparsec.types import Recipient, ShardKey, home_key
+from quarkparsec.types import home_key
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.state.model import ModelEntry, fresh_store, reference_root
 from tests.state.opening import working_on
-from tests.state.words import FRAME_KEY, GENESIS_HASH, PLACE, SHARD_ID, at_home, slot
+from tests.state.words import FRAME_KEY, GENESIS_HASH, SHARD_ID, at_home, slot
 
 OWNER, NEIGHBOUR = at_home(1), at_home(2)
 WORDS = {slot(number): 2**200 + number for number in range(20)}
@@ -74,20 +69,3 @@ def test_the_history_records_the_values_of_deleted_slots() -> None:
     held = {slot_: sealing.before[storage_key(OWNER, slot_)] for slot_ in WORDS}
     assert held == {slot_: word.to_bytes(26, "big") for slot_, word in WORDS.items()}
     assert sealing.before[account_key(OWNER)] == store.get(account_key(OWNER))
-
-
-@pytest.mark.parametrize("size", [1, 7, 299])
-def test_the_rows_of_a_first_state_do_not_depend_on_its_parts(
-    monkeypatch: pytest.MonkeyPatch, size: int
-) -> None:
-    accounts = {
-        Recipient(keccak(b"%d" % n)[:20]): GenesisEntry(
-            ShardKey(0), 1, n, b"\x00" * (n % 3), {slot(k): n + 1 for k in range(n % 3)}
-        )
-        for n in range(300)
-    }
-    whole, in_parts = MemoryStore(), MemoryStore()
-    root = create_state(whole, GENESIS_HASH, PLACE, accounts)
-    monkeypatch.setattr(sealing, "_ACCOUNTS_AT_ONCE", size)
-    assert create_state(in_parts, GENESIS_HASH, PLACE, accounts) == root
-    assert list(in_parts.scan(b"", b"\xff")) == list(whole.scan(b"", b"\xff"))

@@ -2,13 +2,14 @@
 
 A file may have a million. All of them are needed to make the first state of a shard. After that, a node only needs
 their `AllocSummary`. So the summary is stored after the first start, and later starts read the accounts only if
-something asks for them.
+something asks for them. A slave reads only the accounts of its own shards.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
+from io import BytesIO
 from typing import Final
 
 import msgspec
@@ -28,6 +29,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.progress import Track, track_if_many, untracked
 from quarkparsec.state.account import Spread, delegate_of
 from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.state.spreading import part_of
 from quarkparsec.types import (
     ADDRESS_BYTES,
     RECIPIENT_BYTES,
@@ -43,7 +45,12 @@ from quarkparsec.types import (
 Entries = Mapping[Recipient, GenesisEntry]
 """A user's further account under another shard key has all 24 bytes of its address in place of the recipient."""
 
+Wanted = Callable[[ShardKey], bool]
+"""Whether the accounts under a key are needed."""
+
 ACCOUNT_FIELDS: Final = ("balance", "nonce", "code", "storage", "shard_key", "spread")
+
+READING: Final = "reading genesis accounts"
 
 _read_nonce: Final = number_of(64)
 _read_key: Final = number_of(32)
@@ -65,8 +72,14 @@ class Alloc:
     """A summary of the accounts. The accounts themselves are only read when they are needed."""
 
     def __init__(
-        self, summary: AllocSummary, read: Callable[[], Entries], track: Track = untracked
+        self,
+        summary: AllocSummary,
+        read: Callable[[], Entries],
+        track: Track = untracked,
+        read_some: Callable[[Wanted], Entries] | None = None,
     ) -> None:
+        """`read_some` leaves out what the shards with the wanted keys don't need."""
+        self._read_some: Final = read_some
         self.summary: Final = summary
         self.track: Final = track
         """Shows the progress of all long work on these accounts."""
@@ -76,6 +89,15 @@ class Alloc:
     def entries(self) -> Entries:
         """Every account. Raises the errors of `read`."""
         return self._read()
+
+    def only(self, wanted: Wanted) -> Alloc:
+        """These accounts, for the first states of the shards with some keys. It holds its own entries."""
+        read_some = self._read_some
+        return (
+            self
+            if read_some is None
+            else Alloc(self.summary, lambda: read_some(wanted), self.track)
+        )
 
 
 def sum_up(entries: Entries, track: Track = untracked) -> Alloc:
@@ -95,7 +117,14 @@ def sum_up(entries: Entries, track: Track = untracked) -> Alloc:
 def digest_of(entries: Entries, track: Track = untracked) -> Hash32:
     """A hash of accounts that doesn't depend on their order."""
     recipients = track_if_many(track, "hashing genesis accounts", sorted(entries))
-    return keccak(b"".join([_encode(each, entries[each]) for each in recipients]))
+    return keccak(_joined(_encode(each, entries[each]) for each in recipients))
+
+
+def _joined(pieces: Iterable[bytes]) -> bytes:
+    """Unlike `bytes.join`, this doesn't hold all pieces at once."""
+    with BytesIO() as whole:
+        whole.writelines(pieces)
+        return whole.getvalue()
 
 
 def _encode(recipient: Recipient, entry: GenesisEntry) -> bytes:
@@ -114,7 +143,8 @@ def _encode(recipient: Recipient, entry: GenesisEntry) -> bytes:
 
 
 def _encode_storage(words: Mapping[Slot, int]) -> bytes:
-    return rlp.encode([[slot, rlp.scalar_bytes(word)] for slot, word in sorted(words.items())])
+    pairs = (rlp.encode_bytes(slot) + rlp.encode_scalar(words[slot]) for slot in sorted(words))
+    return rlp.wrap_list(_joined(map(rlp.wrap_list, pairs)))
 
 
 # --- reading
@@ -122,13 +152,27 @@ def _encode_storage(words: Mapping[Slot, int]) -> bytes:
 
 def read_alloc(alloc: Fields, track: Track) -> Entries:
     """Read the accounts of a file. Empty ones are left out: they don't exist (EIP-161). Raises InvalidInput."""
+    names = track_if_many(track, READING, alloc.members)
+    return read_named_accounts(((alloc, each) for each in names), track)
+
+
+def read_named_accounts(
+    names: Iterable[tuple[Fields, str]], track: Track, wanted: Wanted | None = None
+) -> Entries:
+    """Read accounts, each from the part of the file that has its name. Raises InvalidInput.
+
+    With `wanted`, the file must have been checked. Then the users and the slots of other shards are left out.
+    """
     entries: dict[Recipient, GenesisEntry] = {}
-    for text in track_if_many(track, "reading genesis accounts", alloc.members):
+    empty: set[str] = set()
+    for alloc, text in names:
         if text == COMMENT:
             continue
-        recipient, key = alloc.key(text, read_long_address)
+        recipient, key = address = alloc.key(text, read_long_address)
         account = alloc.inner(text).only(ACCOUNT_FIELDS)
-        entry = read_account(account, key)
+        if (storage := _wanted_storage(account, address, track, wanted)) is None:
+            continue
+        entry = _read_account(account, key, 0, storage)
         is_user = not entry.code or delegate_of(entry.code) is not None
         if account.get("spread", read_flag, False):
             if is_user:
@@ -136,10 +180,12 @@ def read_alloc(alloc: Fields, track: Track) -> Entries:
             entry = entry._replace(spread=Spread.STORAGE)
         if is_user and key != home_key(recipient):
             recipient = Recipient(Address(recipient, entry.shard_key).encode())
-        if recipient in entries:
+        if recipient in entries or text in empty:
             raise alloc.error(text, "this account appears twice")
         if entry.balance or entry.nonce or entry.code or entry.storage:
             entries[recipient] = entry
+        else:
+            empty.add(text)
     return entries
 
 
@@ -153,24 +199,52 @@ def read_long_address(text: str) -> Address:
 
 def read_account(account: Fields, key: ShardKey, nonce: int = 0) -> GenesisEntry:
     """Read one account, which by default has this key and nonce. Raises InvalidInput."""
+    return _read_account(account, key, nonce, _read_storage(account, untracked))
+
+
+def _read_account(
+    account: Fields, key: ShardKey, nonce: int, storage: dict[Slot, int]
+) -> GenesisEntry:
     return GenesisEntry(
         ShardKey(account.get("shard_key", _read_key, int(key))),
         account.get("nonce", _read_nonce, nonce),
         account.get("balance", read_number, 0),
         account.get("code", read_data, b""),
-        _read_storage(account.inner("storage")) if "storage" in account.members else {},
+        storage,
     )
 
 
-def _read_storage(words: Fields) -> dict[Slot, int]:
+def _read_storage(
+    account: Fields, track: Track, keeps: Callable[[Slot], bool] | None = None
+) -> dict[Slot, int]:
     storage: dict[Slot, int] = {}
-    for text in words.members:
+    if "storage" not in account.members:
+        return storage
+    for words, text in account.names_in("storage", "reading genesis storage", track):
         if text != COMMENT:
             slot = Slot(words.key(text, read_word).to_bytes(32, "big"))
             if slot in storage:
                 raise words.error(text, "this slot appears twice")
-            storage[slot] = words.get(text, read_word)
-    return {slot: word for slot, word in storage.items() if word}
+            if keeps is None or keeps(slot):
+                storage[slot] = words.get(text, read_word)
+    for slot in [slot for slot, word in storage.items() if not word]:
+        del storage[slot]
+    return storage
+
+
+def _wanted_storage(
+    account: Fields, address: Address, track: Track, wanted: Wanted | None
+) -> dict[Slot, int] | None:
+    """The slots of an account that are in wanted shards; None if nothing of the account is needed there."""
+    if wanted is None:
+        return _read_storage(account, track)
+    if account.get("spread", read_flag, False):
+        return _read_storage(
+            account, track, lambda slot: wanted(home_key(part_of(address.recipient, slot)))
+        )
+    if wanted(ShardKey(account.get("shard_key", _read_key, int(address.shard_key)))):
+        return _read_storage(account, track)
+    return {} if "code" in account.members else None  # its home has a reference to a contract
 
 
 def write_account(entry: GenesisEntry) -> dict[str, object]:

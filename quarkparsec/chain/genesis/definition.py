@@ -9,8 +9,9 @@ A migrated chain also says which blocks were made under other rules (`Migration`
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from functools import cached_property
+from itertools import chain
 from typing import Final, Literal, NamedTuple
 
 import msgspec
@@ -215,7 +216,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
         """
         found: dict[Recipient, GenesisEntry] = {}
         parts: dict[Recipient, dict[Slot, int]] = {}
-        for recipient, entry in (*self.alloc.entries.items(), *self.well_known.items()):
+        for recipient, entry in chain(self.alloc.entries.items(), self.well_known.items()):
             if entry.spread:
                 parts |= by_part(recipient, entry.storage)
             if self._shard_of(entry.shard_key) == shard_id:
@@ -233,6 +234,12 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
                 paid = found.get(part) or GenesisEntry(key, 0, 0, b"", {})
                 found[part] = paid._replace(storage=words)
         return found
+
+    def for_shards(self, shards: Collection[ShardId]) -> Genesis:
+        """This chain, for making the first states of only some shards. Their accounts are freed with it."""
+        wanted, count = frozenset(shards), self.shard_count
+        alloc = self.alloc.only(lambda key: shard_of(key, count) in wanted)
+        return msgspec.structs.replace(self, alloc=alloc)
 
     def _shard_of(self, key: ShardKey) -> ShardId:
         return shard_of(key, self.shard_count)

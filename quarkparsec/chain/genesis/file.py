@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from mmap import mmap
 from typing import Any, Final, get_args
 
 import msgspec
@@ -11,10 +12,12 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.chain_ids import CHAIN_ID_MAX
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.accounts import (
+    READING,
     Alloc,
     Entries,
+    Wanted,
     read_account,
-    read_alloc,
+    read_named_accounts,
     sum_up,
     write_account,
 )
@@ -31,6 +34,7 @@ from quarkparsec.chain.genesis.fields import FIELDS
 from quarkparsec.chain.genesis.values import (
     COMMENT,
     Fields,
+    load_in_parts,
     load_object,
     number_of,
     one_of,
@@ -42,6 +46,7 @@ from quarkparsec.chain.genesis.values import (
     read_text,
 )
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, AllowList, Permissions
+from quarkparsec.codec.json_parts import PART_BYTES
 from quarkparsec.codec.json_text import genesis_limits, read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_json, with_line
@@ -72,7 +77,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
 
     If the accounts of exactly this text have been read before, pass them as `known`, and they aren't read again.
     """
-    file = _load(text if known is None else without_accounts(text)).only(FIELDS)
+    file = _load_large(text if known is None else without_accounts(text)).only(FIELDS)
     for name in ("alloc", "well_known"):
         file.get(name, bool)  # they may be empty, but not missing
     well_known, everywhere = _read_well_known(file.inner("well_known"))
@@ -113,7 +118,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
         base_fee_doubling_s=file.get("base_fee_doubling_s", _read_count, 0),
         min_base_fee=file.get("min_base_fee", _read_count, 0),
         fixed_base_fee=file.get("fixed_base_fee", _read_count, 0),
-        alloc=known or sum_up(read_alloc(file.inner("alloc"), track), track),
+        alloc=known or sum_up(_read_alloc(file, track), track),
     )
     _check(genesis)
     if known is None:
@@ -123,7 +128,18 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
 
 def parse_accounts(text: bytes, track: Track = untracked) -> Entries:
     """Read only the accounts of a genesis file that has already been checked."""
-    return read_alloc(_load(text).inner("alloc"), track)
+    return _read_alloc(_load_large(text), track)
+
+
+def parse_some_accounts(text: bytes | mmap, wanted: Wanted, track: Track = untracked) -> Entries:
+    """Read what some shards need of the accounts in a checked file. Plain JSON is read in place, without a copy."""
+    is_plain = (
+        text[:2] in (b"{\n", b"{\r", b'{"', b"{ ")
+        and text.find(b"//") < 0
+        and text.find(b"/*") < 0
+    )
+    file = Fields(load_in_parts(text)) if is_plain else _load_large(text[:])
+    return _read_alloc(file, track, wanted)
 
 
 # --- changing a file without reading its accounts
@@ -194,6 +210,26 @@ def write_well_known(contract: Mapping[str, object], entry: GenesisEntry) -> dic
 
 def _load(text: bytes) -> Fields:
     return Fields(load_object(current_genesis(plain_json(text))))
+
+
+def _load_large(text: bytes) -> Fields:
+    """The fields of a file whose accounts would take too much memory if they were parsed at once."""
+    text = current_genesis(plain_json(text))
+    return Fields(load_in_parts(text) if is_large_json(text) else load_object(text))
+
+
+def is_large_json(text: bytes) -> bool:
+    """Whether plain JSON is worth reading in parts, and well-formed enough for that."""
+    try:
+        return len(text) > PART_BYTES and bool(
+            read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
+        )
+    except MALFORMED:  # `load_object` says why, or is more lenient
+        return False
+
+
+def _read_alloc(file: Fields, track: Track, wanted: Wanted | None = None) -> Entries:
+    return read_named_accounts(file.names_in("alloc", READING, track), track, wanted)
 
 
 def _read_allowed(value: object) -> AllowList:

@@ -8,14 +8,17 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from decimal import Decimal
 from difflib import get_close_matches
+from mmap import mmap
 from typing import Any, Final, TypeVar
 
+from quarkparsec.codec.json_parts import LargeObject, Part
 from quarkparsec.codec.json_text import JsonLimits, JsonPastLimit, genesis_limits, read_exact_json
 from quarkparsec.crypto.checksum import is_mistyped
 from quarkparsec.errors import InvalidInput
+from quarkparsec.progress import Track, track_if_many, untracked
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 T = TypeVar("T")
@@ -47,6 +50,20 @@ def load_object(text: bytes, limits: JsonLimits | None = None) -> dict[str, Any]
     if not isinstance(found, dict):
         raise InvalidInput(f"genesis: expected an object, got {shown(found)}")
     return found
+
+
+def load_in_parts(text: bytes | mmap) -> dict[str, Any]:
+    """Read a well-formed object, but leave its large members as `LargeObject`, which `Fields` reads in parts."""
+    return _joined(LargeObject(text, text.find(b"{")))
+
+
+def _joined(large: LargeObject) -> dict[str, Any]:
+    return _without_repetition([each for part in large.parts() for each in _parsed(part).items()])
+
+
+def _parsed(part: Part) -> dict[str, Any]:
+    members = load_object(part.alone())
+    return members if part.large is None else dict.fromkeys(members, part.large)
 
 
 def _without_repetition(members: list[tuple[str, object]]) -> dict[str, object]:
@@ -94,7 +111,25 @@ class Fields:
     def inner(self, name: str) -> Fields:
         """A member that is an object. A missing one is empty."""
         value = self.members.get(name)
+        if isinstance(value, LargeObject):
+            value = _joined(value)
         return Fields({} if value is None else value, self._path_of(name))
+
+    def names_in(
+        self, name: str, stage: str = "", track: Track = untracked
+    ) -> Iterator[tuple[Fields, str]]:
+        """The names in a member that is an object, each with the part of the object that has it.
+
+        In a large object, a name may come twice.
+        """
+        value = self.members.get(name)
+        if not isinstance(value, LargeObject):
+            whole = self.inner(name)
+            yield from ((whole, each) for each in track_if_many(track, stage, whole.members))
+            return
+        for part in track(f"{stage}, in MB", list(value.parts())):
+            some = Fields(_parsed(part), self._path_of(name))
+            yield from ((some, each) for each in some.members)
 
     def only(self, names: Collection[str]) -> Fields:
         """Refuse all other members."""
@@ -208,8 +243,8 @@ def one_of(choices: Collection[Word]) -> Callable[[object], Word]:
 
 def shown(value: object) -> str:
     """A value for an error: short, and without control characters."""
-    if isinstance(value, dict | list):
-        return "an object" if isinstance(value, dict) else "a list"
+    if isinstance(value, dict | LargeObject | list):
+        return "a list" if isinstance(value, list) else "an object"
     text = str(value) if isinstance(value, Decimal) else json.dumps(value)
     return text if len(text) <= _SHOWN_MAX else f"{text[:_SHOWN_MAX]}…"
 

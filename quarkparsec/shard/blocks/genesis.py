@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.genesis import Entries, Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import EMPTY_BLOOM
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt
 from quarkparsec.shard.blocks.rows import header_batch
+from quarkparsec.state.first_rows import put_first_rows
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state, is_created
-from quarkparsec.store import MemoryStore, Store
+from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId
 
 
@@ -33,19 +34,30 @@ def open_shard(
     return state
 
 
-def genesis_header(genesis: Genesis, shard_id: ShardId) -> Header:
-    """The header of a shard's block 0."""
-    return _header(genesis, _create(MemoryStore(), genesis, shard_id))
+def genesis_header(
+    genesis: Genesis, shard_id: ShardId, state_root: Hash32 | None = None
+) -> Header:
+    """The header of a shard's block 0. Its state root is computed unless it is given."""
+    return _header(genesis, state_root or first_root(genesis, shard_id))
+
+
+def first_root(genesis: Genesis, shard_id: ShardId) -> Hash32:
+    """The state root of a shard's block 0. No row is kept."""
+    accounts, stage = _accounts(genesis, shard_id), f"hashing shard {shard_id}"
+    return put_first_rows(accounts, lambda _key, _value: None, stage, genesis.alloc.track)
 
 
 def _create(store: Store, genesis: Genesis, shard_id: ShardId) -> Hash32:
+    place, accounts = Place(shard_id, genesis.shard_count), _accounts(genesis, shard_id)
+    return create_state(store, genesis.hash, place, accounts, track=genesis.alloc.track)
+
+
+def _accounts(genesis: Genesis, shard_id: ShardId) -> Entries:
     if genesis.first_block:
         raise Corrupt(
             f"shard {shard_id} has no data, and the genesis file of a migrated chain doesn't have its state"
         )
-    place = Place(shard_id, genesis.shard_count)
-    accounts = genesis.accounts(shard_id)
-    return create_state(store, genesis.hash, place, accounts, track=genesis.alloc.track)
+    return genesis.accounts(shard_id)
 
 
 def _header(genesis: Genesis, state_root: Hash32) -> Header:

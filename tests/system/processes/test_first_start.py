@@ -64,5 +64,5 @@ def test_the_launcher_shows_its_progress_and_the_port_that_it_chose(tmp_path: Pa
             launcher.terminate()
     os.close(screen)
     os.close(terminal)
-    for stage in ("hashing genesis accounts", "master-0: building shard 0", "slave-0: building"):
+    for stage in ("hashing genesis accounts", "master-0: hashing shard 0", "slave-0: building"):
         assert re.search(f"{stage}[^\n]*━", shown.decode())

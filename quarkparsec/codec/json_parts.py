@@ -1,0 +1,85 @@
+"""Cuts a large JSON object into parts of about a megabyte, so that only one part is parsed at a time.
+
+Parsed values take several times the memory of their text. The text must be well-formed, and in UTF-8.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from mmap import mmap
+from typing import Final, NamedTuple
+
+from quarkparsec.errors import InvalidInput
+
+PART_BYTES: Final = 2**20
+"""A part has at most this size, unless it is one member that isn't an object."""
+
+# The groups are atomic. Possessive ones end at a wrong position before Python 3.11.5.
+_STRING: Final = rb'"(?>[^"\\]*+(?:\\.[^"\\]*+)*)"'
+_FLAT: Final = rb'\{(?>(?:[^"{}]++|%b)*)\}' % _STRING
+_NESTED: Final = rb'\{(?>(?:[^"{}]++|%b|%b)*)\}' % (_STRING, _FLAT)
+_MEMBERS: Final = re.compile(rb'(?:(?>(?:[^"{}\[\],]++|%b|%b)+),)+' % (_STRING, _NESTED))
+"""Members that are at most two objects deep, each with the comma after it."""
+_NAME: Final = re.compile(rb"\s*+%b\s*+:\s*+" % _STRING)
+_TO_SEPARATOR: Final = re.compile(rb'(?:[^"{}\[\],]++|%b)*' % _STRING)
+_TO_BRACKET: Final = re.compile(rb'(?:[^"{}\[\]]++|%b){0,10000}' % _STRING)
+"""The way to the next bracket, in steps of bounded time and memory."""
+
+
+class Part(NamedTuple):
+    """Some members of an object."""
+
+    text: bytes | mmap
+    start: int
+    stop: int
+    large: LargeObject | None = None
+    """If this is set, the part is only the name of one member, and this is its value."""
+
+    def alone(self) -> bytes:
+        """An object with only these members. A large value is null there."""
+        value = b"" if self.large is None else b"null"
+        return b"{%b%b}" % (self.text[self.start : self.stop], value)
+
+
+class LargeObject:
+    """An object in a text, which hasn't been parsed."""
+
+    def __init__(self, text: bytes | mmap, start: int) -> None:
+        """`start` is where its opening brace is."""
+        self._text: Final = text
+        self._start: Final = start
+
+    def parts(self) -> Iterator[Part]:
+        """All members, in order. Raises InvalidInput."""
+        text, start = self._text, self._start + 1
+        while True:
+            if found := _MEMBERS.match(text, start, start + PART_BYTES):
+                yield Part(text, start, found.end() - 1)
+                start = found.end()
+                continue
+            if (name := _NAME.match(text, start)) is None:
+                return  # the object is empty
+            stop = _end_of_member(text, name.end())
+            if stop - start > PART_BYTES and text[name.end()] in b"{":
+                yield Part(text, start, name.end(), LargeObject(text, name.end()))
+            else:
+                yield Part(text, start, stop)
+            if text[stop] in b"}":
+                return
+            start = stop + 1
+
+
+def _end_of_member(text: bytes | mmap, position: int) -> int:
+    """Where the comma or the brace is that follows the value at a position."""
+    depth = 0
+    while found := (_TO_BRACKET if depth else _TO_SEPARATOR).match(text, position):
+        mark = text[found.end() : found.end() + 1]
+        if not depth and mark in (b",", b"}"):
+            return found.end()
+        is_bracket = mark in (b"{", b"[", b"}", b"]")
+        if not is_bracket and found.end() == position:
+            break
+        depth += (1 if mark in b"{[" else -1) if is_bracket else 0
+        position = found.end() + is_bracket
+    raise InvalidInput("the JSON is malformed")
