@@ -355,9 +355,14 @@ class Admission:
         some, start = raws[positions.start : positions.stop], positions.start
         if sum(map(len, some)) <= ADMISSION_INLINE_BYTES_MAX:
             return self._decode_all(some, start)
-        run = partial(asyncio.get_running_loop().run_in_executor, self._threads, self._decode_all)
+        run = asyncio.get_running_loop().run_in_executor
         jobs = [
-            run(some[first : first + ADMISSION_BATCH_MAX], start + first)
+            run(
+                self._threads,
+                self._decode_all,
+                some[first : first + ADMISSION_BATCH_MAX],
+                start + first,
+            )
             for first in range(0, len(some), ADMISSION_BATCH_MAX)
         ]
         valid, refused = await jobs[0]

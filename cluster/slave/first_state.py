@@ -17,6 +17,7 @@ from typing import Final
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
+from cluster.freed_memory import return_freed_memory
 from cluster.genesis_file import is_large
 from cluster.identity import Identity
 from quarkparsec.chain.genesis import Genesis
@@ -104,4 +105,6 @@ class FirstStates:
             for path in paths.values():
                 del _ahead[path]
             is_free.set()
+        del genesis
+        return_freed_memory()
         return roots

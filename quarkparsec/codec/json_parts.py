@@ -26,6 +26,9 @@ _TO_SEPARATOR: Final = re.compile(rb'(?:[^"{}\[\],]++|%b)*' % _STRING)
 _TO_BRACKET: Final = re.compile(rb'(?:[^"{}\[\]]++|%b){0,10000}' % _STRING)
 """The way to the next bracket, in steps of bounded time and memory."""
 
+_NOT_MARKS: Final = bytes(set(range(256)) - set(b'[]{}"'))
+_AS_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
+
 
 class Part(NamedTuple):
     """Some members of an object."""
@@ -45,8 +48,9 @@ class Part(NamedTuple):
 class LargeObject:
     """An object in a text, which hasn't been parsed."""
 
-    def __init__(self, text: bytes | mmap, start: int) -> None:
-        """`start` is where its opening brace is."""
+    def __init__(self, text: bytes | mmap, start: int, stop: int | None = None) -> None:
+        """`start` is where its opening brace is. It ends at `stop`, or with the text."""
+        self.size_bytes: Final = (stop or len(text)) - start
         self._text: Final = text
         self._start: Final = start
 
@@ -62,7 +66,7 @@ class LargeObject:
                 return  # the object is empty
             stop = _end_of_member(text, name.end())
             if stop - start > PART_BYTES and text[name.end()] in b"{":
-                yield Part(text, start, name.end(), LargeObject(text, name.end()))
+                yield Part(text, start, name.end(), LargeObject(text, name.end(), stop))
             else:
                 yield Part(text, start, stop)
             if text[stop] in b"}":
@@ -72,8 +76,13 @@ class LargeObject:
 
 def _end_of_member(text: bytes | mmap, position: int) -> int:
     """Where the comma or the brace is that follows the value at a position."""
-    depth = 0
-    while found := (_TO_BRACKET if depth else _TO_SEPARATOR).match(text, position):
+    depth, slow_until = 0, position + PART_BYTES
+    while True:
+        if depth and position >= slow_until:
+            position, depth = _skip_inside(text, position, depth)
+            slow_until = position + PART_BYTES
+        if not (found := (_TO_BRACKET if depth else _TO_SEPARATOR).match(text, position)):
+            break
         mark = text[found.end() : found.end() + 1]
         if not depth and mark in (b",", b"}"):
             return found.end()
@@ -83,3 +92,19 @@ def _end_of_member(text: bytes | mmap, position: int) -> int:
         depth += (1 if mark in b"{[" else -1) if is_bracket else 0
         position = found.end() + is_bracket
     raise InvalidInput("the JSON is malformed")
+
+
+def _skip_inside(text: bytes | mmap, position: int, depth: int) -> tuple[int, int]:
+    """Pass quickly over pieces without escapes in which the depth never gets to 0. Returns position and depth."""
+    while b"\\" not in (piece := text[position : position + PART_BYTES]):
+        if piece.count(b'"') % 2:  # it ends within a string
+            piece = piece[: piece.rindex(b'"')]
+        marks = piece.translate(_AS_BRACKETS, _NOT_MARKS).replace(b'""', b"")
+        brackets = b"".join(marks.split(b'"')[::2])
+        while b"[]" in brackets:
+            brackets = brackets.replace(b"[]", b"")
+        if not piece or brackets.count(b"]") >= depth:
+            break
+        position += len(piece)
+        depth += brackets.count(b"[") - brackets.count(b"]")
+    return position, depth

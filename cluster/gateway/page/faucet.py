@@ -20,6 +20,7 @@ from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.transactions import send_raw_transaction_sync
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, TIMED_OUT, RpcError
+from quarkparsec.jsonrpc.streams import Stream
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.types import Recipient
 from quarkparsec.wire.connection_limiter import network_of
@@ -87,7 +88,7 @@ def faucet_method(cluster: Node, key: bytes) -> Method:
 
     async def request_funds(
         _: Node, client: Client, recipient: Recipient
-    ) -> dict[str, Any] | None:
+    ) -> dict[str, Any] | Stream | None:
         async with turn:  # one payment at a time, so the committed nonce is the next one
             head = cluster.head()
             account = await cluster.request(ReadAccount(payer, head.number))
@@ -104,7 +105,7 @@ def faucet_method(cluster: Node, key: bytes) -> Method:
                     raise  # the gift is in the pool and will be paid, so it counts
                 limiter.undo()
                 raise Rejected(f"the faucet can't pay: {error}") from error
-            if receipt is not None and receipt["status"] != "0x1":
+            if isinstance(receipt, dict) and receipt["status"] != "0x1":
                 limiter.refused()
             return receipt
 

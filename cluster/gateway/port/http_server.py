@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import ctypes
 import gc
 import logging
 from collections.abc import Awaitable, Callable, Mapping
@@ -26,6 +25,7 @@ from aiohttp import HttpVersion11, web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from cluster.driver import now_ms
+from cluster.freed_memory import return_freed_memory
 from cluster.gateway.port.acceptor import Acceptor
 from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection, http_date
 from cluster.gateway.port.outbox import Outbox
@@ -90,10 +90,6 @@ FindFile = Callable[[web.BaseRequest], web.Response | None]
 """Returns the file of the live page that a request asks for, if any."""
 
 _METRICS_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
-
-_malloc_trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
-"""Returns unused memory to the system, which takes milliseconds. After many large answers, glibc kept 90 of 160 MB.
-Other C libraries don't have this function, and keep less."""
 
 
 class HttpServer:
@@ -422,9 +418,9 @@ class _TrimmingBytes(ResponseBytes):
 
     def __exit__(self, *_: object) -> None:
         super().__exit__()
-        if self._budget.was_cleared() and _malloc_trim is not None:
+        if self._budget.was_cleared():
             # By then, the frames that hold the last answer are gone.
-            asyncio.get_running_loop().call_soon(_malloc_trim, 0)
+            asyncio.get_running_loop().call_soon(return_freed_memory)
 
 
 class _Network:

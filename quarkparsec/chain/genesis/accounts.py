@@ -165,6 +165,7 @@ def read_named_accounts(
     """
     entries: dict[Recipient, GenesisEntry] = {}
     empty: set[str] = set()
+    no_storage: dict[Slot, int] = {}  # shared, because a million of them would take 64 MB
     for alloc, text in names:
         if text == COMMENT:
             continue
@@ -172,7 +173,7 @@ def read_named_accounts(
         account = alloc.inner(text).only(ACCOUNT_FIELDS)
         if (storage := _wanted_storage(account, address, track, wanted)) is None:
             continue
-        entry = _read_account(account, key, 0, storage)
+        entry = _read_account(account, key, 0, storage or no_storage)
         is_user = not entry.code or delegate_of(entry.code) is not None
         if account.get("spread", read_flag, False):
             if is_user:

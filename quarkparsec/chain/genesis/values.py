@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import json
 import re
+from collections import deque
 from collections.abc import Callable, Collection, Iterator
 from decimal import Decimal
 from difflib import get_close_matches
 from mmap import mmap
 from typing import Any, Final, TypeVar
 
-from quarkparsec.codec.json_parts import LargeObject, Part
+from quarkparsec.codec.json_parts import PART_BYTES, LargeObject, Part
 from quarkparsec.codec.json_text import JsonLimits, JsonPastLimit, genesis_limits, read_exact_json
 from quarkparsec.crypto.checksum import is_mistyped
 from quarkparsec.errors import InvalidInput
@@ -127,9 +128,12 @@ class Fields:
             whole = self.inner(name)
             yield from ((whole, each) for each in track_if_many(track, stage, whole.members))
             return
-        for part in track(f"{stage}, in MB", list(value.parts())):
+        megabytes = iter(track(f"{stage}, in MB", range(value.size_bytes // PART_BYTES)))
+        for part in value.parts():
+            next(megabytes, None)
             some = Fields(_parsed(part), self._path_of(name))
             yield from ((some, each) for each in some.members)
+        deque(megabytes, maxlen=0)  # the stage is over
 
     def only(self, names: Collection[str]) -> Fields:
         """Refuse all other members."""
