@@ -131,8 +131,7 @@ class Master:
         health: HealthMonitor | None = None,
     ) -> None:
         """`credentials` are those of its port. `store` has a root chain. `left_ms` says for how long this master
-        surely leads. `health`: who is there, unless it is the only master.
-        """
+        surely leads. `health`: who is there, unless it is the only master."""
         name, config = credentials.me.name, identity.config
         self._folder: Final = identity.folder / name
         self._store: Final = store

@@ -24,7 +24,7 @@ FEW_SLAVES: Final = 4
 """Asking so many slaves at once costs little more than following a pointer, and takes less time."""
 
 _NAME_BYTES: Final = 8
-"""So much of a hash names a pointer."""
+"""The beginning of a hash that names a pointer."""
 
 _POINTER: Final = struct.Struct(f">{_NAME_BYTES}sII")
 _STORED: Final = struct.Struct(f">{_NAME_BYTES}sQ")

@@ -91,7 +91,7 @@ class Alloc:
         return self._read()
 
     def only(self, wanted: Wanted) -> Alloc:
-        """These accounts, for the first states of the shards with some keys. It holds its own entries."""
+        """The accounts that the shards with some keys need. They are read anew, and aren't kept here."""
         read_some = self._read_some
         return (
             self
