@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Coroutine, Sequence
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import orjson
 import pytest
@@ -127,13 +128,14 @@ def test_only_a_contract_away_from_home_needs_the_directory(tmp_path: Path) -> N
             nobody = Recipient(b"\x55" * 20)
             asked = [PLACED, nobody, *USERS]
             node = ClusterNode(identity, router, admission, "0")
-            account_infos = dict(zip(asked, await node.account_infos(asked, 0), strict=True))
+            with patch.object(router, "locate", wraps=router.locate) as locate:
+                account_infos = dict(zip(asked, await node.account_infos(asked, 0), strict=True))
             assert (account_infos[PLACED], account_infos[nobody]) == (
                 AccountInfo(7, 1),
                 AccountInfo(0, 0),
             )
             assert all(account_infos[each].balance for each in USERS)
-            assert list(router.placement.known(asked)) == [PLACED]
+            assert [each for call in locate.call_args_list for each in call.args[0]] == [PLACED]
 
     run_steadily(scene())
 

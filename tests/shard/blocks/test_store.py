@@ -31,6 +31,14 @@ def test_transactions_and_receipts_are_found_by_hash_and_position() -> None:
     assert blocks.transaction(TransactionPlace(Epoch(1), 2)) is None
 
 
+def test_a_block_can_be_read_from_a_position_on_and_tells_its_size() -> None:
+    blocks = driven_over_three_blocks().machine.blocks
+    whole = list(blocks.transactions(Epoch(1)))
+    assert len(whole) == 2
+    assert [list(blocks.transactions(Epoch(1), first)) for first in (1, 2)] == [whole[1:], []]
+    assert blocks.body_bytes(Epoch(1)) == sum(map(len, map(rows.entry_row, whole)))
+
+
 def test_a_whole_block_can_be_read() -> None:
     driven = driven_over_three_blocks()
     for announced in driven.announced:
