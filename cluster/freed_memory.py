@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import gc
 from typing import Final
 
 _malloc_trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
@@ -13,3 +14,9 @@ def return_freed_memory() -> None:
     """Give the system the memory that isn't in use. That takes milliseconds."""
     if _malloc_trim is not None:
         _malloc_trim(0)
+
+
+def return_small_objects() -> None:
+    """Give the system the memory of millions of small objects, which free lists pin until a full collection."""
+    gc.collect()
+    return_freed_memory()

@@ -31,8 +31,8 @@ from cluster.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
 from cluster.disk.own_files import delete_all, process_paths
 from cluster.engine import wanted_engine
-from cluster.freed_memory import return_freed_memory
-from cluster.genesis_file import load_genesis
+from cluster.freed_memory import return_small_objects
+from cluster.genesis_file import is_large, load_genesis
 from cluster.identity import load_identity
 from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.local.adding import add_slave
@@ -223,7 +223,8 @@ def main(
         if not plan.keeps_processes or others:  # they write data that needs their configuration
             rollback.commit()
         del plan  # it has the genesis file and all its accounts
-        return_freed_memory()
+        if is_large(directory.genesis):
+            return_small_objects()
         lock.share()
         asyncio.run(
             run(

@@ -17,7 +17,7 @@ from typing import Final
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
-from cluster.freed_memory import return_freed_memory
+from cluster.freed_memory import return_small_objects
 from cluster.genesis_file import is_large
 from cluster.identity import Identity
 from quarkparsec.chain.genesis import Genesis
@@ -101,10 +101,11 @@ class FirstStates:
                     if state.head:
                         raise Rejected(f"shard {shard_id} has blocks already")
                     roots.append(state.root)
+                    store.flush()  # or the event loop would replay a long log when it opens the shard
         finally:
             for path in paths.values():
                 del _ahead[path]
             is_free.set()
         del genesis
-        return_freed_memory()
+        return_small_objects()
         return roots

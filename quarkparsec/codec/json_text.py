@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from decimal import Decimal
+from functools import lru_cache
 from itertools import accumulate
 from typing import Any, Final, NamedTuple, TypeVar
 
@@ -94,7 +95,13 @@ def read_exact_json(
     check_json(text, limits)
     # Given bytes, the parser would guess their encoding, and could see other brackets than the check has.
     characters = text.decode(errors="surrogatepass")
-    return json.loads(characters, object_pairs_hook=make_object, parse_float=Decimal)
+    return _exact_decoder(make_object).decode(characters)
+
+
+@lru_cache(maxsize=8)
+def _exact_decoder(make_object: Callable[[list[tuple[str, Any]]], object]) -> json.JSONDecoder:
+    """Each new decoder leaves a few names in Python's caches. Amid a large file's values, they pin freed memory."""
+    return json.JSONDecoder(object_pairs_hook=make_object, parse_float=Decimal)
 
 
 def unpacked_json(given: bytes, bytes_max: int) -> bytes:

@@ -93,27 +93,35 @@ def rebuild(leaves: Iterable[tuple[bytes, bytes]], visit: Visit) -> Hash32:
 
 def build_in_order(keys: Sequence[bytes], values: Iterator[bytes], visit: Visit) -> Hash32:
     """The root over sorted keys, of which the first `KEY_BYTES` count. Their values are taken in the same order."""
-    settle = partial(_settle, visit)
-
-    def path_of(key: bytes, length: int | None = None) -> bytes:
-        return nibbles(key[:KEY_BYTES])[:length]
-
-    def node(start: int, stop: int, depth: int) -> Node:
-        if stop - start <= LEAVES_AT_ONCE:
-            return build([(path_of(key), next(values)) for key in keys[start:stop]], depth, settle)
-        first, children = path_of(keys[start]), [EMPTY] * BRANCH_WIDTH
-        fork = depth + shared_length(first, path_of(keys[stop - 1]), depth)
-        while start < stop:
-            path = path_of(keys[start], fork + 1)
-            end = bisect_right(keys, path, start, stop, key=partial(path_of, length=fork + 1))
-            children[path[-1]], start = settle(node(start, end, fork + 1), path), end
-        if fork == depth:
-            return children
-        return Extension(first[depth:fork], settle(children, first[:fork]))
-
-    root = _root_of(node(0, len(keys), 0), visit) if keys else EMPTY_TRIE_ROOT
+    root = EMPTY_TRIE_ROOT
+    if keys:
+        top = _build_stretch(keys, range(len(keys)), values, 0, partial(_settle, visit))
+        root = _root_of(top, visit)
     next(values, None)  # a generator gets to its end
     return root
+
+
+def _build_stretch(
+    keys: Sequence[bytes], stretch: range, values: Iterator[bytes], depth: int, settle: Settle
+) -> Node:
+    """`build` for a stretch of the keys."""
+    start, stop = stretch.start, stretch.stop
+    if len(stretch) <= LEAVES_AT_ONCE:
+        return build([(_path_of(key), next(values)) for key in keys[start:stop]], depth, settle)
+    first, children = _path_of(keys[start]), [EMPTY] * BRANCH_WIDTH
+    fork = depth + shared_length(first, _path_of(keys[stop - 1]), depth)
+    while start < stop:
+        path = _path_of(keys[start], fork + 1)
+        end = bisect_right(keys, path, start, stop, key=partial(_path_of, length=fork + 1))
+        child = _build_stretch(keys, range(start, end), values, fork + 1, settle)
+        children[path[-1]], start = settle(child, path), end
+    if fork == depth:
+        return children
+    return Extension(first[depth:fork], settle(children, first[:fork]))
+
+
+def _path_of(key: bytes, length: int | None = None) -> bytes:
+    return nibbles(key[:KEY_BYTES])[:length]
 
 
 def _settle(visit: Visit, node: Node, path: bytes) -> Reference:
