@@ -100,6 +100,10 @@ def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: i
             enough = guess
         else:
             too_low = guess
+            # Deep calls keep several 64ths back. Bisection would come down to this limit in six runs.
+            near = guess + guess // 32
+            if near < enough and suffices(near):
+                enough = near
     while too_low + 1 < enough and (enough - too_low) / enough >= TOLERANCE:
         # Most transactions need little more gas than they use, so search near the lower bound first.
         middle = min((enough + too_low) // 2, too_low * 2)

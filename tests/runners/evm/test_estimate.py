@@ -8,10 +8,12 @@ import pytest
 
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm import estimate as estimating
 from quarkparsec.runners.evm.estimate import TOLERANCE, AlwaysFails, estimate_gas, estimate_in_all
 from quarkparsec.types import Gas, Recipient, Wei
 from tests.runners.assembler import assemble, deploying
 from tests.runners.scene import KEY, SENDER, Scene, recipient
+from tests.spies import spy
 
 CONTRACT = recipient(1)
 DEEP = recipient(2)
@@ -91,3 +93,15 @@ def test_an_estimate_for_several_blocks_is_that_of_the_dearest(times) -> None:
     blocks = [stage.block._replace(timestamp=each) for each in times]
     cheap, dear = sorted(estimate_gas(stage.journal, wanted, each, CAP, never) for each in blocks)
     assert estimate_in_all(stage.journal, wanted, blocks, CAP, never) == dear > cheap + 15_000
+
+
+@pytest.mark.parametrize(("left", "runs"), [(3_500, 6), (300_000, 13)])
+def test_a_call_that_needs_a_little_more_than_the_guess_takes_few_runs(
+    monkeypatch: pytest.MonkeyPatch, left: int, runs: int
+) -> None:
+    program = f"7 0 SSTORE {left} GAS LT 60 JUMPI STOP"
+    made = spy(monkeypatch, estimating, "call")
+    gas = estimate(scene(program))
+    assert len(made) <= runs
+    assert scene(program).execute(CONTRACT, gas_limit=gas).status == 1
+    assert scene(program).execute(CONTRACT, gas_limit=int(gas * (1 - TOLERANCE)) - 1).status == 0
