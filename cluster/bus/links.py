@@ -14,7 +14,9 @@ from typing import Any, Final, NamedTuple
 from cluster.bus.connection import Connection, Credentials, stay_connected
 from cluster.driver import now_ms
 from cluster.limits import REQUEST_TIMEOUT_MS
+from quarkparsec.calls.messages import SandboxQuery
 from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.operator_limits import Limits
 from quarkparsec.root.failover.packet_loss import PacketLoss, Packets
 from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.wire.envelope import Beat, Message
@@ -26,6 +28,12 @@ TimeoutOf = Callable[[Message], int]
 
 def _usual_timeout_ms(_: Message) -> int:
     return REQUEST_TIMEOUT_MS
+
+
+def timeout_ms_of(limits: Limits, message: Message) -> int:
+    """How long a slave may take for its answer. The operator may allow calls and traces more than usual."""
+    is_long = limits.extra_wait_ms and isinstance(message, SandboxQuery)
+    return REQUEST_TIMEOUT_MS + (limits.extra_wait_ms if is_long else 0)
 
 
 class PeerLink:

@@ -17,14 +17,13 @@ from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
 
 from cluster.bus.connection import Credentials
-from cluster.bus.links import SlaveLinks
+from cluster.bus.links import SlaveLinks, timeout_ms_of
 from cluster.gateway.in_process import LocalCluster, LocalLinks, LocalRoot
 from cluster.gateway.root_tracker import RootTracker
 from cluster.gateway.slaves import Slaves
 from cluster.gateway.start import Start
 from cluster.identity import Identity
-from cluster.limits import CONTRACT_FILTER_RETRY_MS, REQUEST_TIMEOUT_MS
-from quarkparsec.calls.messages import SandboxQuery
+from cluster.limits import CONTRACT_FILTER_RETRY_MS
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable, answer_of
@@ -42,7 +41,6 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
-from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import QueryRequest, Response, SearchQuery, Submission
 from quarkparsec.wire.root_queries import (
     FilterOfContracts,
@@ -80,7 +78,8 @@ class Router:
         )
         self.start: Final = Start()
         self.limits: Final = identity.config.limits_in_force
-        links = LocalLinks(local) if local else SlaveLinks(credentials, self._timeout_ms)
+        timeout_ms = partial(timeout_ms_of, self.limits)
+        links = LocalLinks(local) if local else SlaveLinks(credentials, timeout_ms)
         self.slaves: Final = Slaves(links, self.start, self.root.has_just_resumed)
         self.genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
@@ -187,11 +186,6 @@ class Router:
             raise Unavailable("shards are being moved, try again in a moment") from error
 
     # --- within
-
-    def _timeout_ms(self, message: Message) -> int:
-        """How long a slave may take for its answer. The operator may allow calls and traces more than usual."""
-        is_long = self.limits.extra_wait_ms and isinstance(message, SandboxQuery)
-        return REQUEST_TIMEOUT_MS + (self.limits.extra_wait_ms if is_long else 0)
 
     async def _find_anchors(self, sent: Sequence[Transaction | CallMessage]) -> None:
         """Read the code of the contracts that creations mention, up to the first anchor of each. Raises Unavailable.

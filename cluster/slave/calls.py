@@ -17,7 +17,8 @@ from functools import cached_property, partial
 from time import monotonic, process_time
 from typing import TYPE_CHECKING, Final
 
-from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, REQUEST_TIMEOUT_MS, SANDBOXES_MAX
+from cluster.bus.links import timeout_ms_of
+from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, SANDBOXES_MAX
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_on
 from quarkparsec.calls.fair_queue import FairQueue
@@ -118,7 +119,7 @@ class Calls:
         limits = self._chain.limits
         time_ms = wait_ms_of(query, limits) + CALL_GRACE_MS
         # Just before the gateway gives up, which would blame the slave.
-        last_ms = _now_ms() + REQUEST_TIMEOUT_MS + limits.extra_wait_ms - CALL_GRACE_MS
+        last_ms = _now_ms() + timeout_ms_of(limits, query) - CALL_GRACE_MS
         await shard.reached(query.environment.epoch)
         if isinstance(query, ReadOnlyCall) and (
             small := await self._on_loop.answer(shard.store, query)
@@ -153,12 +154,16 @@ class Calls:
         if displaced is not None:
             _refuse(displaced, "too many calls are waiting, try again in a moment")
         self._start_next()
-        timer = loop.call_later((last_ms - _now_ms()) / 1000, _refuse, turn, WAITED_TOO_LONG)
+        timer = None
         try:
+            if not turn.done():
+                wait_s = (last_ms - _now_ms()) / 1000
+                timer = loop.call_later(wait_s, _refuse, turn, WAITED_TOO_LONG)
             await turn
             yield turn
         finally:
-            timer.cancel()
+            if timer is not None:
+                timer.cancel()
             if turn.cancelled() or turn.exception() is not None:
                 self._queue.withdraw(turn)
             else:
