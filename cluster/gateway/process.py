@@ -327,7 +327,8 @@ def _answer(
 
 
 async def _together(work: Sequence[Coroutine[Any, Any, Answers]]) -> Sequence[Answers]:
-    return await asyncio.gather(*work)
+    # Many clients send each request as a batch of one, which needs no task.
+    return [await work[0]] if len(work) == 1 else await asyncio.gather(*work)
 
 
 def _report_fault(method: str, fault: Exception) -> None:
