@@ -256,8 +256,18 @@ CALLERS_KNOWN_MAX: Final = 1_024
 CALLS_WAITING_MAX: Final = 512
 """Calls and searches that wait for a sandbox in one slave: a quarter of a second of ordinary calls."""
 
+OPEN_CALLS_MAX: Final = 16
+"""Messages with calls that a gateway has at one slave before it sends further ones to others. Then each sandbox has
+several waiting, and the wait is longer than what another slave needs to fetch the state."""
+
 KNOWN_ROWS_MAX: Final = 20_000
-"""Accounts and storage words that a sandbox caches: 5 MB."""
+"""Accounts and storage words in each of a sandbox's two caches: together 15 MB."""
+
+CHANGED_KEYS_BYTES_MAX: Final = 2**16
+"""The changed keys that a shard names to a sandbox, about 1,200. With more, reading the values anew is cheaper."""
+
+CHANGED_BLOCKS_MAX: Final = 128
+"""The blocks whose changed keys a shard reads for that: less than a millisecond."""
 
 SCANNED_ROWS_MIN: Final = 4
 """Rows that a slave reads for a sandbox at first, without a thread. So a small block takes one query."""

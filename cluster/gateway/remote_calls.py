@@ -1,11 +1,13 @@
 """Calls and gas estimates of a gateway. They run on the shard of their target, as the transaction would.
 
-That shard finds all other accounts itself (quarkparsec/calls/cluster_state.py).
+That shard finds all other accounts itself (quarkparsec/calls/cluster_state.py). While its slave is busy,
+others take its calls (quarkparsec/gateway/call_balancing.py).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Final, TypeVar
 
@@ -16,6 +18,7 @@ from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.gateway.call_balancing import CallBalancer
 from quarkparsec.jsonrpc.call_errors import (
     CallFailed,
     ContractElsewhere,
@@ -49,6 +52,8 @@ from quarkparsec.wire.traces import Trace, TraceCall, TraceOptions, Traces
 
 Response = TypeVar("Response")
 
+OneCall = ReadOnlyCall | EstimateGas | ListAccesses | TraceCall
+
 REVERTED: Final = "execution reverted"
 
 
@@ -57,6 +62,7 @@ class RemoteCalls:
 
     def __init__(self, router: Router) -> None:
         self._router: Final = router
+        self._balancer: Final = CallBalancer()
         self._last: tuple[RootBlock, BlockEnvironment] | None = None
         """The block that the last call saw."""
 
@@ -79,7 +85,7 @@ class RemoteCalls:
             encode_call(first, first.frame_key),
         )
         query = ReadOnlyCall(shard_id, shard_count, call, environment, first.client, others=others)
-        answer = await self._router.slaves.request_replica(shard_id, query, CallResponses)
+        answer = await self._send(query, CallResponses)
         keys = [first.frame_key, *[key for _, key in others]]
         return [
             self._error_of(each, key) if isinstance(each, CallResponse) else each
@@ -156,7 +162,7 @@ class RemoteCalls:
 
     async def _ask(
         self,
-        kind: Callable[..., ReadOnlyCall | EstimateGas | ListAccesses | TraceCall],
+        kind: Callable[..., OneCall],
         answer_kind: type[Response],
         request: CallMessage,
         environment: BlockEnvironment,
@@ -169,9 +175,31 @@ class RemoteCalls:
             shard_id = shard_of(key, shard_count)
             call, client = encode_call(request, key), request.client
             query = kind(shard_id, shard_count, call, environment, client, request.overrides)
-            return await self._router.slaves.request_replica(shard_id, query, answer_kind), key
+            return await self._send(query, answer_kind), key
 
         return await self._router.settled(attempt)
+
+    async def _send(self, query: OneCall, kind: type[Response]) -> Response:
+        """Ask the shard of a call, or another slave if that one is busy. Raises the call's errors."""
+        slaves, shard_id = self._router.slaves, ShardId(query.shard_id)
+        # What these find depends on the shard in which they run.
+        is_old = query.environment.epoch < self._router.genesis.first_block
+        needs_shard = is_old or query.call.key is not None or isinstance(query, TraceCall)
+        if other := self._balancer.choose(
+            slaves.topology, shard_id, slaves.is_connected, needs_shard=needs_shard
+        ):
+            slave, moved = other[0], replace(query, shard_id=other[1])
+            with suppress(Unavailable):
+                return await self._counted(slave, slaves.request(slave, moved, kind))
+        answer = slaves.request_replica(shard_id, query, kind)
+        return await self._counted(slaves.holder(shard_id), answer)
+
+    async def _counted(self, slave: str, answer: Awaitable[Response]) -> Response:
+        self._balancer.open[slave] += 1
+        try:
+            return await answer
+        finally:
+            self._balancer.open[slave] -= 1
 
     async def _environment(self, epoch: Epoch, *, is_next: bool) -> BlockEnvironment:
         """What a call on the state after an epoch sees: that block, or the next one. A pending block has room."""

@@ -317,7 +317,12 @@ class Slave:
         """Ask a shard or the master for a call of this slave. Raises Elsewhere, Unavailable, and their errors."""
         if not isinstance(query, queries.QueryRequest):
             return await self.request_master(query)
-        holder = self.lanes.holder(ShardId(query.shard_id))
+        shard_id = ShardId(query.shard_id)
+        if shard := self.registry.led.get(shard_id) or self.registry.replicas.shard(shard_id):
+            with shard.in_use():
+                if answer := shard.answer_at_once(query):
+                    return answer
+        holder = self.lanes.holder(shard_id)
         if holder != self._name:
             return await self.lanes.request(holder, query)
         return await self._handle_for_shard(query)

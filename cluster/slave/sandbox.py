@@ -66,7 +66,15 @@ from quarkparsec.calls.remote_reader import DutyCycle, asking_ms
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.limits import FRAME_BYTES_MAX, READ_AHEAD_MS, SCANNED_ROWS_MIN
-from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
+from quarkparsec.state.tables import (
+    EPOCH_BYTES,
+    HEAD_KEY,
+    JOINED_KEY,
+    KEPT_KEY,
+    OLDEST_KEY,
+    PLACE_KEY,
+    decode_epoch,
+)
 from quarkparsec.state.view import StateView
 from quarkparsec.store import Reader
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
@@ -95,23 +103,23 @@ class Stopped(Enum):
 class _CpuUse:
     """The CPU time of a process, counted from the first check. So quick calls don't pay for measuring."""
 
-    def __init__(self, pid: int) -> None:
+    def __init__(self, process: psutil.Process) -> None:
         self.computed_ms = 0.0
         self.is_starving = False
-        self._pid: Final = pid
+        self._process: Final = process
         self._first_ms: float | None = None
         self._last_ms = 0.0
 
     def check(self) -> None:
         with contextlib.suppress(psutil.Error):  # it has died, which its socket reports
-            process = psutil.Process(self._pid)
-            times = process.cpu_times()
+            times = self._process.cpu_times()
             used_ms = (times.user + times.system) * 1000
             if self._first_ms is None:
                 self._first_ms = used_ms
-            self.computed_ms = used_ms - self._first_ms
-            is_ready = process.status() == psutil.STATUS_RUNNING
-            self.is_starving = is_ready and used_ms - self._last_ms < STARVING_MS
+            else:
+                self.computed_ms = used_ms - self._first_ms
+                is_ready = self._process.status() == psutil.STATUS_RUNNING
+                self.is_starving = is_ready and used_ms - self._last_ms < STARVING_MS
             self._last_ms = used_ms
 
 
@@ -129,7 +137,7 @@ class Sandbox(asyncio.Protocol):
         self._chain: Final = chain
         self._ask_cluster: Final = ask
         self._number = 0
-        self._pid = 0
+        self._process: psutil.Process
         self._transport: asyncio.Transport | None = None
         self._frames: Final = FrameBuffer(FRAME_BYTES_MAX)
         self._said: asyncio.Future[FromSandbox] = asyncio.get_running_loop().create_future()
@@ -153,7 +161,7 @@ class Sandbox(asyncio.Protocol):
         if self._transport is None:
             await self._begin()
         work = asyncio.create_task(self._work(query, snapshot))
-        end_ms, use = _now_ms() + time_ms, _CpuUse(self._pid)
+        end_ms, use = _now_ms() + time_ms, _CpuUse(self._process)
         try:
             if not await _is_done(work, min(QUICK_CALL_MS, time_ms)):
                 use.check()
@@ -211,7 +219,10 @@ class Sandbox(asyncio.Protocol):
         await asyncio.get_running_loop().create_connection(lambda: self, sock=ours)
         try:
             async with asyncio.timeout(START_TIMEOUT_MS / 1000):
-                self._pid = cast("SandboxReady", await self._ask(self._chain)).pid
+                ready = cast("SandboxReady", await self._ask(self._chain))
+            self._process = psutil.Process(ready.pid)
+        except psutil.NoSuchProcess as error:
+            raise Rejected(OUT_OF_MEMORY) from error
         except TimeoutError as error:
             raise Unavailable(
                 "no call can run: its process didn't start in time; the slave's log may say why"
@@ -223,8 +234,7 @@ class Sandbox(asyncio.Protocol):
             fork_server().lower(self._number)
 
     async def _work(self, query: SandboxQuery, snapshot: Reader) -> SandboxDone:
-        head, place = snapshot.get(HEAD_KEY) or b"", snapshot.get(PLACE_KEY) or b""
-        said = await self._ask(SandboxTask(query, head, place))
+        said = await self._ask(_task(query, snapshot))
         while isinstance(said, SandboxRead):
             self._awaits_slave = True
             reply, worked_ms = await self._reply(snapshot, said)
@@ -379,6 +389,14 @@ async def pass_on(ask: AskCluster, query: PassedOn) -> Message:
         return to_failure(Unavailable(f"{who} didn't answer in time, try again in a moment"))
     except QuarkparsecError as error:
         return to_failure(error)
+
+
+def _task(query: SandboxQuery, snapshot: Reader) -> SandboxTask:
+    head, place = snapshot.get(HEAD_KEY) or b"", snapshot.get(PLACE_KEY) or b""
+    # On a busy chain, the next block often overtakes a call. A view of an earlier state needs these rows.
+    is_behind = query.environment.epoch < decode_epoch(head[:EPOCH_BYTES])
+    keys = (OLDEST_KEY, KEPT_KEY, JOINED_KEY) if is_behind else ()
+    return SandboxTask(query, head, place, {key: snapshot.get(key) for key in keys})
 
 
 def _padded(order: str) -> bytes:

@@ -19,6 +19,7 @@ tracing        runs transactions again, and shows their course with one of trace
 storage_range  lists a contract's storage before a transaction
 hash_order     the order of that list
 cluster_state  the accounts of all shards as one state
+known_state    what a sandbox keeps of that state from block to block
 transfer_parties, referred_accounts   what a tracer shows of other shards' accounts
 coinbase, tips   what a tracer shows of the coinbase
 past_epoch     the blocks and the states of an epoch that runs again

@@ -14,15 +14,16 @@ from __future__ import annotations
 import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 
 from quarkparsec.calls.execution import Scene, timed_out, to_answer
 from quarkparsec.calls.remote_reader import RemoteReader
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import READ_AHEAD_CALLS_MIN, READ_AHEAD_WORDS_MAX, SMALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.call import CallResult
 from quarkparsec.runners.evm.world import OutOfTime
-from quarkparsec.runners.prediction import Predictor, predictor
+from quarkparsec.runners.prediction import Called, Predictor, predictor
 from quarkparsec.types import SELECTOR_BYTES, Epoch
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.queries import CallResponse, CallResponses, ReadOnlyCall
@@ -78,19 +79,28 @@ def _reading_ahead(
     if not isinstance(reader, RemoteReader):
         yield from scene.run(alike, out_of_time)
         return
-    # It is only put back if it was right.
-    keys_of = reader.known.predictors.pop((query.client, function))
+    predictors, name = reader.known.predictors, (query.client, function)
+    keys_of = predictors.get(name)
     if keys_of is None and len(alike) > READ_AHEAD_CALLS_MIN:
+        predictors.put(name, _unpredictable)  # this stays if the slow call runs out of time
         result, keys_of = _explain(scene, alike[0], out_of_time)
+        predictors.put(name, keys_of)
         yield result
         alike = alike[1:]
     if keys_of is not None:
         keys = sorted({key for each in alike for key in keys_of(each)})
-        state.words_here.update(reader.words(Epoch(query.environment.epoch), keys))
+        # A wrong prediction may lead to a shard that is away.
+        with contextlib.suppress(Unavailable):
+            state.read_ahead(keys, partial(reader.words, Epoch(query.environment.epoch)))
     missed_before = state.missed_count
     yield from scene.run(alike, out_of_time)
-    if keys_of is not None and state.missed_count == missed_before:
-        reader.known.predictors.put((query.client, function), keys_of)
+    if keys_of is not _unpredictable and state.missed_count > missed_before:
+        predictors.pop(name)
+
+
+def _unpredictable(_: Called) -> list[bytes]:
+    """The predictor of a function that reads too much. Its calls aren't slowed down to explain it again."""
+    return []
 
 
 def _explain(
@@ -100,4 +110,5 @@ def _explain(
     hashed: dict[int, bytes] = {}
     (result,) = scene.run((first,), out_of_time, hashed)
     used = [key for key in sorted(result.accessed) if is_slot(key)]
-    return result, predictor(first, used if len(used) <= READ_AHEAD_WORDS_MAX else (), hashed)
+    is_simple = len(used) <= READ_AHEAD_WORDS_MAX
+    return result, predictor(first, used, hashed) if is_simple else _unpredictable

@@ -1,14 +1,15 @@
-"""The scene of a call. Answers estimates from the state of the cluster, and log searches from that of one shard."""
+"""The scene of a call. Answers estimates and access lists from the state of the cluster."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Final
 
-from quarkparsec.calls.cluster_state import AskShard, ClusterState
+from quarkparsec.calls.cluster_state import ClusterState
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny, PastShards
+from quarkparsec.calls.remote_reader import RemoteReader
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
 from quarkparsec.errors import Elsewhere, NeedsMoreGas, Rejected
 from quarkparsec.limits import CALL_OUTPUT_BYTES_MAX
@@ -50,13 +51,11 @@ class Scene:
     ) -> None:
         """Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
         transaction = decode_call(query.call).unsigned()
-        view, lend = shards_of(reader, ask, query, transaction.named)
+        view, state = state_of(chain, reader, ask, query, transaction.named)
         block = block_of(chain, reader, query.environment)._replace(console=console)
         self.reader: Final = reader
         self.limits: Final = chain.limits
-        self.state: Final = ClusterState(
-            view, Epoch(query.environment.epoch), lend, transaction.named
-        )
+        self.state: Final = state
         self.working: Final = block.working_state(self.state, EVERYWHERE)
         self.journal: Final = self.working.journal
         if transaction.named:
@@ -118,7 +117,8 @@ def timed_out(limits: Limits) -> Rejected:
     return Rejected(f"execution aborted (timeout = {time}); {limits.cite('rpc.evmtimeout')}")
 
 
-def shards_of(
+def state_of(
+    chain: ChainParameters,
     reader: Reader,
     ask: AskAny,
     query: queries.ReadOnlyCall
@@ -127,18 +127,22 @@ def shards_of(
     | TraceCall
     | Simulate,
     named: Collection[Address],
-) -> tuple[ShardView, AskShard]:
-    """The shard where a call runs, and how it asks the others. Raises Elsewhere, PrunedHistory.
+) -> tuple[ShardView, ClusterState]:
+    """The state of the shard where a call runs, and that of all shards. Raises Elsewhere, PrunedHistory.
 
     What a call finds under an explicit key depends on which keys share a shard. So if it has `named` accounts, it
     sees the shards of its block. Any other call finds the same in the present ones, with fewer queries.
     """
     epoch, shard_count = Epoch(query.environment.epoch), query.environment.shard_count
     view = view_of(reader, query, epoch)
-    if not named or shard_count is None:
-        return view, ask
-    past = PastShards(view, epoch, shard_count, ask)
-    return past.own, past.lend
+    if named and shard_count is not None:
+        past = PastShards(view, epoch, shard_count, ask)
+        return past.own, ClusterState(past.own, epoch, past.lend, named)
+    # Before a migration, what a call finds also depends on the shard in which it runs.
+    if named or epoch < chain.first_block or not isinstance(reader, RemoteReader):
+        return view, ClusterState(view, epoch, ask, named)
+    reader.known.state.begin(epoch, query.shard_count, ask)
+    return view, ClusterState(view, epoch, ask, known=reader.known.state)
 
 
 def view_of(reader: Reader, query: queries.AtKey, epoch: Epoch) -> StateView:

@@ -120,6 +120,8 @@ class SandboxTask(msgspec.Struct, frozen=True, tag=True):
     head: bytes
     place: bytes
     """The snapshot's values for HEAD_KEY and PLACE_KEY, which every call needs."""
+    rows: dict[bytes, bytes | None] = {}
+    """Further values that it will ask for."""
 
 
 class Get(msgspec.Struct, frozen=True, tag=True):

@@ -3,7 +3,8 @@
 *In the sandbox*, `RemoteReader` asks for rows, and `RemoteShards` for accounts of other shards. Each query costs
 messages, and takes time that slaves need for their blocks. So values that can't have changed are cached: code under
 its hash, accounts and storage words while the shard has the same head, and what other shards had after an epoch.
-A shard keeps only the hashes of the last root blocks, so older ones come from the master.
+Calls look into `known_state` first. A shard keeps only the hashes of the last root blocks, so older ones come from
+the master.
 
 *In the slave*, `DutyCycle` says how long to pause between answers, so that one sandbox takes no more than a fixed
 share of the time. Unused time is saved up, so occasional reads never wait. Very short pauses are skipped, because
@@ -19,6 +20,7 @@ from typing import Any, Final
 from msgspec import msgpack
 
 from quarkparsec.cache import Cache
+from quarkparsec.calls.known_state import KnownState
 from quarkparsec.calls.messages import (
     Get,
     GetWords,
@@ -44,7 +46,7 @@ from quarkparsec.limits import (
     SCANNED_ROWS_MAX,
     SCANNED_ROWS_MIN,
 )
-from quarkparsec.queries.accounts import Lend, LendMany
+from quarkparsec.queries.accounts import Lend, LendMany, ReadChangedKeys
 from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import encode_query, read_response
@@ -70,6 +72,8 @@ class KnownRows:
 
         Also the answers of other shards, by block and query. Large ones are among the codes.
         """
+        self.state: Final = KnownState(self.codes)
+        """What calls have read. It lasts longer than `rows`, but serves no blocks that run again."""
         self.predictors: Final[Cache[tuple[str, bytes], Predictor]] = Cache(PREDICTORS_MAX)
         """By client, and contract ‖ selector (`batch`)."""
 
@@ -95,6 +99,8 @@ class RemoteReader:
             return self._hashes.get(key) or self._get(key) or self._old_hash(key)
         if key == HEAD_KEY:
             return self._task.head
+        if key in self._task.rows:
+            return self._task.rows[key]
         return self._task.place if key == PLACE_KEY else self._get(key)
 
     def scan(self, start: bytes, stop: bytes) -> Iterator[tuple[bytes, bytes]]:
@@ -158,7 +164,7 @@ class RemoteShards:
             return known
         answer = answer_of("the slave", self._ask(request_for(query, self.shard_count)), Response)
         # The cache counts entries, and these may have megabytes.
-        if not isinstance(query, ReadBlock | LendMany):
+        if not isinstance(query, ReadBlock | LendMany | ReadChangedKeys):
             self._cache_of(query).put(self._name_of(query), answer.value)
         return read_response(query, answer.value)
 

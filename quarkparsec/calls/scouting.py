@@ -19,6 +19,7 @@ from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
+from quarkparsec.calls.cluster_state import StandIn
 from quarkparsec.calls.dispatch import CallQuery, run_query, time_ms_of
 from quarkparsec.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.calls.past_shard import AskAny
@@ -188,7 +189,7 @@ class _Scout:
         if len(self._copies) + len(self._missing) >= SCOUTED_ENTRIES_MAX:
             raise _ManyQueries
         self._missing[query] = None
-        return EntryCopy(query.recipient, b"", slots=tuple([(slot, b"") for slot in query.slots]))
+        return StandIn(query.recipient, b"", slots=tuple([(slot, b"") for slot in query.slots]))
 
     def _fetch_from(self, shard_id: ShardId, queries: list[Lend]) -> None:
         for start in range(0, len(queries), LENT_AT_ONCE_MAX):

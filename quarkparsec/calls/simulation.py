@@ -21,7 +21,7 @@ import msgspec
 from msgspec.structs import replace
 
 from quarkparsec.calls.cluster_state import ClusterState
-from quarkparsec.calls.execution import EVERYWHERE, block_of, shards_of, timed_out
+from quarkparsec.calls.execution import EVERYWHERE, block_of, state_of, timed_out
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import AskAny
@@ -114,11 +114,10 @@ def simulate(
 ) -> Simulated:
     """Run the blocks of a query. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     try:
-        epoch, planned = Epoch(query.environment.epoch), planned_blocks(query)
+        planned = planned_blocks(query)
         calls = (decode_call(each.call) for block in planned for each in block.calls)
         named = {address for call in calls for address in call.unsigned().named}
-        view, lend = shards_of(reader, ask, query, named)
-        state = ClusterState(view, epoch, lend, named)
+        _, state = state_of(chain, reader, ask, query, named)
         simulation = _Simulation(
             state,
             block_of(chain, reader, query.environment),

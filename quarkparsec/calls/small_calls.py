@@ -24,7 +24,7 @@ from quarkparsec.queries.table import read_response
 from quarkparsec.shard.blocks.rows import ROOT
 from quarkparsec.state.tables import CODE, HEAD_KEY, OLDEST_KEY, PLACE_KEY
 from quarkparsec.store import MemoryStore, Reader
-from quarkparsec.types import SELECTOR_BYTES, Recipient
+from quarkparsec.types import SELECTOR_BYTES, Recipient, ShardKey, shard_of
 from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import CallResponse, CallResponses, QueryRequest, ReadOnlyCall
 
@@ -171,6 +171,7 @@ def _may_be_small(query: ReadOnlyCall) -> bool:
         bool(call.to)
         and len(call.data) <= SMALL_INPUT_BYTES_MAX
         and call.key is None
+        and shard_of(ShardKey(call.frame_key), query.shard_count) == query.shard_id
         and not (call.access_list or call.authorizations)
         and len(query.others or ()) < CALLS_MAX
         and query.overrides == NO_OVERRIDES

@@ -23,6 +23,7 @@ from quarkparsec.runners.block_context import STUB
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.proof import Proof
 from quarkparsec.state.readers.shard import ShardReader
+from quarkparsec.state.stored import decode_flat_keys
 from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.state.visibility import seen_under
 from quarkparsec.types import Address, Epoch, Hash32, Nonce, Recipient, ShardKey, Slot
@@ -227,6 +228,26 @@ class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
 
     def read(self, sent: list[EntryCopy]) -> list[EntryCopy]:
         return sent
+
+
+class ReadChangedKeys(ShardQuery[list[bytes] | None, list[bytes] | None], frozen=True):
+    """Read the keys of the accounts and words that the blocks after one epoch have changed, up to another.
+
+    None if they are many, or no longer known.
+    """
+
+    after: Epoch
+    until: Epoch
+
+    @property
+    def since(self) -> Epoch:
+        return self.until
+
+    def handle(self, shard: Shard) -> list[bytes] | None:
+        return shard.changed_lists(self.after, self.until)
+
+    def read(self, sent: list[bytes] | None) -> list[bytes] | None:
+        return None if sent is None else [key for each in sent for key in decode_flat_keys(each)]
 
 
 class ReadPendingNonce(KeyQuery[int, Nonce], frozen=True, kw_only=True):

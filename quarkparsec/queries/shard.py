@@ -8,12 +8,13 @@ from typing import Final
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Elsewhere, PrunedHistory
 from quarkparsec.index.progress import IndexProgress, read_progress
+from quarkparsec.limits import CHANGED_BLOCKS_MAX, CHANGED_KEYS_BYTES_MAX
 from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.pool import Pool
-from quarkparsec.state.history import changes_bytes
+from quarkparsec.state.history import changed_lists, changes_bytes
 from quarkparsec.state.proof import Proof, prove
-from quarkparsec.state.stored import StateHead, read_oldest
+from quarkparsec.state.stored import StateHead, read_oldest, read_place
 from quarkparsec.state.view import StateView
 from quarkparsec.store import Source
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Slot
@@ -89,6 +90,25 @@ class Shard:
     def changes_exceed(self, epoch: Epoch, size_bytes: int) -> bool:
         """Whether the keys that have changed after an epoch take more than this."""
         return changes_bytes(self._store, epoch, None, size_bytes) > size_bytes
+
+    def changed_lists(self, after: Epoch, until: Epoch) -> list[bytes] | None:
+        """For each block between two epochs, the encoded keys that it has changed. None if they are many, or pruned.
+
+        Raises Elsewhere after a split.
+        """
+        snapshot = self._store.snapshot()
+        if read_place(snapshot).shard_count != self._shard_count:
+            raise Elsewhere(f"shard {self._shard_id} has been split")
+        if after < read_oldest(snapshot):
+            return None
+        lists: list[bytes] = []
+        size_bytes = 0
+        for _, encoded in changed_lists(snapshot, after, until):
+            size_bytes += len(encoded)
+            if size_bytes > CHANGED_KEYS_BYTES_MAX or len(lists) == CHANGED_BLOCKS_MAX:
+                return None
+            lists.append(encoded)
+        return lists
 
     def state_page(
         self, epoch: Epoch, shard_count: int, start: bytes

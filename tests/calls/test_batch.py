@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import pytest
 
 from cluster.slave import sandbox
+from quarkparsec.calls import batch
 from quarkparsec.calls.dispatch import run_query
 from quarkparsec.calls.messages import (
     Get,
@@ -161,6 +162,17 @@ def test_calls_that_use_many_words_are_not_prediction() -> None:
     slave = Slave(f"{others} {BALANCE}")
     assert slave.run(HOLDERS) == [10 * each for each in HOLDERS]
     assert GetWords not in map(type, slave.queries)
+
+
+@pytest.mark.parametrize("is_in_time", [True, False])
+def test_a_function_that_reads_or_takes_too_much_is_explained_once(
+    monkeypatch, is_in_time
+) -> None:
+    others = " ".join(f"{slot} SLOAD POP" for slot in range(READ_AHEAD_WORDS_MAX))
+    slave, explained = Slave(f"{others} {BALANCE}"), spy(monkeypatch, batch, "_explain")
+    slave.outcomes(HOLDERS[:5], out_of_time=lambda: not is_in_time)
+    assert slave.run(HOLDERS[5:10]) + slave.run(HOLDERS[10:15]) == list(range(60, 160, 10))
+    assert len(explained) == 1
 
 
 def test_calls_that_revert_run_once_and_bring_their_data(monkeypatch) -> None:

@@ -78,7 +78,7 @@ class _Router:
     limits = DEFAULT_LIMITS
 
     def __init__(self, blocks: Sequence[RootBlock], genesis: Genesis) -> None:
-        self.root = self.slaves = self
+        self.root = self.slaves = self.topology = self
         self.cluster: Final = ClusterInMemory(genesis, first_stores(genesis))
         self._blocks: Final = {block.number: block for block in blocks}
         self.genesis: Final = genesis
@@ -108,6 +108,12 @@ class _Router:
             )
             for call in calls
         ]
+
+    def holder(self, _: ShardId) -> str:
+        return "slave"
+
+    def is_connected(self, _: str) -> bool:
+        return True
 
     async def request_replica(self, _: ShardId, query: Any, kind: type[Response]) -> Response:
         answer = self.cluster.request(query)

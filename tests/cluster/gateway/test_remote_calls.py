@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import Any, TypeVar
@@ -9,10 +11,12 @@ from typing import Any, TypeVar
 import pytest
 
 from cluster.gateway import pending
+from cluster.gateway.cluster_node import ClusterNode
 from cluster.gateway.remote_calls import RemoteCalls
+from cluster.slave.calls import Calls
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.call_errors import (
     CallFailed,
     ContractElsewhere,
@@ -20,6 +24,7 @@ from quarkparsec.jsonrpc.call_errors import (
     SimulationRefused,
 )
 from quarkparsec.jsonrpc.node import Simulation, SimulationBlock, SimulationCall
+from quarkparsec.limits import OPEN_CALLS_MAX
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.types import Epoch, Gas, Recipient, ShardKey, Wei, home_key
 from quarkparsec.wire.amounts import to_amount
@@ -37,9 +42,10 @@ from tests.cluster.one_loop import (
     transfer,
 )
 from tests.cluster.steady_loop import run_steadily
+from tests.patience import PATIENCE_S
 from tests.runners.assembler import assemble, returning
 from tests.simulation.contracts import labelled
-from tests.system.attacks.forging import GWEI
+from tests.system.attacks.forging import GWEI, typed
 
 pytestmark = pytest.mark.slow
 
@@ -267,5 +273,55 @@ def test_an_estimate_holds_in_this_second_and_the_next(tmp_path: Path, monkeypat
             assert await estimate(0 if test == "LT" else 2)
             chosen = BlockOverrides(timestamp=head.header.timestamp + (test == "LT"))
             assert await estimate(1, overrides=Overrides(block=chosen))
+
+    run_steadily(scene())
+
+
+@pytest.mark.parametrize("is_other_away", [False, True])
+def test_another_slave_takes_calls_while_that_of_their_contract_is_busy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_other_away: bool
+) -> None:
+    handle, shards = Calls.handle, []
+
+    async def note(calls: Calls, shard: Any, query: Any) -> Any:
+        shards.append(query.shard_id)
+        if is_other_away and query.shard_id != 2:
+            raise Unavailable("too many calls are waiting")
+        return await handle(calls, shard, query)
+
+    async def scene(calls: RemoteCalls) -> None:
+        sent = [request(ALICE_AT, value=Wei(each)) for each in range(OPEN_CALLS_MAX + 3)]
+        await calls.call(sent[0], GENESIS)  # now the gateway knows where the contract is
+        shards.clear()
+        outputs = await asyncio.gather(*[calls.call(each, GENESIS) for each in sent])
+        assert [words(each) for each in outputs] == [
+            [RICH - each.value, each.value, each.value] for each in sent
+        ]
+        assert Counter(shards) == {2: OPEN_CALLS_MAX + 3 * is_other_away, 3: 3}
+        await calls.call(sent[0], GENESIS)
+        assert shards[-1] == 2
+
+    monkeypatch.setattr(Calls, "handle", note)
+    play(tmp_path, {PLACED: contract(ASKS_FOR_MONEY)}, scene)
+
+
+def test_a_sandbox_follows_the_blocks_of_its_own_shard_and_of_another(tmp_path: Path) -> None:
+    """The contract counts its runs. Carol, who pays for them, lives in another shard."""
+    code = assemble(f"CALLER BALANCE 0 SLOAD DUP1 1 ADD 0 SSTORE {returning(2)}")
+
+    async def scene() -> None:
+        identity = make_identity(
+            tmp_path, {PLACED: contract(code)}, heartbeat_ms=0, confirmations=0
+        )
+        async with running(identity) as (router, admission):
+            calls, node = RemoteCalls(router), ClusterNode(identity, router, admission, "0")
+            states, not_small = {}, request(CAROL_AT, access_list=((NOBODY, ()),))
+            for nonce in range(4):
+                epoch = router.root.head().number
+                states[epoch] = [nonce, (await node.account_info(CAROL_AT, epoch)).balance]
+                for each in reversed(states):
+                    assert words(await calls.call(not_small, each)) == states[each]
+                sent = await admit(admission, typed(key=CAROL, nonce=nonce, to=PLACED, gas=99_000))
+                assert await node.committed(sent.transaction_hash, "", int(1_000 * PATIENCE_S))
 
     run_steadily(scene())

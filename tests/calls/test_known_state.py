@@ -1,0 +1,233 @@
+"""A sandbox keeps what blocks haven't changed, and its calls still see exactly the state of their block."""
+
+from __future__ import annotations
+
+import random
+from itertools import islice
+from typing import Any, Final
+
+import pytest
+
+from quarkparsec.calls.dispatch import CallQuery
+from quarkparsec.calls.messages import (
+    Get,
+    GetWords,
+    SandboxTask,
+    Scan,
+    Scanned,
+    Value,
+    Words,
+    parameters_of,
+)
+from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
+from quarkparsec.calls.scouting import answer_call
+from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.limits import CHANGED_BLOCKS_MAX, SINGLE_QUERIES_MAX
+from quarkparsec.queries.accounts import Lend, LendMany, ReadChangedKeys
+from quarkparsec.queries.table import decode_query
+from quarkparsec.state import history
+from quarkparsec.state.account import Account
+from quarkparsec.state.tables import (
+    ACCOUNT,
+    HEAD_KEY,
+    PLACE_KEY,
+    STORAGE,
+    account_key,
+    code_key,
+    encode_epoch,
+    storage_key,
+)
+from quarkparsec.types import Epoch, Recipient
+from quarkparsec.wire.queries import BlockEnvironment, QueryRequest, ReadOnlyCall, SimpleCall
+from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with, message
+from tests.runners.assembler import assemble, returning
+
+SENDER: Final = Recipient(b"\x55" * 16 + b"\0\0\0\x02")
+FAR: Final = Recipient(b"\x77" * 16 + b"\0\0\0\x01")
+"""A contract in shard 1. Each of its slots has its own number at first."""
+NOBODY: Final = Recipient(b"\x66" * 16 + b"\0\0\0\x03")
+SLOTS: Final = range(1, 3 * SINGLE_QUERIES_MAX)
+READS_ALL: Final = (
+    " ".join(f"{slot} SLOAD" for slot in SLOTS) + f" CALLER BALANCE {returning(len(SLOTS) + 1)}"
+)
+READS_TWO: Final = f"2 SLOAD 1 SLOAD {returning(2)}"
+
+
+class Chain(ClusterInMemory):
+    """Four shards whose rows a test changes block by block, and one sandbox."""
+
+    def __init__(self, program: str) -> None:
+        storage = {hex(slot): hex(slot) for slot in SLOTS}
+        contract = {"code": "0x" + assemble(program).hex(), "storage": storage}
+        genesis = genesis_with({FAR: contract, SENDER: {"balance": "0x1"}}, 4)
+        super().__init__(genesis, first_stores(genesis))
+        self.head, self.known = 0, KnownRows()
+        self.queries: list[type] = []
+        """The kinds of the sandbox's queries for accounts and words."""
+        self.refusal: Exception | None = None
+        """What shards answer when they are asked for their changes, or for many entries."""
+
+    def commit(self, *changes: tuple[int, bytes, bytes | None]) -> None:
+        """Make a block. Each change has a shard, the key of a row, and its new value."""
+        self.head += 1
+        for shard_id, store in self.stores.items():
+            if rows := {key: value for shard, key, value in changes if shard == shard_id}:
+                diffs = history.record({key: store.get(key) for key in rows}, Epoch(self.head))
+                head = encode_epoch(self.head) + bytes(32)
+                store.write(rows | diffs | {HEAD_KEY: head}, sync=False)
+
+    def account(self, shard_id: int, recipient: Recipient) -> Account:
+        return Account.decode(self.stores[shard_id].get(account_key(recipient)))
+
+    def query(self, shard_id: int, epoch: int | None = None, **fields: Any) -> ReadOnlyCall:
+        epoch = self.head if epoch is None else epoch
+        environment = BlockEnvironment(epoch, 1, b"", bytes(32), epoch.to_bytes(32))
+        return ReadOnlyCall(shard_id, 4, message(SENDER, FAR, 1), environment, "", **fields)
+
+    def words(self, shard_id: int = 0, epoch: int | None = None) -> list[int]:
+        """What the contract returns in the sandbox."""
+        output = self.in_sandbox(self.query(shard_id, epoch)).output
+        return [int.from_bytes(output[at : at + 32]) for at in range(0, len(output), 32)]
+
+    def in_sandbox(self, query: CallQuery, known: KnownRows | None = None) -> Any:
+        store, known = self.stores[query.shard_id], known or self.known
+        self.queries.clear()
+
+        def ask(asked: object) -> object:
+            if isinstance(asked, Get):
+                self.queries += [Get] * asked.key.startswith((ACCOUNT, STORAGE))
+                return Value(store.get(asked.key))
+            if isinstance(asked, GetWords):
+                return Words([store.get(STORAGE + key) or b"" for key in asked.keys])
+            if isinstance(asked, Scan):
+                self.queries.append(Scan)
+                rows = list(islice(store.scan(asked.start, asked.stop), asked.rows_max))
+                return Scanned(rows, are_all=len(rows) < asked.rows_max)
+            assert isinstance(asked, QueryRequest)
+            self.queries.append(type(decode_query(asked.query)))
+            if self.refusal and self.queries[-1] is not Lend:
+                raise self.refusal
+            return self._answer_query(asked)
+
+        task = SandboxTask(query, store.get(HEAD_KEY), store.get(PLACE_KEY))
+        shards = RemoteShards(4, query.environment.block_hash, known, ask)
+        reader = RemoteReader(task, known, ask)
+        return answer_call(parameters_of(self._genesis), reader, shards, query, self.start_timer)
+
+
+def word(slot: int, value: int) -> tuple[int, bytes, bytes | None]:
+    return 1, storage_key(FAR, slot.to_bytes(32)), bytes([value]) if value else None
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_calls_at_any_block_in_any_shard_agree_with_those_of_a_new_sandbox(seed: int) -> None:
+    dice, chain = random.Random(seed), Chain(READS_ALL)
+    for _ in range(60):
+        for _ in range(dice.choice((0, 1, 1, 3))):
+            richer = chain.account(2, SENDER)._replace(balance=dice.randrange(1, 99)).encode()
+            changes = [word(slot, dice.randrange(3)) for slot in SLOTS]
+            changes.append((2, account_key(SENDER), richer))
+            chain.commit(*dice.sample(changes, dice.randrange(6)))
+        chain.refusal = InvalidInput("a malformed query") if dice.random() < 0.1 else None
+        epoch = max(chain.head - dice.choice((0, 0, 0, 1, 2, 9)), 0)
+        query = chain.query(dice.randrange(4), epoch)
+        assert chain.in_sandbox(query) == chain.in_sandbox(query, KnownRows())
+
+
+@pytest.mark.parametrize("shard_id", [0, 1])
+def test_after_a_block_each_shard_is_asked_once_and_once_more_for_all_its_changes(
+    shard_id,
+) -> None:
+    chain = Chain(READS_ALL)
+    first = chain.words(shard_id)
+    assert (chain.words(shard_id), chain.queries) == (first, [])
+    chain.commit(word(99, 1))
+    assert (chain.words(shard_id), chain.queries) == (first, [ReadChangedKeys] * 2)
+    chain.commit(*[word(slot, 0) for slot in SLOTS])
+    assert sorted(chain.words(shard_id)) == [0] * len(SLOTS) + [1]
+    assert chain.queries == [ReadChangedKeys, ReadChangedKeys, LendMany]
+
+
+def test_a_word_that_no_call_uses_any_more_is_not_read_again_and_again() -> None:
+    chain = Chain(f"NUMBER 1 GT SLOAD {returning(1)}")  # slot 1 only in block 0
+    chain.words()
+    fetched = []
+    for value in range(2, 6):
+        chain.commit(word(1, value))
+        chain.words()
+        fetched.append(LendMany in chain.queries)
+    assert fetched == [True, False, False, False]
+
+
+@pytest.mark.parametrize("obstacle", ["keys", "blocks", "pruning", "release"])
+def test_a_shard_that_does_not_name_its_changes_is_read_anew(obstacle: str) -> None:
+    chain = Chain(READS_TWO)
+    assert chain.words() == [1, 2]
+    chain.commit(word(1, 7))
+    chain.commit(*[word(100 + slot, 1) for slot in range(2_000 if obstacle == "keys" else 1)])
+    for _ in range(CHANGED_BLOCKS_MAX if obstacle == "blocks" else 0):
+        chain.commit(word(99, 1))
+    if obstacle == "pruning":
+        chain.stores[1].write(history.prune(chain.stores[1], Epoch(1)), sync=False)
+    if obstacle == "release":
+        chain.refusal = InvalidInput("a malformed query")
+    assert chain.words() == [7, 2]
+    assert chain.queries.count(Lend) >= 3
+
+
+def test_on_a_busy_shard_what_calls_keep_wanting_is_read_at_once() -> None:
+    chain = Chain(READS_ALL)
+    for value in range(2, 6):
+        chain.commit(word(SLOTS[-1], value), *[word(100 + slot, 1) for slot in range(2_000)])
+        assert chain.words()[1] == value
+    assert chain.queries == [ReadChangedKeys, ReadChangedKeys, LendMany]
+
+
+def test_changes_are_not_lost_while_a_shard_is_away() -> None:
+    chain = Chain(READS_TWO)
+    chain.words()
+    chain.commit(word(1, 7))
+    chain.refusal = Unavailable("shard 2 is away")
+    with pytest.raises(Unavailable, match="away"):
+        chain.words()
+    chain.refusal = None
+    assert chain.words() == [7, 2]
+
+
+def test_a_contract_is_found_that_is_created_away_from_its_home() -> None:
+    chain = Chain(f"0x{NOBODY.hex()} BALANCE {returning(1)}")
+    assert chain.words() == [0]
+    reference = chain.account(1, FAR)
+    code = code_key(reference.code_hash)
+    chain.stores[3].write({code: chain.stores[1].get(code)}, sync=False)
+    chain.commit(
+        (1, account_key(NOBODY), reference._replace(balance=5).encode()),
+        (3, account_key(NOBODY), reference.encode()),
+    )
+    assert chain.words() == [5]
+
+
+def test_a_code_that_the_cache_has_lost_is_fetched_from_its_shard() -> None:
+    chain = Chain(READS_TWO)
+    chain.words(1)
+    chain.known.codes.pop(code_key(chain.account(1, FAR).code_hash))
+    assert (chain.words(0), chain.queries) == ([1, 2], [Lend])
+
+
+def test_nothing_is_kept_over_a_split() -> None:
+    state = KnownRows().state
+    state.begin(Epoch(0), 2, None)
+    state.put_account(NOBODY, None)
+    assert state.get(account_key(NOBODY))
+    state.begin(Epoch(0), 4, None)
+    assert state.get(account_key(NOBODY)) is None
+
+
+def test_a_batch_in_another_shard_gets_its_words_together() -> None:
+    chain = Chain(f"4 CALLDATALOAD 0 MSTORE 64 0 SHA3 SLOAD {returning(1)}")
+    others = [
+        (SimpleCall(SENDER, FAR, 99_000, b"func" + each.to_bytes(32)), 1) for each in range(50)
+    ]
+    chain.words()
+    assert chain.in_sandbox(chain.query(0, others=others)).outcomes == [bytes(32)] * 51
+    assert chain.queries == [LendMany]
