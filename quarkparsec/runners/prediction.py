@@ -25,8 +25,8 @@ from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, Recipient
 PREIMAGE_BYTES_MAX: Final = 128
 """Longer inputs of a hash are messages rather than the names of slots or accounts."""
 
-PREIMAGES_MAX: Final = 512
-"""The preimages of one call in which the finder searches."""
+PREIMAGES_MAX: Final = 128
+"""The preimages of one call in which the finder searches. Its time grows with their square."""
 
 _DEPTH_MAX: Final = 6
 """Hashes within hashes: a mapping of mappings of mappings, whose keys are addresses of pools."""
@@ -136,6 +136,9 @@ class Formulas:
         self._constants: Final = [b""]
         self._steps: Final[dict[int, _Step]] = {}
 
+    def __len__(self) -> int:
+        return len(self._constants)
+
     def add(self, formula: _Step | bytes) -> int:
         """Add a value, and return its number."""
         if not isinstance(formula, bytes):
@@ -178,7 +181,7 @@ class Finder:
         self.formulas: Final = Formulas()
         self._text: Final = _text_of(call)
         self._preimages: Final[dict[bytes, bytes]] = {
-            keccak(each): each for each in islice(preimages, PREIMAGES_MAX)
+            keccak(each): each for each in islice(dict.fromkeys(preimages), PREIMAGES_MAX)
         }
         self._hashes: Final = {hashed[-RECIPIENT_BYTES:]: hashed for hashed in self._preimages}
         """By the addresses that they would give."""

@@ -56,11 +56,11 @@ class Stage(IntEnum):
 
     ORDINARY = 0
     RANKED = 1
-    """It may never pay, so its rank in the pool counts instead of its tip (`txpool.ranking`)."""
+    """The transaction may never pay, so its rank in the pool counts instead of its tip (`txpool.ranking`)."""
     WANTS_TURN = 2
-    """It takes a turn if its shard has one, and tries the batches meanwhile."""
+    """The transaction takes a turn if its shard has one, and tries the batches meanwhile."""
     NEEDS_TURN = 3
-    """It runs only in a turn (`lanes/tickets/turn.py`)."""
+    """The transaction runs only in a turn (`lanes/tickets/turn.py`)."""
     DROPPED = 4
 
 
@@ -68,15 +68,15 @@ class Finding(Enum):
     """What the lanes find out about a transaction that keeps waiting."""
 
     KEEPS_MISSING = auto()
-    """It has REPEATED_MISSES, or it is heavy and another heavy call of its contract has."""
+    """REPEATED_MISSES of the transaction, or if it is heavy, of another heavy call of its contract."""
     STARVES = auto()
-    """It has DELAYS_MAX."""
+    """DELAYS_MAX blocks in a row without room for the transaction."""
     DEFEATS_BATCHES = auto()
-    """It has MISSES_MAX, or others keep changing what it needs, or this node has failed to run it."""
+    """MISSES_MAX, a path that other calls keep changing, or a fault of this node."""
     DEFEATS_TURNS = auto()
-    """It has SETBACKS_MAX."""
+    """SETBACKS_MAX turns without progress."""
     HAS_FINAL_KEY = auto()
-    """It must run under another key. What it has lacked under the old one says nothing there."""
+    """The transaction must run under another key. What it has lacked under the old one says nothing there."""
 
 
 STAGES: Final[Mapping[Finding, Mapping[Stage, Stage]]] = {

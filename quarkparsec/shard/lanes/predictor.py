@@ -15,6 +15,7 @@ A wrong prediction changes no result. What is missing is found in a run, and a n
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
 from itertools import groupby
@@ -41,8 +42,11 @@ from quarkparsec.types import (
 from quarkparsec.wire.borrowing import Need, is_slot
 from quarkparsec.wire.lanes import Footprint, Needs, Use
 
-PATTERNS_MAX: Final = 8_192
-"""The groups of similar calls for which a shard has a pattern. A swap's takes about 4 KB."""
+FORMULAS_MAX: Final = 250_000
+"""The formulas and slots in all patterns of a shard: at most 50 MB. A swap's pattern has about 50."""
+
+BACKOFFS_MAX: Final = 8_192
+"""The groups of similar calls for which a shard counts how often it has learned them."""
 
 PLACES_MAX: Final = 32_768
 """The contracts of other shards whose keys a shard remembers. Each takes about 150 bytes."""
@@ -78,6 +82,10 @@ class Pattern(NamedTuple):
     named: tuple[int, ...]
     """Where their data names contracts whose storage they use."""
 
+    @property
+    def size(self) -> int:
+        return len(self.formulas) + sum([1 + len(each.slots) for each in self.accounts])
+
     def uses(self, values: Sequence[bytes]) -> Iterator[tuple[Use, bool]]:
         """What a call with these values uses, and whether that may be right only for the call that was seen."""
         is_constant = self.formulas.is_constant
@@ -89,6 +97,29 @@ class Pattern(NamedTuple):
                     Use(values[number] + values[slot], lock),
                     is_constant(slot) and is_unexplained,
                 )
+
+
+class _Patterns:
+    """The most recently used patterns, by the names of their calls. Their sizes differ a hundredfold."""
+
+    def __init__(self) -> None:
+        self._by_name: Final = OrderedDict[bytes, Pattern]()
+        self._size = 0
+
+    def __bool__(self) -> bool:
+        return bool(self._by_name)
+
+    def get(self, name: bytes) -> Pattern | None:
+        if (pattern := self._by_name.get(name)) is not None:
+            self._by_name.move_to_end(name)
+        return pattern
+
+    def put(self, name: bytes, pattern: Pattern) -> None:
+        before = self._by_name.pop(name, None)
+        self._by_name[name] = pattern
+        self._size += pattern.size - (before.size if before else 0)
+        while self._size > FORMULAS_MAX:
+            self._size -= self._by_name.popitem(last=False)[1].size
 
 
 class Match(NamedTuple):
@@ -121,9 +152,9 @@ class Predictor:
     """The patterns that one shard knows, and where their contracts live."""
 
     def __init__(self) -> None:
-        self._patterns: Final[Cache[bytes, Pattern]] = Cache(PATTERNS_MAX)
+        self._patterns: Final = _Patterns()
         self._places: Final[Cache[Recipient, ShardKey]] = Cache(PLACES_MAX)
-        self._backoffs: Final[Cache[bytes, tuple[int, int]]] = Cache(PATTERNS_MAX)
+        self._backoffs: Final[Cache[bytes, tuple[int, int]]] = Cache(BACKOFFS_MAX)
         """For calls with the same contracts: how often their pattern was learned, and when to record again."""
 
     # --- predicting

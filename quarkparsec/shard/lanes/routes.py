@@ -31,6 +31,9 @@ borrow them."""
 _HANDLE_OPS: Final = frozenset(map(bytes.fromhex, ("1fad948c", "765e827f")))
 """The selectors of `handleOps` in ERC-4337's entry points: v0.6, and all later ones."""
 
+_OPERATIONS_MAX: Final = 32
+"""The operations of a bundle that are looked at. Nobody has paid for that yet."""
+
 _WORD: Final = 32
 
 
@@ -47,7 +50,7 @@ def is_plain_bundle(call: Transaction) -> bool:
         return int.from_bytes(call.data[SELECTOR_BYTES + at : SELECTOR_BYTES + at + _WORD])
 
     first = word(0) + _WORD
-    heads = range(first, len(call.data), _WORD)[: word(word(0))]
+    heads = range(first, len(call.data), _WORD)[: min(word(word(0)), _OPERATIONS_MAX)]
     operations = [first + word(at) for at in heads]
     # The third member of an operation is the code that creates its account.
     return not any(word(each + word(each + 2 * _WORD)) for each in operations)

@@ -3,6 +3,7 @@
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.shard.lanes import predictor
 from quarkparsec.shard.lanes.predictor import Predictor
 from quarkparsec.types import LockType, home_key
 from quarkparsec.wire.borrowing import Need
@@ -115,3 +116,12 @@ def test_calls_for_which_recording_does_not_help_do_it_ever_more_rarely():
         recorded += [number] * records
         shard.learn(call, key, hashed=(b"unrelated",) * records)
     assert recorded == [0, 1, 3, 7, 15, 31]
+
+
+def test_a_large_pattern_pushes_out_as_many_small_ones_as_it_needs_room(shard, monkeypatch):
+    monkeypatch.setattr(predictor, "FORMULAS_MAX", 700)
+    small, large = (sign(BOB, 0, NEAR, data=name) for name in (b"less", b"more"))
+    shard.learn(small, TOKEN + words(1))
+    assert shard.keys(swap(BOB, TOKEN))
+    shard.learn(large, *[TOKEN + words(each) for each in range(120)])
+    assert (len(shard.keys(large)), shard.keys(small)) == (120, set())

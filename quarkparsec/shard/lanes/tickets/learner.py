@@ -25,8 +25,8 @@ from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey, Sl
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.lanes import Footprint, Use
 
-USES_MAX: Final = 256
-"""Of a call that uses more accounts and slots, only the route is learned."""
+USES_MAX: Final = 128
+"""A call that uses more accounts and slots teaches only its route."""
 
 RECORDINGS_MAX: Final = 4
 """Runs of a round that record what they hash. Each takes as long as dozens of others."""
@@ -140,7 +140,7 @@ class Learner:
                 yield from self._account(Recipient(key), lock_type, has_slots=key in with_slots)
 
     def _slots(self, locks: Mapping[bytes, LockType]) -> Iterator[tuple[bytes, LockType]]:
-        """Those of the keys that are loaded slots. The slots of parts become those of their spread contracts."""
+        """The loaded slots among the keys. The slots of parts become those of their spread contracts."""
         journal = self._draft.journal
         for key, lock_type in locks.items():
             recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])

@@ -89,7 +89,7 @@ class Submitter:
         self._executed: Final = Counter[tuple[ShardId, Kind]]()
         """How many transactions of each kind a destination has executed for this shard."""
         self._windows: Final = caches.windows.copy()
-        """Those of this round. The next one has only those that are too small now, or whose destination is busy."""
+        """The windows of this round. The next one keeps only those that prove too small, or too large."""
         caches.windows.clear()
         self._for_turn: Final = deque[Recipient]()
         ranks, rows = self._work.ranks, self._work.deferred

@@ -57,7 +57,7 @@ class Task:
         """What its runs have hashed, if one has recorded that."""
         self.may_teach: Final = index < LESSONS_MAX
         self.lesson: Footprint | None = None
-        """Its footprint, if it should have been executed in another shard."""
+        """The footprint for the sender's shard, if the transaction should have been executed in another shard."""
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
 
