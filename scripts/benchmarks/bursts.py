@@ -66,7 +66,7 @@ class Bursts:
 def take_turns(
     bursts: Mapping[_Key, Callable[[], _Found]], rounds: int
 ) -> dict[_Key, list[_Found]]:
-    """What each node's bursts came to, after one more that warms its caches and hints.
+    """What each node's bursts came to, after one more that warms its caches.
 
     Every other round runs backwards, so that a steady change of the machine's speed favours nobody.
     """

@@ -25,9 +25,9 @@ class Source(NamedTuple):
 
 
 SOURCES: Final = {
-    "sustained": Source("--seconds 10", {"sustained": PagePart()}),
+    "sustained": Source("", {"sustained": PagePart()}),
     "scale": Source(
-        "--warm 3 --epochs 2 --slaves 1 --slaves 2 --no-check --chart scale.svg",
+        "--warm 10 --epochs 5 --chart scale.svg",
         {"scale": PagePart(without=("busiest", "wait, p50, ms"))},
         pictures=("scale.svg",),
     ),
