@@ -226,8 +226,8 @@ def test_nothing_is_kept_over_a_split() -> None:
 def test_a_batch_in_another_shard_gets_its_words_together() -> None:
     chain = Chain(f"4 CALLDATALOAD 0 MSTORE 64 0 SHA3 SLOAD {returning(1)}")
     others = [
-        (SimpleCall(SENDER, FAR, 99_000, b"func" + each.to_bytes(32)), 1) for each in range(50)
+        (SimpleCall(SENDER, FAR, 99_000, b"func" + each.to_bytes(32)), 1) for each in range(1, 51)
     ]
     chain.words()
     assert chain.in_sandbox(chain.query(0, others=others)).outcomes == [bytes(32)] * 51
-    assert chain.queries == [LendMany]
+    assert chain.queries == [Lend, LendMany]
