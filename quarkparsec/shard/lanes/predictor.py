@@ -212,6 +212,7 @@ class Predictor:
         """Let similar calls get a pattern that predicts this footprint, unless they have one.
 
         A function may have two paths, so what the old pattern has predicted stays, unless the predictor `forgets`.
+        Even then it stays for calls with other contracts.
         """
         self.learn_places(footprint.places)
         match, kept, preimages = self._match(call, shard), list[Use](), footprint.preimages
@@ -226,8 +227,20 @@ class Predictor:
             # Another sender's slot, taken for a constant, would be locked by all shards.
             is_own = match.likeness is Likeness.SENDER
             kept = [use for use, is_chance in before if is_own or not is_chance]
-        self._keep(call, _pattern_of(call, footprint, kept, preimages), match, shard)
-        alike = self._names_of(call)[Likeness.CONTRACTS]
+        pattern, likeness = _pattern_of(call, footprint, kept, preimages), match and match.likeness
+        if likeness is not Likeness.SENDER and not (
+            forgets and self._patterns.get(_function_of(call))
+        ):
+            self._patterns.put(_function_of(call), pattern)
+            self._patterns.put(_code_of(call, shard), pattern)
+        own, alike = self._names_of(call)
+        if likeness is not Likeness.SENDER:
+            self._patterns.put(alike, pattern)
+        if likeness in (
+            Likeness.SENDER,
+            Likeness.CONTRACTS,
+        ):  # the same contracts didn't say enough
+            self._patterns.put(own, pattern)
         count, due = self._backoffs.get(alike) or (0, 0)
         self._backoffs.put(alike, (count + 1, 2 * count + 1 if footprint.preimages else due))
 
@@ -249,20 +262,6 @@ class Predictor:
         if match is not None and match.pattern.main is not None:
             name = self._names_of(call)[min(match.likeness, Likeness.CONTRACTS)]
             self._patterns.put(name, match.pattern._replace(main=None))
-
-    def _keep(
-        self, call: Transaction, pattern: Pattern, wrong: Match | None, shard: ShardReader
-    ) -> None:
-        """Store a pattern in place of the one that was wrong, and of those for less similar calls."""
-        likeness = Likeness.CODE if wrong is None else wrong.likeness
-        if likeness is not Likeness.SENDER:
-            self._patterns.put(_function_of(call), pattern)
-        own, alike = self._names_of(call)
-        if likeness <= Likeness.CONTRACTS:
-            self._patterns.put(own, pattern)
-        if likeness is not Likeness.SENDER:
-            self._patterns.put(alike, pattern)
-            self._patterns.put(_code_of(call, shard), pattern)
 
     # --- similar calls
 
@@ -322,10 +321,10 @@ def _strength(lock_type: LockType | None) -> int:
 
 
 def _is_right(footprint: Footprint, predicted: Sequence[Use], main: Recipient | None) -> bool:
-    """Whether a prediction has had everything, and at most as much again."""
+    """Whether a prediction has had everything."""
     locks = {use.key: _strength(use.lock_type) for use in predicted}
     has_all = all(locks.get(it.key, -2) >= _strength(it.lock_type) for it in footprint.uses)
-    return has_all and main == footprint.main and len(locks) <= 2 * len(footprint.uses)
+    return has_all and main == footprint.main
 
 
 def _pattern_of(

@@ -33,15 +33,15 @@ def test_rows_of_other_shards_are_borrowed() -> None:
     assert (market.balance(ALICE), market.balance(DORA)) == (60, 40)
 
 
-def test_a_hint_knows_the_rows_of_the_last_call_and_is_forgotten_if_it_is_needless(runs) -> None:
-    """With a prediction, a repeated call runs only once, and calls among neighbours soon need no ticket."""
+def test_rows_are_predicted_and_only_those_of_other_shards_are_locked(runs) -> None:
+    """The first call misses, records what it hashes, and runs. Calls among neighbours need no ticket."""
     market = Market()
     for holder in (ALICE, EVE):
         market.send(holder, MINT, holder, 100)
     settled = [market.send(DORA, TAKE, holder, 10) for holder in (ALICE, ALICE, EVE, EVE)]
     entries = [each.block(home_of(DORA.recipient)).entries[0] for each in settled]
-    assert [runs[keccak(entry.raw)] for entry in entries] == [2, 1, 1, 1]
-    assert [len(each.calls) for each in settled] == [1, 1, 1, 0]
+    assert [runs[keccak(entry.raw)] for entry in entries] == [3, 1, 1, 1]
+    assert [len(each.calls) for each in settled] == [1, 1, 0, 0]
 
 
 @program

@@ -16,7 +16,7 @@ from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Kind
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.frame_keys import can_route
-from quarkparsec.shard.lanes.predictor import Predictor
+from quarkparsec.shard.lanes.predictor import NO_PREDICTION, Predictor
 from quarkparsec.shard.lanes.routes import is_plain_bundle, main_contract
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.task import Task
@@ -58,7 +58,8 @@ class Learner:
     def learn(self, task: Task, loan: Loan, done: Done) -> None:
         """Learn from the transaction that the journal has just run on this loan."""
         call, shard, predicted = task.transaction, self._draft.state.shard, task.prediction
-        if call.to is None:
+        # A failed call has mostly stopped early, and would spoil the pattern of those that succeed.
+        if call.to is None or not (done.status or predicted is NO_PREDICTION):
             return
         is_in_vain = not task.misses and self._has_borrowed_in_vain(task, loan)
         is_surprise = task.misses or predicted.lacks_reference or is_in_vain

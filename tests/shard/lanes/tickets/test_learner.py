@@ -20,7 +20,7 @@ from tests.runners.assembler import assemble
 from tests.shard.lanes.tickets.scenes import CROWD, DEPLOYER, call, crowded, spread, statuses
 from tests.shard.neighbours import SHARDS, Neighbours, contract_at, home_of, sign
 from tests.simulation.backlog.loads import TOKEN
-from tests.simulation.contracts import ROUTER, words
+from tests.simulation.contracts import ROUTER, labelled, words
 
 LEARNERS = 4
 """Senders whose calls come first, each in an epoch of its own."""
@@ -120,3 +120,18 @@ def test_a_heavy_call_records_what_it_hashes_only_with_the_gas_of_a_light_one(mo
     shards = crowded({router: ROUTER, token: TOKEN})
     assert statuses(shards, [sign(CROWD[2][0], 0, router, data=words(token))]) == [1]
     assert set(limits) == {HEAVY_GAS_MIN}
+
+
+@pytest.mark.parametrize("ending", ["0 0 REVERT", "STOP"], ids=["fails", "succeeds"])
+def test_a_call_that_stops_early_does_not_spoil_the_prediction_for_others(runs, ending):
+    """The router stops at once if it is paid, as one does after a swap's deadline."""
+    router, tokens = contract_at(0), [contract_at(1, each) for each in range(3)]
+    guard = labelled(f"CALLVALUE ISZERO @on JUMPI {ending} :on 9 SLOAD 1 ADD 9 SSTORE")
+    shards = crowded({router: guard + ROUTER, **dict.fromkeys(tokens, TOKEN)})
+    *firsts, early, last = CROWD[2][: LEARNERS + 2]
+    for each in firsts:
+        assert statuses(shards, [call(shards, each, router, words(tokens[0]))]) == [1]
+    stopped = sign(early, 0, router, value=1, data=words(tokens[1]), gas_limit=100_000)
+    assert statuses(shards, [stopped]) == [ending == "STOP"]
+    later = call(shards, last, router, words(tokens[2]))
+    assert (statuses(shards, [later]), runs[later.hash]) == ([1], 1)
