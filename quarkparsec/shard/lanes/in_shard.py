@@ -59,7 +59,6 @@ from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import can_route
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
-from quarkparsec.shard.lanes.routes import is_plain_bundle
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -210,8 +209,6 @@ class Taker:
 
     def _route_of(self, call: Transaction) -> tuple[ShardKey | None, Recipient | None]:
         """The key of a call's route, if it has one. And its main contract, if that key is only its home."""
-        if is_plain_bundle(call):
-            return call.origin_key, None
         shard = self._draft.state.shard
         main = self._predictor.main_contract(call, shard)
         key = None if main is None else self._predictor.place_of(main, shard)

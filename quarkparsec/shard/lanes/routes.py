@@ -31,42 +31,30 @@ borrow them."""
 _HANDLE_OPS: Final = frozenset(map(bytes.fromhex, ("1fad948c", "765e827f")))
 """The selectors of `handleOps` in ERC-4337's entry points: v0.6, and all later ones."""
 
-_OPERATIONS_MAX: Final = 32
-"""The operations of a bundle that are looked at. Nobody has paid for that yet."""
 
-_WORD: Final = 32
-
-
-def is_plain_bundle(call: Transaction) -> bool:
-    """Whether a call is a bundle of ERC-4337 that creates no account. Such a bundle runs in its sender's shard.
+def is_bundle(call: Transaction) -> bool:
+    """Whether a call is a bundle of ERC-4337, whose main account is its sender.
 
     Most of what it writes is the entry point's: a nonce and a deposit for each operation. But no other bundle writes
     those, and the standard keeps the operations apart, so it takes long to run and little to borrow.
     """
-    if call.data[:SELECTOR_BYTES] not in _HANDLE_OPS:
-        return False
-
-    def word(at: int) -> int:
-        return int.from_bytes(call.data[SELECTOR_BYTES + at : SELECTOR_BYTES + at + _WORD])
-
-    first = word(0) + _WORD
-    heads = range(first, len(call.data), _WORD)[: min(word(word(0)), _OPERATIONS_MAX)]
-    operations = [first + word(at) for at in heads]
-    # The third member of an operation is the code that creates its account.
-    return not any(word(each + word(each + 2 * _WORD)) for each in operations)
+    return call.data[:SELECTOR_BYTES] in _HANDLE_OPS
 
 
 def main_contract(journal: Journal, call: Transaction) -> Recipient | None:
     """The contract beside which the journal's last call should run; None if that shares the key of its target."""
-    written, usual_key = _written(journal), journal.key_of_code(call.to or call.sender)
-    entered = [each for each in written if each.shard_key == usual_key]
+    main = call.sender if is_bundle(call) else _most_written(journal, call.to or call.sender)
+    used = Counter([key[:RECIPIENT_BYTES] for key in journal.warm if is_slot(key)])
+    return None if main is None or used[call.to or b""] - used[main] >= LEFT_BEHIND_MAX else main
+
+
+def _most_written(journal: Journal, target: Recipient) -> Recipient | None:
+    written, usual_key = _written(journal), journal.key_of_code(target)
     # The usual shard wins a tie, and with a single variable: that may be a counter which all calls change.
     enough = min(VARIABLE_WEIGHT, max(written.values(), default=0))
-    if sum([written[each] for each in entered]) >= enough:
+    if sum([weight for each, weight in written.items() if each.shard_key == usual_key]) >= enough:
         return None
-    main = max([(weight, entry.recipient) for entry, weight in written.items()])[1]
-    used = Counter([key[:RECIPIENT_BYTES] for key in journal.warm if is_slot(key)])
-    return None if used[call.to or b""] - used[main] >= LEFT_BEHIND_MAX else main
+    return max([(weight, entry.recipient) for entry, weight in written.items()])[1]
 
 
 def _written(journal: Journal) -> dict[Entry, int]:

@@ -12,7 +12,7 @@ from quarkparsec.wire.lanes import TryLock
 from tests.runners.assembler import assemble
 from tests.shard.neighbours import DEPLOYER, PEOPLE, Neighbours, contract_at, salt_for_home, sign
 from tests.shard.programs import COUNTER, CREATE2_DEPLOYER
-from tests.simulation.contracts import CHILD, FACTORY, ROUTER, words
+from tests.simulation.contracts import CHILD, FACTORY, ROUTER, labelled, words
 
 ENTRANCE, MAKER = contract_at(0), contract_at(1, 3)
 MARKETS = [contract_at(shard, 2) for shard in range(4)]
@@ -165,24 +165,31 @@ def test_a_sender_that_keeps_changing_markets_gets_one_batch_at_the_router():
     assert [settled.done(each).shard_id for each in calls] == routed + [0] * (20 - len(routed))
 
 
-def bundle(*init_codes):
-    """The data of `handleOps`, with an operation for each init code."""
-    operations = [words(0, 0, 96, len(code)) + code.ljust(32, b"\0") for code in init_codes]
-    heads = [32 * len(operations) + 160 * index for index in range(len(operations))]
-    return bytes.fromhex("765e827f") + words(64, 0, len(operations), *heads) + b"".join(operations)
-
-
-@pytest.mark.parametrize(
-    ("init_codes", "shards_that_run"),
-    [((b"", b""), [0, 1, 2, 3]), ((b"", b"a factory"), [0, 0, 0, 0])],
-    ids=["no creation", "a creation"],
+ENTRY_POINT = labelled(
+    """
+    4 :next
+    DUP1 CALLDATALOAD 0 MSTORE 1 32 MSTORE 64 0 SHA3
+    DUP1 SLOAD DUP3 32 ADD CALLDATALOAD EQ @valid JUMPI 0 0 REVERT :valid
+    DUP1 SLOAD 1 ADD SWAP1 SSTORE
+    64 ADD DUP1 CALLDATASIZE GT @next JUMPI
+    """
 )
-def test_a_bundle_runs_with_its_bundler_unless_it_creates_an_account(init_codes, shards_that_run):
-    shards = exchange(more={ENTRANCE: assemble("CALLER SLOAD 1 ADD CALLER SSTORE")})
-    for nonce in range(2):
-        sent = [sign(group[0], nonce, ENTRANCE, data=bundle(*init_codes)) for group in PEOPLE]
+"""(account, nonce, …): like ERC-4337's, it fails at the first operation whose nonce is wrong."""
+
+
+def test_bundles_run_once_in_their_bundlers_shards_after_the_first_of_their_size(runs):
+    shards, ran = exchange(more={ENTRANCE: ENTRY_POINT}), []
+    for nonce in range(3):
+        sent = []
+        for home, (bundler, *_) in enumerate(PEOPLE):
+            accounts = [contract_at(home, 100 * nonce + each) for each in range(10, 20)]
+            data = bytes.fromhex("765e827f") + b"".join([words(each, 0) for each in accounts])
+            sent.append(sign(bundler, nonce, ENTRANCE, data=data, gas_limit=400_000))
         settled = shards.run(*sent)
-        assert [settled.done(each).shard_id for each in sent] == shards_that_run
+        ran.append([settled.done(each).shard_id for each in sent])
+        assert all(settled.done(each).receipt.status for each in sent)
+    assert [runs[each.hash] for each in sent] == [1] * 4, "all shards have the code by now"
+    assert ran == [[0, 0, 0, 0], [0, 1, 2, 3], [0, 1, 2, 3]]
 
 
 # --- new contracts

@@ -17,7 +17,7 @@ from quarkparsec.shard.candidate import Kind
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.frame_keys import can_route
 from quarkparsec.shard.lanes.predictor import NO_PREDICTION, Predictor
-from quarkparsec.shard.lanes.routes import is_plain_bundle, main_contract
+from quarkparsec.shard.lanes.routes import is_bundle, main_contract
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.state.account import Spread
@@ -47,7 +47,7 @@ class Learner:
     def recording(self, task: Task) -> dict[int, bytes] | None:
         """Where the next run of a task records what it hashes; None if it doesn't."""
         is_due = (
-            task.misses and task.kind is not Kind.IN_TURN and self._recordings < RECORDINGS_MAX
+            _is_new(task) and task.kind is not Kind.IN_TURN and self._recordings < RECORDINGS_MAX
         )
         shard = self._draft.state.shard
         if not (is_due and self._predictor.wants_preimages(task.transaction, task.needs, shard)):
@@ -62,7 +62,7 @@ class Learner:
         if call.to is None or not (done.status or predicted is NO_PREDICTION):
             return
         is_in_vain = not task.misses and self._has_borrowed_in_vain(task, loan)
-        is_surprise = task.misses or predicted.lacks_reference or is_in_vain
+        is_surprise = _is_new(task) or predicted.lacks_reference or is_in_vain
         if not (is_surprise or (task.may_teach and self._is_misplaced(task, predicted.main))):
             return
         uses = [*self._uses(call, loan)]
@@ -70,7 +70,7 @@ class Learner:
         footprint = Footprint(
             tuple(uses) if len(uses) <= USES_MAX else (),
             self._main_contract(task, done),
-            tuple(self._places(uses[:USES_MAX])),
+            tuple(self._places(call, uses[:USES_MAX])),
             tuple(task.hashed.values()),
         )
         self._predictor.learn(call, footprint, shard, forgets=is_in_vain)
@@ -96,9 +96,7 @@ class Learner:
         is_pinned = task.submitted.usual_key == draft.journal.frame_key
         if is_pinned or call.to is None or not can_route(call, draft.context):
             return False
-        return not (
-            draft.journal.newborn or is_plain_bundle(call) or draft.state.runs_with_caller(call.to)
-        )
+        return not (draft.journal.newborn or draft.state.runs_with_caller(call.to))
 
     def _is_misplaced(self, task: Task, main: Recipient | None) -> bool:
         """Whether a call with this main contract should have run in another shard."""
@@ -165,9 +163,11 @@ class Learner:
             is_read = reads_balance or recipient in state.journal.touched or not is_contract
             yield Use(recipient, lock_type if is_read else None)
 
-    def _places(self, uses: list[Use]) -> Iterator[tuple[Recipient, ShardKey]]:
+    def _places(self, call: Transaction, uses: list[Use]) -> Iterator[tuple[Recipient, ShardKey]]:
         """Where the used contracts live. A user's other accounts only concern the transaction that names them."""
         state = self._draft.state
+        if is_bundle(call):
+            yield call.sender, home_key(call.sender)
         for recipient in [Recipient(use.key) for use in uses if not is_slot(use.key)]:
             entry = state.journal.entries.get(recipient) or state.borrowed.reference(recipient)
             is_placed = entry and (entry.has_code or entry.shard_key != home_key(recipient))
@@ -188,3 +188,8 @@ class Learner:
             ):
                 loan.add_code(recipient, code)
                 self._referred.add(recipient)
+
+
+def _is_new(task: Task) -> bool:
+    """Whether a call has missed, or is a bundle that needs a pattern before it can leave its entry point's shard."""
+    return bool(task.misses) or (task.prediction is NO_PREDICTION and is_bundle(task.transaction))
