@@ -23,7 +23,7 @@ from email.utils import formatdate
 from functools import lru_cache
 from typing import Final, Protocol, cast
 
-from cluster.gateway.port.pacing import BrokenStream
+from cluster.gateway.port.pacing import BrokenStream, limit_unsent
 from cluster.limits import (
     HTTP_BODY_TIMEOUT_MS,
     HTTP_HALF_CLOSED_MS,
@@ -128,6 +128,8 @@ class HttpConnection(asyncio.BufferedProtocol):
     async def send(self, head: bytes, answer: bytes) -> None:
         """Send an answer piece by piece, as the client reads it."""
         self._is_sending = True
+        if len(answer) > HTTP_PIECE_BYTES:
+            limit_unsent(self.transport)
         await self._write(head + answer[:HTTP_PIECE_BYTES])
         for start in range(HTTP_PIECE_BYTES, len(answer), HTTP_PIECE_BYTES):
             await self._write(answer[start : start + HTTP_PIECE_BYTES])
@@ -135,6 +137,7 @@ class HttpConnection(asyncio.BufferedProtocol):
 
     async def send_stream(self, stream: Stream, *, has_chunks: bool = True) -> None:
         """Send a streamed body, except for the empty chunk that ends it. If it breaks, the connection is closed."""
+        limit_unsent(self.transport)
         with suppress(BrokenStream), ExitStack() as unless_complete:
             unless_complete.callback(self.transport.abort)
             while not self.transport.is_closing():

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import Final
 
-from cluster.gateway.port.pacing import BrokenStream
+from cluster.gateway.port.pacing import BrokenStream, limit_unsent
 from cluster.limits import (
     HTTP_PIECE_BYTES,
     HTTP_PIECE_TIMEOUT_MS,
@@ -69,6 +69,8 @@ class Outbox:
 
     async def respond(self, answer: Reply) -> None:
         """Send an answer, and return when the client has read most of it. Disconnects a client that doesn't."""
+        if not isinstance(answer, bytes) or len(answer) > HTTP_PIECE_BYTES:
+            limit_unsent(self._transport)
         async with self._turn:
             with self.holding_notifications():
                 if not isinstance(answer, bytes):

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import socket
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final
 
-from cluster.limits import HTTP_RESPONSE_TIMEOUT_MS
+from cluster.limits import HTTP_PIECE_BYTES, HTTP_RESPONSE_TIMEOUT_MS
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.streams import Stream
 
@@ -19,6 +21,19 @@ PAYMENT_POLL_MS: Final = 20
 
 class BrokenStream(Exception):
     """The rest of an answer can't be made. Only closing the connection can tell the client."""
+
+
+def limit_unsent(transport: asyncio.BaseTransport) -> None:
+    """Let the kernel hold at most half a piece that it hasn't sent yet.
+
+    Otherwise it takes megabytes, and no more until a third of them is read. A steady reader would seem to stall.
+    """
+    connection = transport.get_extra_info("socket")
+    if connection is not None and hasattr(socket, "TCP_NOTSENT_LOWAT"):
+        with suppress(OSError):  # it is closed, or isn't TCP
+            connection.setsockopt(
+                socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, HTTP_PIECE_BYTES // 2
+            )
 
 
 async def paced(stream: Stream, pay_bytes: Callable[[int], bool]) -> Stream:

@@ -22,6 +22,9 @@ class Client:
     def write(self, data: bytes) -> None:
         self.unread += data
 
+    def get_extra_info(self, name: str) -> None:
+        return None
+
     def get_write_buffer_size(self) -> int:
         return len(self.unread)
 

@@ -12,6 +12,7 @@ import pytest
 from cluster.gateway.port import pacing
 from cluster.gateway.port.outbox import Outbox
 from cluster.gateway.port.pacing import BrokenStream, paced
+from cluster.limits import HTTP_PIECE_BYTES
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.policy import AccessPolicy
@@ -72,6 +73,7 @@ def test_without_chunks_the_end_of_the_connection_ends_a_stream() -> None:
 
 @pytest.mark.usefixtures("either_reader")
 def test_a_stream_waits_for_a_client_that_does_not_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    """If the kernel took megabytes, it would take no more for seconds, and a slow reader would be disconnected."""
     monkeypatch.setattr("cluster.gateway.port.http_connection.HTTP_PIECE_TIMEOUT_MS", 200)
     made, is_over = [], asyncio.Event()
 
@@ -79,7 +81,7 @@ def test_a_stream_waits_for_a_client_that_does_not_read(monkeypatch: pytest.Monk
         try:
             for number in range(200):
                 made.append(number)
-                yield bytes(2**20)
+                yield bytes(HTTP_PIECE_BYTES)
         finally:
             is_over.set()
 
@@ -92,7 +94,7 @@ def test_a_stream_waits_for_a_client_that_does_not_read(monkeypatch: pytest.Monk
             writer.write(plain(b"1"))
             await is_over.wait()
             writer.close()
-        assert len(made) < 50
+        assert len(made) <= 8
 
     run(scene)
 
@@ -119,6 +121,9 @@ def test_a_websocket_gets_a_stream_as_one_message(monkeypatch: pytest.MonkeyPatc
 
 class Recording(asyncio.Transport):
     is_aborted = False
+
+    def get_extra_info(self, name, default=None):
+        return default
 
     def write(self, data: Any) -> None:
         assert not data[0] & 0x80, "the last frame of a message"
