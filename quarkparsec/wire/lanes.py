@@ -71,6 +71,33 @@ class Submitted(Struct, frozen=True, array_like=True):
     delays: CountField = 0
 
 
+class Use(Struct, frozen=True, array_like=True):
+    """An account or a slot that a call has used."""
+
+    key: KeyField
+    lock_type: LockType | None
+    """None for a contract of which it has used nothing but code and slots."""
+
+
+Places = tuple[tuple[RecipientField, ShardKeyField], ...]
+"""Contracts with their keys."""
+
+
+class Footprint(Struct, frozen=True, array_like=True):
+    """What a call has used in all shards, from which similar calls are predicted (shard.lanes.predictor)."""
+
+    uses: tuple[Use, ...]
+    main: RecipientField | None = None
+    """The contract in whose shard it should run, unless that is its usual one."""
+    places: Places = ()
+    preimages: tuple[bytes, ...] = ()
+    """What it has hashed, as far as is known."""
+
+
+Lessons = tuple[tuple[CountField, Footprint], ...]
+"""Footprints, each with the index of its transaction in a submission."""
+
+
 class Submit(Struct, frozen=True, tag=True, array_like=True):
     """Execute these transactions, those of each sender in their order."""
 
@@ -78,6 +105,8 @@ class Submit(Struct, frozen=True, tag=True, array_like=True):
     transactions: tuple[Submitted, ...]
     is_turn: bool = False
     """Whether they get the epoch's turn (shard/lanes/tickets/turn.py)."""
+    lessons: Lessons = ()
+    """About calls that are routed to this shard as the first of their functions."""
 
 
 class Obstacle(IntEnum):
@@ -120,29 +149,6 @@ class Route(Struct, frozen=True, array_like=True):
     offsets: Annotated[tuple[CountField, ...], Meta(max_length=4)]
 
 
-class Use(Struct, frozen=True, array_like=True):
-    """An account or a slot that a call has used."""
-
-    key: KeyField
-    lock_type: LockType | None
-    """None for a contract of which it has used nothing but code and slots."""
-
-
-Places = tuple[tuple[RecipientField, ShardKeyField], ...]
-"""Contracts with their keys."""
-
-
-class Footprint(Struct, frozen=True, array_like=True):
-    """What a call has used in all shards, from which similar calls are predicted (shard.lanes.predictor)."""
-
-    uses: tuple[Use, ...]
-    main: RecipientField | None = None
-    """The contract in whose shard it should run, unless that is its usual one."""
-    places: Places = ()
-    preimages: tuple[bytes, ...] = ()
-    """What it has hashed, as far as is known."""
-
-
 class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
     """All transactions of a submission but these are executed, and committed in every shard that lent something."""
 
@@ -152,8 +158,8 @@ class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
     refusals: tuple[NotExecuted, ...]
     routes: tuple[tuple[CountField, Route], ...] = ()
     """Ignored, and sent empty. The fields after it are known by their positions."""
-    lessons: tuple[tuple[CountField, Footprint], ...] = ()
-    """By their indexes, some executed transactions for which another shard would have been better."""
+    lessons: Lessons = ()
+    """About some executed transactions for which another shard would have been better."""
     places: Places = ()
     """Where the contracts live that the submission has sought."""
 

@@ -10,6 +10,9 @@ should run (`routes`). A call gets the pattern of the most similar one. In this 
 3. the same function: its contract, its selector, and the length of its data, because arrays shift the arguments;
 4. the same function of another contract with the same code, such as another user's Safe.
 
+Shards teach each other patterns, as footprints: a *lesson* goes to the shard that has sent a call to the wrong place,
+and along with the first call of a function that is routed to a shard.
+
 A wrong prediction changes no result. What is missing is found in a run, and a needless lock is held for a moment.
 """
 
@@ -20,8 +23,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
 from itertools import groupby
 from typing import Final, NamedTuple
-
-from msgspec.structs import replace
 
 from quarkparsec.cache import Cache
 from quarkparsec.chain.transaction import Transaction
@@ -35,18 +36,19 @@ from quarkparsec.types import (
     SELECTOR_BYTES,
     LockType,
     Recipient,
+    ShardId,
     ShardKey,
     Slot,
     home_key,
 )
-from quarkparsec.wire.borrowing import Need, is_slot
+from quarkparsec.wire.borrowing import Need, code_key_of, is_slot
 from quarkparsec.wire.lanes import Footprint, Needs, Use
 
 FORMULAS_MAX: Final = 250_000
 """The formulas and slots in all patterns of a shard: at most 50 MB. A swap's pattern has about 50."""
 
-BACKOFFS_MAX: Final = 8_192
-"""The groups of similar calls for which a shard counts how often it has learned them."""
+GROUPS_MAX: Final = 8_192
+"""The groups of similar calls for which a shard remembers how often it has learned them, or whom it has taught."""
 
 PLACES_MAX: Final = 32_768
 """The contracts of other shards whose keys a shard remembers. Each takes about 150 bytes."""
@@ -144,6 +146,11 @@ class Prediction(NamedTuple):
     lacks_reference: bool = False
     """Whether it needs a contract only because this shard has no reference to it."""
 
+    def codes(self) -> Needs:
+        """The codes of the needed accounts."""
+        places = {need.recipient: need.shard_key for need in self.needs}
+        return tuple([Need(code_key_of(each), key) for each, key in places.items()])
+
 
 NO_PREDICTION: Final = Prediction()
 
@@ -154,8 +161,10 @@ class Predictor:
     def __init__(self) -> None:
         self._patterns: Final = _Patterns()
         self._places: Final[Cache[Recipient, ShardKey]] = Cache(PLACES_MAX)
-        self._backoffs: Final[Cache[bytes, tuple[int, int]]] = Cache(BACKOFFS_MAX)
+        self._backoffs: Final[Cache[bytes, tuple[int, int]]] = Cache(GROUPS_MAX)
         """For calls with the same contracts: how often their pattern was learned, and when to record again."""
+        self._taught: Final[Cache[tuple[ShardId, bytes], bool]] = Cache(GROUPS_MAX)
+        """The shards that have had a lesson about a function."""
 
     # --- predicting
 
@@ -180,6 +189,10 @@ class Predictor:
                 lacks_reference |= lock_type is None
         return Prediction(tuple(needs), match.main_contract(call, values), lacks_reference)
 
+    def knows(self, call: Transaction, shard: ShardReader) -> bool:
+        """Whether there is a pattern for a call."""
+        return self._match(call, shard) is not None
+
     def main_contract(self, call: Transaction, shard: ShardReader) -> Recipient | None:
         """The contract in whose shard a call should run; None for its usual shard."""
         match = self._match(call, shard)
@@ -199,10 +212,9 @@ class Predictor:
 
         That takes the slow interpreter. So calls for which it hasn't helped do it ever more rarely.
         """
-        predicted = self.predict(call, shard)
-        slots = set(filter(is_slot, needs)) - {need.key for need in predicted.needs}
+        predicted = {need.key for need in self.predict(call, shard).needs}
         count, due = self._backoffs.get(self._names_of(call)[Likeness.CONTRACTS]) or (0, 0)
-        return (predicted is NO_PREDICTION or bool(slots)) and count >= due
+        return count >= due and not predicted.issuperset(filter(is_slot, needs))
 
     # --- learning
 
@@ -244,14 +256,6 @@ class Predictor:
         count, due = self._backoffs.get(alike) or (0, 0)
         self._backoffs.put(alike, (count + 1, 2 * count + 1 if footprint.preimages else due))
 
-    def lesson(self, call: Transaction, footprint: Footprint, shard: ShardReader) -> Footprint:
-        """A footprint that this predictor has learned, with the preimages from which another one can learn it."""
-        match = self._match(call, shard)
-        if match is None:
-            return footprint
-        formulas = match.pattern.formulas
-        return replace(footprint, preimages=(*formulas.preimages(formulas.values(call)),))
-
     def learn_places(self, places: Iterable[tuple[Recipient, ShardKey]]) -> None:
         """Remember where these contracts live."""
         self._places.put_all(dict(places))
@@ -262,6 +266,33 @@ class Predictor:
         if match is not None and match.pattern.main is not None:
             name = self._names_of(call)[min(match.likeness, Likeness.CONTRACTS)]
             self._patterns.put(name, match.pattern._replace(main=None))
+
+    # --- teaching
+
+    def lesson(self, call: Transaction, shard: ShardReader) -> Footprint | None:
+        """The predicted footprint of a call, from which another shard can learn its pattern."""
+        match = self._match(call, shard)
+        if match is None:
+            return None
+        formulas = match.pattern.formulas
+        values = formulas.values(call)
+        uses, main = (
+            [use for use, _ in match.pattern.uses(values)],
+            match.main_contract(call, values),
+        )
+        accounts = [Recipient(use.key) for use in uses if not is_slot(use.key)]
+        places = self._places.get_all([*accounts, *filter(None, [main])])
+        return Footprint((*uses,), main, (*places.items(),), (*formulas.preimages(values),))
+
+    def first_lesson(
+        self, call: Transaction, pupil: ShardId, shard: ShardReader
+    ) -> Footprint | None:
+        """The lesson about a call, unless that shard has had one about its function."""
+        name = pupil, _function_of(call)
+        if self._taught.get(name):
+            return None
+        self._taught.put(name, True)
+        return self.lesson(call, shard)
 
     # --- similar calls
 

@@ -50,6 +50,9 @@ def main_contract(journal: Journal, call: Transaction) -> Recipient | None:
 
 def _most_written(journal: Journal, target: Recipient) -> Recipient | None:
     written, usual_key = _written(journal), journal.key_of_code(target)
+    # Such a call borrows a variable wherever it runs. In one shard, a single batch does that for all of them.
+    if len({each.shard_key for each, weight in written.items() if weight >= VARIABLE_WEIGHT}) > 1:
+        return None
     # The usual shard wins a tie, and with a single variable: that may be a counter which all calls change.
     enough = min(VARIABLE_WEIGHT, max(written.values(), default=0))
     if sum([weight for each, weight in written.items() if each.shard_key == usual_key]) >= enough:

@@ -34,13 +34,13 @@ def test_rows_of_other_shards_are_borrowed() -> None:
 
 
 def test_rows_are_predicted_and_only_those_of_other_shards_are_locked(runs) -> None:
-    """The first call misses, records what it hashes, and runs. Calls among neighbours need no ticket."""
+    """The first call misses, gets to its end, records what it hashes, and runs. Neighbours need no ticket."""
     market = Market()
     for holder in (ALICE, EVE):
         market.send(holder, MINT, holder, 100)
     settled = [market.send(DORA, TAKE, holder, 10) for holder in (ALICE, ALICE, EVE, EVE)]
     entries = [each.block(home_of(DORA.recipient)).entries[0] for each in settled]
-    assert [runs[keccak(entry.raw)] for entry in entries] == [3, 1, 1, 1]
+    assert [runs[keccak(entry.raw)] for entry in entries] == [4, 1, 1, 1]
     assert [len(each.calls) for each in settled] == [1, 1, 0, 0]
 
 

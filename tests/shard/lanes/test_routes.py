@@ -5,10 +5,11 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.creation import PLACEMENT, create2_address
 from quarkparsec.shard.candidate import MISSES_MAX, Stage
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.in_shard import HOPS_MAX
 from quarkparsec.shard.lanes.routes import LEFT_BEHIND_MAX
 from quarkparsec.types import LockType, home_key
-from quarkparsec.wire.lanes import TryLock
+from quarkparsec.wire.lanes import Submit, TryLock
 from tests.runners.assembler import assemble
 from tests.shard.neighbours import DEPLOYER, PEOPLE, Neighbours, contract_at, salt_for_home, sign
 from tests.shard.programs import COUNTER, CREATE2_DEPLOYER
@@ -43,11 +44,13 @@ def trade(shards, sender, market, **fields):
     return shard_that_runs(shards, order(shards, sender, MARKETS[market], **fields))
 
 
-def locks_in(settled):
+def delivered(settled, kind):
     items = [item for message in settled.network.delivered for item in message.items]
-    return {
-        need.key: need.lock_type for it in items if isinstance(it, TryLock) for need in it.needs
-    }
+    return [item for item in items if isinstance(item, kind)]
+
+
+def locks_in(settled):
+    return {need.key: need.lock_type for it in delivered(settled, TryLock) for need in it.needs}
 
 
 def test_after_one_trade_the_calls_of_a_shard_run_at_markets_that_it_has_never_seen():
@@ -55,6 +58,37 @@ def test_after_one_trade_the_calls_of_a_shard_run_at_markets_that_it_has_never_s
     assert trade(shards, ALICE, 1) == 0
     assert [trade(shards, CAROL, market) for market in (3, 1, 2, 0)] == [3, 1, 2, 0]
     assert [shards.slot(each, 0) for each in MARKETS] == [1, 2, 1, 1]
+
+
+def test_a_shard_is_taught_the_first_call_that_is_routed_to_it(runs):
+    """Each market calls a token in yet another shard, which the router's shard has had to find by running."""
+    token = contract_at(0, 5)
+    market = assemble(f"0 0 0 0 0 0x{token.hex()} GAS CALL POP") + COUNTER
+    shards = exchange(more={**dict.fromkeys(MARKETS, market), token: assemble("0 SLOAD POP")})
+    trade(shards, ALICE, 1)
+    call = order(shards, BOB, MARKETS[3])
+    settled = shards.run(call)
+    (submit,) = delivered(settled, Submit)
+    assert (settled.done(call).shard_id, len(submit.lessons)) == (3, 1)
+    assert runs[call.hash] == 2, "the first run has lacked only the codes"
+    (submit,) = delivered(shards.run(order(shards, CAROL, MARKETS[3])), Submit)
+    assert not submit.lessons
+
+
+def test_a_routed_call_that_fails_in_a_shard_that_knows_nothing_does_not_end_the_route():
+    shards = exchange(
+        more={ENTRANCE: labelled("CALLVALUE ISZERO @on JUMPI 0 0 REVERT :on") + ROUTER}
+    )
+    assert [trade(shards, ALICE, 3) for _ in range(2)] == [0, 3]
+    shards.caches[3] = LaneCaches()
+    failing = order(shards, ALICE, MARKETS[3], value=1)
+    assert shards.run(failing).done(failing).receipt.status == 0
+    assert trade(shards, BOB, 3) == 3
+
+
+def test_a_call_that_changes_variables_in_two_shards_stays_with_the_router():
+    shards = exchange(f"0 0 0 0 0 0x{MARKETS[1].hex()} GAS CALL POP")
+    assert [trade(shards, ALICE, 3) for _ in range(3)] == [0, 0, 0]
 
 
 def test_the_home_of_a_market_says_where_that_lives():

@@ -36,7 +36,9 @@ from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
 from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.worklist import Worklist
+from quarkparsec.state.copies import account_of
 from quarkparsec.types import Recipient, ShardId
+from quarkparsec.wire.borrowing import is_code
 from quarkparsec.wire.lanes import Obstacle, Outgoing, Submit, SubmitResponse
 
 BATCH_MAX: Final = 256
@@ -143,6 +145,10 @@ class Batcher:
             Task(*each, self._draft.context.chain_id) for each in enumerate(item.transactions)
         ]
         self._decider.screen(tasks)
+        predictor, shard = self._caches.predictor, self._draft.state.shard
+        for index, footprint in item.lessons:
+            if not predictor.knows(tasks[index].transaction, shard):
+                predictor.learn(tasks[index].transaction, footprint, shard)
         deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
         submission = _Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
@@ -218,6 +224,10 @@ class Batcher:
             transaction = task.transaction
             task.prediction = self._caches.predictor.predict(transaction, shard)
             wanted.suggest(task.prediction.needs)
+            if task.misses and any(
+                map(is_code, task.needs)
+            ):  # or each code would take another run
+                wanted.suggest(task.prediction.codes())
             if transaction.to is None or transaction.to in context.everywhere:
                 wanted.suggest(likely_lookups(shard, transaction, context))
         return members, wanted
@@ -279,6 +289,8 @@ class Batcher:
         for copies in agent.copies.values():
             for copy in copies:
                 self._caches.stale.remember(copy)
+                if copy.is_reference and (account := account_of(copy)) is not None:
+                    self._caches.predictor.learn_places([(copy.recipient, account.shard_key)])
         return Loan(agent.locks, agent.copies)
 
     def _commit(self, now_ms: int, batch: _Batch, agent: Agent) -> list[Outgoing]:

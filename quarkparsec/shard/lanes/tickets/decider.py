@@ -219,17 +219,28 @@ class Decider:
             state, transaction, self._draft.context
         ):
             return Failed(_NOT_A_CALL % transaction.to_key, True)
-        hashed = self._learner.recording(task)
-        if hashed is None or task.kind is not Kind.HEAVY:
-            return self._run_on(loan, task, transaction, hashed)
-        # Recording takes the slow interpreter, so it gets only the gas of a light call, in a run of its own.
-        self._run_on(loan, task, replace(transaction, gas_limit=HEAVY_GAS_MIN), hashed)
+        outcome = self._run_on(loan, task, transaction)
+        if not (isinstance(outcome, Done) and self._learner.wants_recording(task, outcome)):
+            return outcome
+        if task.kind is Kind.HEAVY:
+            # Recording takes the slow interpreter, so it gets only the gas of a light call, in a run of its own.
+            self._run_again(loan, task, replace(transaction, gas_limit=HEAVY_GAS_MIN), task.hashed)
+            return self._run_again(loan, task, transaction, None)
+        return self._run_again(loan, task, transaction, task.hashed)
+
+    def _run_again(
+        self, loan: Loan, task: Task, transaction: Transaction, hashed: dict[int, bytes] | None
+    ) -> Outcome:
         self._draft.journal.rollback(0)
         self.end_leg(loan)
-        return self._run_on(loan, task, transaction, None)
+        return self._run_on(loan, task, transaction, hashed)
 
     def _run_on(
-        self, loan: Loan, task: Task, transaction: Transaction, hashed: dict[int, bytes] | None
+        self,
+        loan: Loan,
+        task: Task,
+        transaction: Transaction,
+        hashed: dict[int, bytes] | None = None,
     ) -> Outcome:
         state = self._draft.state
         loan.begin(task.places)

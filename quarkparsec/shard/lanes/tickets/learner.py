@@ -44,22 +44,25 @@ class Learner:
         self._referred: Final[set[Recipient]] = set()
         self._recordings = 0
 
-    def recording(self, task: Task) -> dict[int, bytes] | None:
-        """Where the next run of a task records what it hashes; None if it doesn't."""
-        is_due = (
-            _is_new(task) and task.kind is not Kind.IN_TURN and self._recordings < RECORDINGS_MAX
+    def wants_recording(self, task: Task, done: Done) -> bool:
+        """Whether a call that has just run to its end should run again, and record what it hashes."""
+        is_due = done.status and _is_new(task) and not task.hashed
+        if not is_due or task.kind is Kind.IN_TURN or self._recordings >= RECORDINGS_MAX:
+            return False
+        call, shard = task.transaction, self._draft.state.shard
+        is_wanted = _is_new_bundle(task) or self._predictor.wants_preimages(
+            call, task.needs, shard
         )
-        shard = self._draft.state.shard
-        if not (is_due and self._predictor.wants_preimages(task.transaction, task.needs, shard)):
-            return None
-        self._recordings += 1
-        return task.hashed
+        self._recordings += is_wanted
+        return is_wanted
 
     def learn(self, task: Task, loan: Loan, done: Done) -> None:
         """Learn from the transaction that the journal has just run on this loan."""
         call, shard, predicted = task.transaction, self._draft.state.shard, task.prediction
         # A failed call has mostly stopped early, and would spoil the pattern of those that succeed.
-        if call.to is None or not (done.status or predicted is NO_PREDICTION):
+        if call.to is None or not (
+            done.status or (task.misses and not self._predictor.knows(call, shard))
+        ):
             return
         is_in_vain = not task.misses and self._has_borrowed_in_vain(task, loan)
         is_surprise = _is_new(task) or predicted.lacks_reference or is_in_vain
@@ -74,8 +77,8 @@ class Learner:
             tuple(task.hashed.values()),
         )
         self._predictor.learn(call, footprint, shard, forgets=is_in_vain)
-        if task.may_teach and self._is_misplaced(task, footprint.main):
-            task.lesson = self._predictor.lesson(call, footprint, shard)
+        if task.may_teach and done.status and self._is_misplaced(task, footprint.main):
+            task.lesson = self._predictor.lesson(call, shard)
 
     def _has_borrowed_in_vain(self, task: Task, loan: Loan) -> bool:
         """Whether a call has used nothing of what was predicted. Then the next one might take lane 1."""
@@ -191,5 +194,9 @@ class Learner:
 
 
 def _is_new(task: Task) -> bool:
-    """Whether a call has missed, or is a bundle that needs a pattern before it can leave its entry point's shard."""
-    return bool(task.misses) or (task.prediction is NO_PREDICTION and is_bundle(task.transaction))
+    return bool(task.misses) or _is_new_bundle(task)
+
+
+def _is_new_bundle(task: Task) -> bool:
+    """Whether a call is a bundle that needs a pattern before it can leave its entry point's shard."""
+    return task.prediction is NO_PREDICTION and is_bundle(task.transaction)

@@ -19,9 +19,9 @@ The pool has ranked those by the unpaid time that they have had (`txpool.ranking
 from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import count, zip_longest
+from itertools import count, islice, zip_longest
 from typing import Final
 
 from msgspec.structs import replace
@@ -32,9 +32,11 @@ from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
 from quarkparsec.shard.candidate import Candidate, Finding, Kind, Stage, kind_of
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.tickets.task import LESSONS_MAX
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Recipient, ShardId, ShardKey
 from quarkparsec.wire.lanes import (
+    Footprint,
     NotExecuted,
     Obstacle,
     Outgoing,
@@ -45,6 +47,9 @@ from quarkparsec.wire.lanes import (
 
 SUBMISSION_BYTES_MAX: Final = TRANSACTION_BYTES_MAX
 """The size of a submission with several transactions. It fits in a frame wherever a single transaction does."""
+
+WINDOW_MIN: Final = 8
+"""A destination may have executed nothing because it has waited for locks. Then a few calls cost as much as one."""
 
 ALWAYS_NEW: Final = (
     "dropped unpaid: what it reads of other shards keeps changing, and is too much for one block"
@@ -156,7 +161,9 @@ class Submitter:
         late = [each.index for each in answer.refusals if each.obstacle is Obstacle.OUT_OF_TIME]
         if any(_is_windowed(sent.candidates[index]) for index in late):
             self._windows[source] = 0
-            self._caches.windows[source] = self._executed[source, Kind.LIGHT] * 3 // 2 + 1
+            self._caches.windows[source] = max(
+                WINDOW_MIN, self._executed[source, Kind.LIGHT] * 3 // 2
+            )
         predictor, shard = self._caches.predictor, self._draft.state.shard
         predictor.learn_places(answer.places)
         for index, footprint in answer.lessons:
@@ -196,11 +203,25 @@ class Submitter:
         *,
         is_turn: bool = False,
     ) -> Outgoing:
-        item = Submit(next(self._numbers), tuple(map(self._submitted, candidates)), is_turn)
+        lessons = tuple(islice(self._lessons(destination, candidates), LESSONS_MAX))
+        transactions = tuple(map(self._submitted, candidates))
+        item = Submit(next(self._numbers), transactions, is_turn, lessons)
         routed = [each for each in candidates if each.usual_key is not None]
         self._caches.routed.put_all({each.transaction.hash: each.frame_key for each in routed})
         self._sent[destination] = _Sent(item, candidates, now_ms)
         return destination, item
+
+    def _lessons(
+        self, destination: ShardId, candidates: Iterable[Candidate]
+    ) -> Iterator[tuple[int, Footprint]]:
+        """Otherwise each shard on a route would find the contracts of a call by itself, one in each run."""
+        predictor, shard = self._caches.predictor, self._draft.state.shard
+        for index, each in enumerate(candidates):
+            is_routed = each.frame_key != each.lasting_key
+            if is_routed and (
+                lesson := predictor.first_lesson(each.transaction, destination, shard)
+            ):
+                yield index, lesson
 
     def _line_up(self, sender: Recipient) -> None:
         row = self._work.deferred[sender]

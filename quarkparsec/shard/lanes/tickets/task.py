@@ -13,8 +13,8 @@ from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
 from quarkparsec.wire.lanes import Footprint, Needs, NotExecuted, Obstacle, Submitted
 
 LESSONS_MAX: Final = 8
-"""Only the first transactions of a submission teach their shard a route. It takes longer to learn one than to run a
-call, and one lesson mostly serves for all calls of a function."""
+"""The lessons that go with a submission, or with its answer. It takes longer to learn one than to run a call, and one
+mostly serves for all calls of a function."""
 
 _NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
 """What every run accesses. So none begins while a turn has locked the shard."""
