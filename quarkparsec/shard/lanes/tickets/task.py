@@ -47,7 +47,7 @@ class Task:
         self.lacking: Needs = ()
         """What that run has lacked."""
         self.has_changed_path = False
-        """Whether that run has used none of the slots that the one before had lacked."""
+        """Whether that run has come to none of the slots that the one before had lacked."""
         self.unpaid_ms = submitted.unpaid_ms
         """The time that its abandoned runs and its turns have taken, those of earlier epochs included."""
         self.is_executed = False
@@ -69,7 +69,10 @@ class Task:
     def miss(self, used: Needs, lacking: Needs) -> None:
         """Record what an abandoned run has needed. The sender's account stays under the key that has signed."""
         slots = {need.key for need in self.lacking if is_slot(need.key)}
-        self.has_changed_path = bool(slots) and slots.isdisjoint([need.key for need in used])
+        met = [
+            need.key for need in used + lacking
+        ]  # a slot that was sought at home is lacking again
+        self.has_changed_path = bool(slots) and slots.isdisjoint(met)
         self.has_missed, self.lacking = True, lacking
         self.need(used + lacking)
         if self.transaction.sender in self.places:
