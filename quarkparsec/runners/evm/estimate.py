@@ -1,13 +1,14 @@
 """Estimates the gas limit that a transaction needs, as geth does (eth/gasestimator).
 
-The first run has the highest limit. If it fails, every lower limit would fail, too. The gas that it used is a lower
-bound. A good guess, which adds refunds, a call's stipend and the 64th that a call can't pass on, is often an upper
-bound at once. Then bisection narrows the bounds to within 1.5 %.
+The first run has the highest limit. If it fails, every lower limit would fail, too. The gas that it used before its
+refunds is a lower bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often an
+upper bound at once. Then bisection narrows the bounds to within 1.5 %.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from math import ceil
 from typing import Final
 
 from quarkparsec.errors import NeedsMoreGas, Rejected
@@ -72,8 +73,8 @@ def estimate_gas(
         raise ExceedsAllowance(highest)
     if result.error is not None:
         raise AlwaysFails(result)
-    guess = (result.gas_used + result.refund + CALL_STIPEND_GAS) * 64 // 63
-    return _bisect(suffices, result.gas_used - 1, highest, guess)
+    spent = result.gas_used + result.refund
+    return _bisect(suffices, spent - 1, highest, (spent + CALL_STIPEND_GAS) * 64 // 63)
 
 
 def estimate_in_all(
@@ -104,9 +105,11 @@ def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: i
             near = guess + guess // 32
             if near < enough and suffices(near):
                 enough = near
-    while too_low + 1 < enough and (enough - too_low) / enough >= TOLERANCE:
+    while enough - too_low > (step := int(enough * TOLERANCE)):
+        # In whole steps, because the search ends as soon as a limit fails that is one step below.
+        steps = ceil((enough - too_low) / step)
         # Most transactions need little more gas than they use, so search near the lower bound first.
-        middle = min((enough + too_low) // 2, too_low * 2)
+        middle = min(enough - steps // 2 * step, too_low * 2)
         if suffices(middle):
             enough = middle
         else:

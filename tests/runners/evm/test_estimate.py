@@ -105,3 +105,11 @@ def test_a_call_that_needs_a_little_more_than_the_guess_takes_few_runs(
     assert len(made) <= runs
     assert scene(program).execute(CONTRACT, gas_limit=gas).status == 1
     assert scene(program).execute(CONTRACT, gas_limit=int(gas * (1 - TOLERANCE)) - 1).status == 0
+
+
+def test_a_call_with_a_reentrancy_guard_takes_three_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Like a swap, it gets a refund, and its last write costs less than the gas that must be left for it."""
+    writes = " ".join(f"7 {slot} SSTORE" for slot in range(3, 9))
+    made = spy(monkeypatch, estimating, "call")
+    estimate(scene(f"2 1 SSTORE {writes} 1 1 SSTORE STOP"))
+    assert len(made) == 3
