@@ -1,8 +1,8 @@
 """Estimates the gas limit that a transaction needs, as geth does (eth/gasestimator).
 
 The first run has the highest limit. If it fails, every lower limit would fail, too. The gas that it used before its
-refunds is a lower bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often an
-upper bound at once. Then bisection narrows the bounds to within 1.5 %.
+refunds is a lower bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often
+an upper bound at once. Then bisection narrows the bounds to within 1.5 %.
 """
 
 from __future__ import annotations
