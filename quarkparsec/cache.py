@@ -15,8 +15,10 @@ from collections.abc import Iterable, Mapping
 from typing import Final, Generic, TypeVar
 
 SHARDS_AT_EASE: Final = 4
-"""A process gives this many shards caches and buffers of full size, about 400 MB each. More shards share the same
-memory."""
+"""A process gives this many shards caches and buffers of full size. More shards share the same memory."""
+
+CACHES_BYTES: Final = 1_400_000_000
+"""About what those take together."""
 
 
 K = TypeVar("K")

@@ -14,6 +14,7 @@ from typing import Annotated, Any, Final, NamedTuple, get_type_hints
 
 import msgspec
 
+from quarkparsec.cache import CACHES_BYTES, SHARDS_AT_EASE
 from quarkparsec.durations import duration_text, parse_duration_ms
 from quarkparsec.errors import InvalidInput
 
@@ -267,6 +268,21 @@ class Limits(msgspec.Struct, frozen=True):
             3_650 * TIME_UNLIMITED_MS,
         ),
     ] = 0
+    cache_bytes: Annotated[
+        int,
+        Limit(
+            "cache.size",
+            SIZE,
+            "About how much memory a slave uses to cache the state of the shards that it leads. Each gets a quarter "
+            "at most.",
+            CACHES_BYTES,
+            least=64_000_000,
+        ),
+    ] = CACHES_BYTES
+
+    def cache_sharers(self, shard_count: int) -> int:
+        """Among how many shards the default caches would be divided, for each of a slave's to get its share."""
+        return ceil(max(shard_count, SHARDS_AT_EASE) * CACHES_BYTES / self.cache_bytes)
 
     def proofs_ms(self, *, is_archive: bool) -> int:
         """The window of proofs on a chain. An archive's covers a bridge that waits for an hour."""

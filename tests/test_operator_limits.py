@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from quarkparsec.cache import CACHES_BYTES, SHARDS_AT_EASE, share_of_room
 from quarkparsec.errors import InvalidInput
 from quarkparsec.operator_limits import (
     DEFAULT_LIMITS,
@@ -67,3 +68,11 @@ def test_the_waits_grow_with_the_timeouts_and_never_shrink() -> None:
     )
     assert Limits(call_time_ms=30_000).extra_wait_ms == 112_000
     assert Limits(trace_time_ms=60_000).extra_wait_ms == 88_000
+
+
+@pytest.mark.parametrize("shards", [1, 4, 5, 64])
+@pytest.mark.parametrize("megabytes", [70, 700, 1_400])
+def test_the_shards_of_a_slave_share_its_cache_size(shards, megabytes):
+    limits = read_limits({"cache.size": f"{megabytes}MB"})
+    share = share_of_room(CACHES_BYTES // SHARDS_AT_EASE, limits.cache_sharers(shards))
+    assert share == megabytes * 10**6 // max(shards, SHARDS_AT_EASE)

@@ -183,7 +183,7 @@ class ShardRegistry:
             else:
                 self._bring_up(shard_id, partial(self._open, shard_id))
         for shard in self.led.values():
-            shard.state.share_memory(len(self.shards))
+            shard.state.share_memory(self._sharers)
         self.pools.deliver_soon()
 
     def _close_former(self, led: set[ShardId], followed: set[ShardId]) -> None:
@@ -357,7 +357,7 @@ class ShardRegistry:
 
     def _open(self, shard_id: ShardId) -> LevelDBStore:
         folder = self.folders.shard(shard_id)
-        return open_filled(folder, self._identity.genesis, shard_id, len(self.shards))
+        return open_filled(folder, self._identity.genesis, shard_id, self._sharers)
 
     def _open_in_thread(self, shard_id: ShardId) -> None:
         """Open a shard without blocking the others."""
@@ -376,6 +376,10 @@ class ShardRegistry:
         if not self._is_closed:  # another replica has taken the lead meanwhile
             self.reconcile()
 
+    @property
+    def _sharers(self) -> int:
+        return self._limits.cache_sharers(len(self.shards))
+
     def _bring_up(self, shard_id: ShardId, open_store: Callable[[], LevelDBStore]) -> None:
         try:
             shard = self._leader_shard(shard_id, open_store())
@@ -384,7 +388,7 @@ class ShardRegistry:
         else:
             self.led[shard_id] = shard
             self._down_shards.note_open(shard_id)
-            shard.state.share_memory(len(self.shards))
+            shard.state.share_memory(self._sharers)
             shard.driver.failed.add_done_callback(partial(self._note_failure, shard))
             with contextlib.suppress(
                 Unavailable

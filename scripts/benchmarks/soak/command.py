@@ -23,6 +23,8 @@ from cluster.local.admin_port import admin_client
 SAMPLES: Final = 15 * PARTS
 DRAIN_S: Final = 60
 """The time that the last transactions may take."""
+CACHE_SIZE: Final = "100MB"
+"""The default would take hours to fill, and so hide a leak."""
 SLACK_MIB, SLACK_FILES = 2, 4
 QUARTERS: Final = ("first quarter", "second", "third", "fourth")
 
@@ -36,11 +38,12 @@ QUARTERS: Final = ("first quarter", "second", "third", "fourth")
 def soak(results: Results, seconds: int, rate: int, users: int, shards: int, slaves: int) -> None:
     """Send a mixed load with reads for a long time, and double the shards in the middle.
 
-    It fails unless the rate and each process's memory and open files are flat in the last quarter. The caches must be
-    full by then, which takes about a million transactions.
+    It fails unless the rate and each process's memory and open files are flat in the last quarter. The slaves get
+    small caches, so that those are full by then.
     """
     traffic = Traffic(LOADS["mix"], shards, addresses(users))
-    with running_cluster(None, slaves, genesis=traffic.allocation.genesis()) as local:
+    genesis = traffic.allocation.genesis()
+    with running_cluster(None, slaves, "--cache.size", CACHE_SIZE, genesis=genesis) as local:
         visitors = Visitors(local.url, traffic, rate)
         samples = uvloop.run(_run(local, visitors, seconds, shards))
         shards_after = len(local.call("qp_getCluster")["shards"])
