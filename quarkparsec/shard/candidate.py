@@ -7,7 +7,8 @@ for each (`lanes/block_time.py`). Transactions that need a turn (`lanes/tickets/
 A transaction that a block leaves out is in one of five *stages*. STAGES says what moves it from one to another:
 
     ordinary ─────────→ ranked ───────→ wants a turn ─────────→ needs a turn ───────→ dropped
-          keeps missing         starves          defeats batches          defeats turns
+          keeps missing,        starves          defeats batches          defeats turns
+          is overtaken
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ class Stage(IntEnum):
 
     ORDINARY = 0
     RANKED = 1
-    """The transaction may never pay, so its rank in the pool counts instead of its tip (`txpool.ranking`)."""
+    """The transaction may never pay, or never be first. So its rank counts instead of its tip (`txpool.ranking`)."""
     WANTS_TURN = 2
     """The transaction takes a turn if its shard has one, and tries the batches meanwhile."""
     NEEDS_TURN = 3
@@ -69,6 +70,8 @@ class Finding(Enum):
 
     KEEPS_MISSING = auto()
     """REPEATED_MISSES of the transaction, or if it is heavy, of another heavy call of its contract."""
+    IS_OVERTAKEN = auto()
+    """Others of its shard were executed instead of the transaction, after it had waited for some blocks."""
     STARVES = auto()
     """DELAYS_MAX blocks in a row without room for the transaction."""
     DEFEATS_BATCHES = auto()
@@ -81,6 +84,7 @@ class Finding(Enum):
 
 STAGES: Final[Mapping[Finding, Mapping[Stage, Stage]]] = {
     Finding.KEEPS_MISSING: {Stage.ORDINARY: Stage.RANKED},
+    Finding.IS_OVERTAKEN: {Stage.ORDINARY: Stage.RANKED},
     Finding.STARVES: dict.fromkeys((Stage.ORDINARY, Stage.RANKED), Stage.WANTS_TURN),
     Finding.DEFEATS_BATCHES: dict.fromkeys(
         (Stage.ORDINARY, Stage.RANKED, Stage.WANTS_TURN), Stage.NEEDS_TURN

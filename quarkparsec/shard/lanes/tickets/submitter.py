@@ -29,7 +29,7 @@ from msgspec.structs import replace
 from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
-from quarkparsec.shard.candidate import Candidate, Finding, Kind, Stage, kind_of
+from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Finding, Kind, Stage, kind_of
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.task import LESSONS_MAX
@@ -214,7 +214,7 @@ class Submitter:
     def _lessons(
         self, destination: ShardId, candidates: Iterable[Candidate]
     ) -> Iterator[tuple[int, Footprint]]:
-        """Otherwise each shard on a route would find the contracts of a call by itself, one in each run."""
+        """The lessons for a destination. Without them, it would find the contracts of a call one in each run."""
         predictor, shard = self._caches.predictor, self._draft.state.shard
         for index, each in enumerate(candidates):
             is_routed = each.frame_key != each.lasting_key
@@ -300,8 +300,14 @@ class Submitter:
                 known = _after_turn(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
             is_served = self._executed[source, kind_of(transaction)] > 0
-            if known.delays or not is_served:
-                known = known.counted(delays=0 if is_served else known.delays + 1)
+            if not is_served:
+                known = known.counted(delays=known.delays + 1)
+            elif known.delays:
+                known = known.after(Finding.IS_OVERTAKEN).counted(delays=0)
+        elif obstacle is Obstacle.NO_ROOM and kind_of(transaction) is Kind.HEAVY:
+            # Few epochs may take heavy calls there. The others count, but only one that takes them leads to a turn.
+            if known.delays < DELAYS_MAX - 1:
+                known = known.counted(delays=known.delays + 1)
         elif obstacle is Obstacle.SHARD_AWAY:
             self._work.stuck.add(transaction.hash)
         elif refusal.shard_key is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from quarkparsec.shard.candidate import DELAYS_MAX, Stage
+from quarkparsec.shard.candidate import DELAYS_MAX, HEAVY_GAS_MIN, Stage
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -50,12 +50,12 @@ def test_a_shard_asks_for_another_turn_only_if_a_call_cannot_join_this_one(desti
 class Source:
     """Shard 0, whose senders all call a contract in shard 1. The test plays that shard."""
 
-    def __init__(self, count):
+    def __init__(self, count, gas_limit=GAS):
         self.shards, self.caches = Neighbours({contract_at(1): COUNTER}), LaneCaches()
-        calls = [sign(each, 0, contract_at(1), gas_limit=GAS) for each in CROWD[0][:count]]
+        calls = [sign(each, 0, contract_at(1), gas_limit=gas_limit) for each in CROWD[0][:count]]
         self.waiting = [self.shards.candidate(each) for each in calls]
 
-    def round(self, executed):
+    def round(self, executed, obstacle=Obstacle.OUT_OF_TIME):
         """Shard 1 has time for so many calls, which stay in the pool. Returns how many it was sent."""
         state, context = self.shards.states[0], self.shards.context()
         work = Worklist(BlockDraft(context.working_state(state, state.place), context))
@@ -64,7 +64,7 @@ class Source:
         submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200, self.caches)
         ((_, item),) = submitter.submit(0)
         late = range(executed, len(item.transactions))
-        refusals = tuple([NotExecuted(index, Obstacle.OUT_OF_TIME) for index in late])
+        refusals = tuple([NotExecuted(index, obstacle) for index in late])
         submitter.hear(1, SubmitResponse(item.number, 10**7, refusals))
         assert not submitter.submit(0)
         self.waiting = [work.newest(each) for each in self.waiting]
@@ -90,3 +90,23 @@ def test_a_call_wants_a_turn_if_block_after_block_executes_nothing_of_its_shard(
         source.round(0)
         wanting.append(source.waiting[0].wants_turn)
     assert wanting == [False] * (DELAYS_MAX - 1) + [True]
+
+
+def waiting_for_an_epoch_with_heavy_calls():
+    source = Source(2, HEAVY_GAS_MIN)
+    for _ in range(2 * DELAYS_MAX):
+        source.round(0, Obstacle.NO_ROOM)
+    assert [each.stage for each in source.waiting] == [Stage.ORDINARY] * 2
+    return source
+
+
+def test_a_heavy_call_that_is_overtaken_in_a_rare_epoch_with_heavy_calls_gets_a_place_in_line():
+    source = waiting_for_an_epoch_with_heavy_calls()
+    source.round(1)
+    assert source.waiting[1].stage is Stage.RANKED
+
+
+def test_heavy_calls_want_a_turn_if_a_rare_epoch_with_heavy_calls_executes_none_of_them():
+    source = waiting_for_an_epoch_with_heavy_calls()
+    source.round(0)
+    assert [each.stage for each in source.waiting] == [Stage.WANTS_TURN] * 2
