@@ -71,7 +71,7 @@ class Finding(Enum):
     KEEPS_MISSING = auto()
     """REPEATED_MISSES of the transaction, or if it is heavy, of another heavy call of its contract."""
     IS_OVERTAKEN = auto()
-    """Others of its shard were executed instead of the transaction, after it had waited for some blocks."""
+    """Others of its shard were executed instead of a heavy transaction, after it had waited for some blocks."""
     STARVES = auto()
     """DELAYS_MAX blocks in a row without room for the transaction."""
     DEFEATS_BATCHES = auto()

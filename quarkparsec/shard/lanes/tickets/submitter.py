@@ -299,15 +299,9 @@ class Submitter:
             if sent.item.is_turn and not refusal.index:
                 known = _after_turn(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
-            is_served = self._executed[source, kind_of(transaction)] > 0
-            if not is_served:
-                known = known.counted(delays=known.delays + 1)
-            elif known.delays:
-                known = known.after(Finding.IS_OVERTAKEN).counted(delays=0)
-        elif obstacle is Obstacle.NO_ROOM and kind_of(transaction) is Kind.HEAVY:
-            # Few epochs may take heavy calls there. The others count, but only one that takes them leads to a turn.
-            if known.delays < DELAYS_MAX - 1:
-                known = known.counted(delays=known.delays + 1)
+            known = _late(known, is_served=self._executed[source, kind_of(transaction)] > 0)
+        elif obstacle is Obstacle.NO_ROOM:
+            known = _without_room(known)
         elif obstacle is Obstacle.SHARD_AWAY:
             self._work.stuck.add(transaction.hash)
         elif refusal.shard_key is not None:
@@ -349,6 +343,25 @@ def _with_findings(candidate: Candidate, refusal: NotExecuted) -> Candidate:
         misses=max(candidate.misses, refusal.misses),
         unpaid_ms=max(candidate.unpaid_ms, refusal.unpaid_ms),
     )
+
+
+def _late(candidate: Candidate, *, is_served: bool) -> Candidate:
+    """The candidate after a lane without time for it. `is_served`: whether that had time for others like it."""
+    if not is_served:
+        return candidate.counted(delays=candidate.delays + 1)
+    if not candidate.delays:
+        return candidate
+    is_heavy = kind_of(candidate.transaction) is Kind.HEAVY
+    return (candidate.after(Finding.IS_OVERTAKEN) if is_heavy else candidate).counted(delays=0)
+
+
+def _without_room(candidate: Candidate) -> Candidate:
+    """The candidate after a block that had no room for it.
+
+    Few epochs may take heavy calls. The others count as delays, but only one that takes them leads to a turn.
+    """
+    counts = kind_of(candidate.transaction) is Kind.HEAVY and candidate.delays < DELAYS_MAX - 1
+    return candidate.counted(delays=candidate.delays + 1) if counts else candidate
 
 
 def _after_turn(candidate: Candidate, progress: int) -> Candidate:
