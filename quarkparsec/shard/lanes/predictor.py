@@ -214,7 +214,7 @@ class Predictor:
         """
         predicted = {need.key for need in self.predict(call, shard).needs}
         count, due = self._backoffs.get(self._names_of(call)[Likeness.CONTRACTS]) or (0, 0)
-        return count >= due and not predicted.issuperset(filter(is_slot, needs))
+        return count >= due and any(is_slot(key) and key not in predicted for key in needs)
 
     # --- learning
 
