@@ -3,6 +3,8 @@
 The first run has the highest limit. If it fails, every lower limit would fail, too. The gas that it used before its
 refunds is a lower bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often
 an upper bound at once. Then bisection narrows the bounds to within 1.5 %.
+
+Beyond geth, a limit below the guess only counts if the call spends as much with it as in the first run.
 """
 
 from __future__ import annotations
@@ -61,12 +63,9 @@ def estimate_gas(
         except GasTooLow:
             return None
 
-    def suffices(gas_limit: int) -> bool:
-        result = run(gas_limit)
-        return result is not None and result.error is None
-
     highest = _highest(journal, wanted, block, gas_cap)
-    if _is_plain(journal, wanted) and highest >= TRANSFER_GAS and suffices(TRANSFER_GAS):
+    is_plain = _is_plain(journal, wanted) and highest >= TRANSFER_GAS
+    if is_plain and (result := run(TRANSFER_GAS)) is not None and result.error is None:
         return Gas(TRANSFER_GAS)
     result = run(highest)
     if result is None or result.error == OUT_OF_GAS:
@@ -74,7 +73,16 @@ def estimate_gas(
     if result.error is not None:
         raise AlwaysFails(result)
     spent = result.gas_used + result.refund
-    return _bisect(suffices, spent - 1, highest, (spent + CALL_STIPEND_GAS) * 64 // 63)
+    guess = (spent + CALL_STIPEND_GAS) * 64 // 63
+
+    def suffices(gas_limit: int) -> bool:
+        other = run(gas_limit)
+        if other is None or other.error is not None:
+            return False
+        # A contract may go on when its inner call has run out of gas. It then spends another amount.
+        return gas_limit >= guess or other.gas_used + other.refund == spent
+
+    return _bisect(suffices, spent - 1, highest, guess)
 
 
 def estimate_in_all(

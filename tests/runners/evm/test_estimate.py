@@ -113,3 +113,14 @@ def test_a_call_with_a_reentrancy_guard_takes_three_runs(monkeypatch: pytest.Mon
     made = spy(monkeypatch, estimating, "call")
     estimate(scene(f"2 1 SSTORE {writes} 1 1 SSTORE STOP"))
     assert len(made) == 3
+
+
+@pytest.mark.parametrize("words", range(1, 9))
+def test_an_estimate_is_enough_for_an_inner_call_whose_failure_is_ignored(words: int) -> None:
+    def ignoring() -> Scene:
+        made = scene(f"0 0 0 0 0 {int.from_bytes(recipient(3), 'big'):#x} GAS CALL STOP")
+        writes = " ".join(f"9 {slot} SSTORE" for slot in range(words))
+        made.contract(recipient(3), assemble(f"{writes} 0 0 LOG0"))
+        return made
+
+    assert ignoring().execute(CONTRACT, gas_limit=estimate(ignoring())).logs
