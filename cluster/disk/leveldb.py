@@ -59,6 +59,10 @@ load."""
 STORE_BUFFER_BYTES_MIN: Final = 4 * 2**20
 """LevelDB's default. Smaller buffers make so many small tables that merging them costs more than they save."""
 
+OPEN_TABLES_MAX: Final = 1_000
+"""Tables that a database keeps open, as LevelDB does by default. It maps the first thousand of a process. Each
+further one takes a file descriptor, and memory for its index and its filter. It keeps at least 64."""
+
 BLOOM_FILTER_BITS: Final = 10
 
 QUICK_ROWS_MAX: Final = 64
@@ -258,6 +262,7 @@ def _open(path: Path, sharers: int) -> Any:
         paranoid_checks=True,
         bloom_filter_bits=BLOOM_FILTER_BITS,
         lru_cache_size=share_of_room(STORE_CACHE_BYTES, sharers),
+        max_open_files=share_of_room(OPEN_TABLES_MAX, sharers),
         write_buffer_size=_buffer_bytes(sharers),
         compression=None,
     )

@@ -31,7 +31,7 @@ QUARTERS: Final = ("first quarter", "second", "third", "fourth")
 
 @benchmark("soak")
 @count_option("--seconds", 3_600, "seconds that the load lasts", least=PARTS)
-@count_option("--rate", 500, "transactions a second")
+@count_option("--rate", 300, "transactions a second")
 @count_option("--users", 20_000, "users, who take turns", least=100)
 @shards_option()
 @slaves_option

@@ -18,7 +18,10 @@ GROWTH_MAX: Final = 0.02
 
 
 class Sample(NamedTuple):
-    """A moment of a run. The dictionaries have an entry for each process, and one for its sandboxes."""
+    """A moment of a run. The dictionaries have an entry for each process, and one for its largest sandbox.
+
+    Sandboxes start when they are needed, up to four, so their sum may rise at any time.
+    """
 
     at_s: float
     committed: int
@@ -33,13 +36,13 @@ def take_sample(processes: Mapping[str, int], at_s: float, committed: int, cpu_s
     open_files: dict[str, int] = {}
     for name, pid in sorted(processes.items()):
         process = psutil.Process(pid)
-        groups = {name: [process], f"{name}'s sandboxes": process.children(recursive=True)}
+        groups = {name: [process], f"{name}'s largest sandbox": process.children(recursive=True)}
         for group, members in groups.items():
             for each in members:
                 with suppress(OSError, psutil.Error):  # a sandbox has just ended
                     files, mib = each.num_fds(), own_memory_kib(each.pid) / 1_024
-                    open_files[group] = open_files.get(group, 0) + files
-                    memory_mib[group] = memory_mib.get(group, 0) + mib
+                    open_files[group] = max(open_files.get(group, 0), files)
+                    memory_mib[group] = max(memory_mib.get(group, 0), mib)
     return Sample(at_s, committed, cpu_s, processes, memory_mib, open_files)
 
 

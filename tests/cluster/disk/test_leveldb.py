@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from pathlib import Path
 
+import psutil
 import pytest
 
 from cluster.disk.binding import plyvel
@@ -77,6 +79,20 @@ def test_reads_return_what_was_written_even_with_little_memory(
     store.flush()
     assert dict(store.scan(b"", b"\xff")) == rows
     store.close()
+
+
+def test_a_database_that_shares_its_memory_keeps_few_tables_open(tmp_path: Path) -> None:
+    keys = [bytes([number]) for number in range(150)]
+    with closing(plyvel.DB(str(tmp_path), create_if_missing=True)) as database:
+        for key in keys:
+            database.put(key, b"1")
+            database.compact_range(start=key, stop=key)
+    with closing(LevelDBStore(tmp_path, sharers=64)) as store:
+        assert {store.get(key) for key in keys} == {b"1"}
+        process = psutil.Process()
+        paths = {each.path for each in (*process.memory_maps(), *process.open_files())}
+    tables = {str(each) for each in tmp_path.glob("*.ldb")}
+    assert len(tables) >= len(keys) > 2 * len(tables & paths)
 
 
 def test_a_full_disk_is_not_corruption(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
