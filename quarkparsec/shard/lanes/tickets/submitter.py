@@ -168,8 +168,11 @@ class Submitter:
         predictor.learn_places(answer.places)
         for index, footprint in answer.lessons:
             predictor.learn(sent.candidates[index].transaction, footprint, shard)
+        put_off: set[Recipient] = set()
         for refusal in answer.refusals:
-            self._put_off(source, sent, refusal)
+            sender = sent.candidates[refusal.index].transaction.sender
+            self._put_off(source, sent, refusal, is_behind=sender in put_off)
+            put_off.add(sender)
         for sender in dict.fromkeys([each.transaction.sender for each in sent.candidates]):
             self._line_up(sender)
 
@@ -284,9 +287,11 @@ class Submitter:
             delays=candidate.delays,
         )
 
-    def _put_off(self, source: ShardId, sent: _Sent, refusal: NotExecuted) -> None:
+    def _put_off(
+        self, source: ShardId, sent: _Sent, refusal: NotExecuted, *, is_behind: bool
+    ) -> None:
         """Handle a transaction that wasn't executed: drop it if it never will be, otherwise keep what its runs have
-        found."""
+        found. `is_behind`: whether an earlier one of its sender wasn't executed either."""
         candidate = sent.candidates[refusal.index]
         transaction, obstacle = candidate.transaction, refusal.obstacle
         self._work.deferred[transaction.sender].clear()
@@ -300,7 +305,7 @@ class Submitter:
                 known = _after_turn(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
             known = _late(known, is_served=self._executed[source, kind_of(transaction)] > 0)
-        elif obstacle is Obstacle.NO_ROOM:
+        elif obstacle is Obstacle.NO_ROOM and not is_behind:
             known = _without_room(known)
         elif obstacle is Obstacle.SHARD_AWAY:
             self._work.stuck.add(transaction.hash)
