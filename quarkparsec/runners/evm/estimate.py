@@ -10,7 +10,6 @@ Beyond geth, a limit below the guess only counts if the call spends as much with
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from math import ceil
 from typing import Final
 
 from quarkparsec.errors import NeedsMoreGas, Rejected
@@ -113,11 +112,16 @@ def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: i
             near = guess + guess // 32
             if near < enough and suffices(near):
                 enough = near
-    while enough - too_low > (step := int(enough * TOLERANCE)):
-        # In whole steps, because the search ends as soon as a limit fails that is one step below.
-        steps = ceil((enough - too_low) / step)
+    step = int(enough * TOLERANCE)
+    if step < enough - too_low <= 3 * step:
+        # A large call mostly needs nearly all of that limit. One run shows it, where bisection takes two.
+        if suffices(enough - step):
+            enough -= step
+        else:
+            too_low = enough - step
+    while too_low + 1 < enough and (enough - too_low) / enough >= TOLERANCE:
         # Most transactions need little more gas than they use, so search near the lower bound first.
-        middle = min(enough - steps // 2 * step, too_low * 2)
+        middle = min((enough + too_low) // 2, too_low * 2)
         if suffices(middle):
             enough = middle
         else:
