@@ -50,5 +50,5 @@ def test_all_is_committed_and_read_across_a_split(tmp_path):
     assert 0 < run["sent"] == run["committed"] <= 160
     assert (run["shards"], run["reads"] > 15) == (4, True)
     last = run["samples"][-1]
-    assert {"master-0", "slave-0", "slave-1's sandboxes"} <= last["memory_mib"].keys()
+    assert {"master-0", "slave-0", "slave-1's largest sandbox"} <= last["memory_mib"].keys()
     assert min(last["open_files"].values()) > 0
