@@ -116,12 +116,11 @@ def _show(
 ) -> None:
     rows = []
     for index, (setting, each) in enumerate(found.items()):
-        fewest = next(one for one in found if one.load == setting.load)
-        linear = found[fewest].per_s * setting.slaves / fewest.slaves
+        alone = [found[one].per_s for one in found if (one.load, one.slaves) == (setting.load, 1)]
         rates = each.per_s, *(own[index].per_s for own in others.values())
         busy = fmean(each.busy["slave"]), max(each.busy["slave"]), each.busy["master"][0]
         cells = (
-            f"{each.per_s / (linear or 1):.0%}",
+            f"{each.per_s / (alone[0] * setting.slaves):.0%}" if any(alone) else "",
             f"{each.runs:.2f}",
             *(f"{one:.0%}" for one in busy),
         )

@@ -82,6 +82,11 @@ def test_the_table_compares_with_linear_growth(asked, tmp_path):
     assert [each.backlog for each in asked] == [50, 200]
 
 
+def test_without_one_shard_alone_nothing_is_compared_with_linear_growth(asked, tmp_path):
+    saved = results_of("scale --load pairs --slaves 4 --no-check", tmp_path)
+    assert [row[1:4] for row in saved["tables"][0]["rows"]] == [["4", "1,300", ""]]
+
+
 def test_users_who_send_twice_are_a_miss(asked):
     done = CliRunner().invoke(main, "scale --load pay --slaves 1 --users 1 --no-check")
     assert (done.exit_code, "have sent twice" in done.output) == (1, True)
