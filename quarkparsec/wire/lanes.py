@@ -161,7 +161,7 @@ class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
     lessons: Lessons = ()
     """About some executed transactions for which another shard would have been better."""
     places: Places = ()
-    """Where the contracts live that the submission has sought."""
+    """Where the contracts live that the submission has sought, and others that have the same home."""
 
 
 class TryLock(Struct, frozen=True, tag=True, array_like=True):

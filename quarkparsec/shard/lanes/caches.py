@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from collections import deque
 from typing import Final
 
 from quarkparsec.broker.round_trips import RoundTrips
 from quarkparsec.cache import Cache
 from quarkparsec.shard.lanes.predictor import Predictor
 from quarkparsec.state.missing import StaleCopies
-from quarkparsec.types import Hash32, ShardId, ShardKey
+from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
 
 ROUTED_MAX: Final = 16_384
 """The routed calls whose destination a shard remembers: those of several seconds at its full speed."""
+
+SOUGHT_MAX: Final = 32
+"""The contracts whose keys a shard tells others unasked."""
 
 
 class LaneCaches:
@@ -23,5 +27,7 @@ class LaneCaches:
         self.round_trips: Final = RoundTrips()
         self.routed: Final[Cache[Hash32, ShardKey]] = Cache(ROUTED_MAX)
         """Where the latest routed calls were sent. Without that, each search for a receipt would ask all slaves."""
+        self.sought: Final = deque[Recipient](maxlen=SOUGHT_MAX)
+        """The latest contracts that other shards have sought here, at their home."""
         self.windows: Final[dict[ShardId, int]] = {}
         """For each shard that has lately had no time for all light calls from here, how many it gets in a round."""

@@ -98,6 +98,18 @@ def test_the_home_of_a_market_says_where_that_lives():
     assert [trade(shards, each, 1) for each in (BOB, CAROL)] == [1, 3]
 
 
+def test_a_home_also_says_where_the_markets_live_that_other_shards_have_sought():
+    near = contract_at(1, 4)
+    shards = exchange(more={near: COUNTER}, keys={MARKETS[1]: 3, near: 3})
+    other = PEOPLE[0][0]
+    for sender in ALICE, other:
+        trade(shards, sender, 2)
+        trade(shards, sender, 3)
+    assert shard_that_runs(shards, order(shards, other, near)) == 1
+    assert trade(shards, BOB, 1) == 1
+    assert shard_that_runs(shards, order(shards, CAROL, near)) == 3
+
+
 def test_the_shard_of_a_sender_knows_where_the_receipt_of_a_routed_call_is():
     shards = exchange()
     trade(shards, ALICE, 3)

@@ -39,7 +39,7 @@ from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.copies import account_of
 from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.borrowing import is_code
-from quarkparsec.wire.lanes import Obstacle, Outgoing, Submit, SubmitResponse
+from quarkparsec.wire.lanes import Obstacle, Outgoing, Places, Submit, SubmitResponse
 
 BATCH_MAX: Final = 256
 """Transactions of one batch: enough to make its messages cheap, few enough to run in a fraction of the lane."""
@@ -337,13 +337,24 @@ class Batcher:
         return said
 
     def _response(self, submission: _Submission) -> SubmitResponse:
-        tasks, shard = submission.tasks, self._draft.state.shard
-        sought = sorted({task.submitted.sought for task in tasks if task.submitted.sought})
-        found = [(each, shard.contract(each)) for each in sought]
+        tasks = submission.tasks
         return SubmitResponse(
             submission.number,
             self._draft.gas_left,
             tuple([task.refusal for task in tasks if task.refusal is not None]),
             lessons=tuple([(task.index, task.lesson) for task in tasks if task.lesson]),
-            places=tuple([(each, contract.shard_key) for each, contract in found if contract]),
+            places=self._places(
+                {each.submitted.sought for each in tasks if each.submitted.sought}
+            ),
         )
+
+    def _places(self, sought: set[Recipient]) -> Places:
+        """Where the sought contracts live, and those that other shards have lately sought here.
+
+        So a shard learns the markets of a home with one call, instead of one for each market.
+        """
+        shard, lately = self._draft.state.shard, self._caches.sought
+        named = sorted(sought.union(lately)) if sought else []
+        found = {each: known.shard_key for each in named if (known := shard.contract(each))}
+        lately.extend([each for each in found if each not in lately])
+        return (*found.items(),)
