@@ -54,8 +54,8 @@ class Called(Protocol):
     def data(self) -> bytes: ...
 
 
-_Values = Sequence[bytes]
-"""The first value is the call itself: its sender ‖ its target ‖ its data."""
+Values = Mapping[int, bytes]
+"""The values for one call, by number. The first is the call itself: its sender ‖ its target ‖ its data."""
 
 
 class _Given(NamedTuple):
@@ -64,7 +64,7 @@ class _Given(NamedTuple):
     start: int
     size: int
 
-    def value(self, values: _Values) -> bytes:
+    def value(self, values: Values) -> bytes:
         return values[0][self.start : self.start + self.size].ljust(self.size, b"\0")
 
 
@@ -73,7 +73,7 @@ class _Joined(NamedTuple):
 
     parts: tuple[int, ...]
 
-    def value(self, values: _Values) -> bytes:
+    def value(self, values: Values) -> bytes:
         return b"".join([values[each] for each in self.parts])
 
 
@@ -82,7 +82,7 @@ class _Hashed(NamedTuple):
 
     parts: tuple[int, ...]
 
-    def value(self, values: _Values) -> bytes:
+    def value(self, values: Values) -> bytes:
         return keccak(b"".join([values[each] for each in self.parts]))
 
 
@@ -92,7 +92,7 @@ class _Member(NamedTuple):
     first: int
     offset: int
 
-    def value(self, values: _Values) -> bytes:
+    def value(self, values: Values) -> bytes:
         return (int.from_bytes(values[self.first]) + self.offset).to_bytes(_WORD + 1)[1:]
 
 
@@ -101,7 +101,7 @@ class _AddressOf(NamedTuple):
 
     hashed: int
 
-    def value(self, values: _Values) -> bytes:
+    def value(self, values: Values) -> bytes:
         return values[self.hashed][-RECIPIENT_BYTES:]
 
 
@@ -112,7 +112,7 @@ class _Sorted(NamedTuple):
     other: int
     is_greater: bool
 
-    def value(self, values: _Values) -> bytes:
+    def value(self, values: Values) -> bytes:
         return (max if self.is_greater else min)(values[self.one], values[self.other])
 
 
@@ -122,29 +122,42 @@ class _OfRows(NamedTuple):
     seed: int
     holder: int
 
-    def value(self, values: _Values) -> bytes:
+    def value(self, values: Values) -> bytes:
         return row_account(values[self.seed], values[self.holder])
 
 
 _Step = _Given | _Joined | _Hashed | _Member | _AddressOf | _Sorted | _OfRows
 
 
+class _LazyValues(dict[int, bytes]):
+    """Computes a value when it is first used. Most slots of a call are in its own shard, and need no name."""
+
+    __slots__ = ("steps",)
+    steps: Mapping[int, _Step]
+
+    def __missing__(self, number: int) -> bytes:
+        value = self[number] = self.steps[number].value(self)
+        return value
+
+
 class Formulas:
     """Numbered values. Each is a constant, or follows from the call and from values with lower numbers."""
 
     def __init__(self) -> None:
-        self._constants: Final = [b""]
+        self._constants: Final = {0: b""}
         self._steps: Final[dict[int, _Step]] = {}
 
     def __len__(self) -> int:
-        return len(self._constants)
+        return len(self._constants) + len(self._steps)
 
     def add(self, formula: _Step | bytes) -> int:
         """Add a value, and return its number."""
-        if not isinstance(formula, bytes):
-            self._steps[len(self._constants)] = formula
-        self._constants.append(formula if isinstance(formula, bytes) else b"")
-        return len(self._constants) - 1
+        number = len(self)
+        if isinstance(formula, bytes):
+            self._constants[number] = formula
+        else:
+            self._steps[number] = formula
+        return number
 
     def is_constant(self, number: int) -> bool:
         return number not in self._steps
@@ -156,17 +169,13 @@ class Formulas:
             return step.start - _DATA_START
         return None
 
-    def values(self, call: Called, until: int | None = None) -> list[bytes]:
-        """The values for a call. With `until`, only those up to that number are computed."""
-        values = self._constants.copy()
-        values[0] = _text_of(call)
-        for number, step in self._steps.items():
-            if until is not None and number > until:
-                break
-            values[number] = step.value(values)
+    def values(self, call: Called) -> Values:
+        """The values for a call."""
+        values = _LazyValues(self._constants)
+        values[0], values.steps = _text_of(call), self._steps
         return values
 
-    def preimages(self, values: _Values) -> Iterator[bytes]:
+    def preimages(self, values: Values) -> Iterator[bytes]:
         """What a call with these values hashes, if the formulas are right."""
         for step in self._steps.values():
             if isinstance(step, _Hashed):

@@ -26,7 +26,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.cache import Cache
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.runners.prediction import Finder, Formulas
+from quarkparsec.runners.prediction import Finder, Formulas, Values
 from quarkparsec.state.account import Spread
 from quarkparsec.state.missing import is_variable
 from quarkparsec.state.readers.shard import ShardReader
@@ -88,7 +88,7 @@ class Pattern(NamedTuple):
     def size(self) -> int:
         return len(self.formulas) + sum([1 + len(each.slots) for each in self.accounts])
 
-    def uses(self, values: Sequence[bytes]) -> Iterator[tuple[Use, bool]]:
+    def uses(self, values: Values) -> Iterator[tuple[Use, bool]]:
         """What a call with these values uses, and whether that may be right only for the call that was seen."""
         is_constant = self.formulas.is_constant
         for number, lock_type, slots in self.accounts:
@@ -130,12 +130,12 @@ class Match(NamedTuple):
     pattern: Pattern
     likeness: Likeness
 
-    def main_contract(self, call: Transaction, values: Sequence[bytes] = ()) -> Recipient | None:
+    def main_contract(self, call: Transaction, values: Values | None = None) -> Recipient | None:
         """The call's main contract, if the pattern knows one. A constant says nothing about other markets."""
         formulas, _, main, _ = self.pattern
         if main is None or (self.likeness > Likeness.CONTRACTS and formulas.is_constant(main)):
             return None
-        return Recipient((values or formulas.values(call, main))[main])
+        return Recipient((values or formulas.values(call))[main])
 
 
 class Prediction(NamedTuple):
