@@ -72,8 +72,8 @@ class BlockTime:
         return self._watch.elapsed_ms()
 
     def left_ms(self, kind: Kind) -> float:
-        """The time that transactions of a kind have left, as far as is known."""
-        return self._left_ms[kind]
+        """The time that transactions of a kind have left."""
+        return self._left_ms[kind] - (self.job_ms - self._since_ms if kind is self._kind else 0)
 
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
@@ -89,7 +89,7 @@ class BlockTime:
             yield
         finally:
             self.switch_to(Kind.PAYMENT)
-            self._watch = STOPPED
+            self._watch, self._since_ms = STOPPED, 0.0
 
     def puts_off(self, kind: Kind) -> bool:
         """Whether this block takes no transaction of a kind at all."""

@@ -50,6 +50,9 @@ BATCH_MIN: Final = 4
 SLICE_MS: Final = 4
 """A batch pauses after this time, so that its shard answers the tickets of others."""
 
+LONE_SLICE_MS_MAX: Final = 32
+"""A pause costs as much as a call. So slices double up to this time, while no other shard has asked for a lock."""
+
 CHANGED_PATHS_MAX: Final = 2
 """If this many calls of a contract have missed on a changed path, batches give up on its calls that have missed."""
 
@@ -118,6 +121,9 @@ class Batcher:
         self._caches: Final = caches
         self.is_paused = False
         """Whether a batch has stopped only to let messages in. Its leg is still open."""
+        self.has_borrowers = False
+        """Whether another shard has asked for a lock here in this round."""
+        self._lone_slice_ms = SLICE_MS
         self._open: list[_Submission] = []
         self._answers: Final[dict[tuple[ShardId, int], SubmitResponse | None]] = {}
         """The answer to each submission that was heard, in case it gets lost; None until there is one."""
@@ -236,9 +242,10 @@ class Batcher:
         """Run the batch's transactions. Returns whether it is over, and doesn't wait for another ticket."""
         loan = batch.loan = batch.loan or self._open_loan(agent)
         self.is_paused, count = False, len(batch.members)
+        slice_ms = SLICE_MS if self.has_borrowers else self._lone_slice_ms
         while batch.members and not self._ends_early(batch):
-            if self._time.job_ms >= SLICE_MS and len(batch.members) < count:
-                self.is_paused = True
+            if self._time.job_ms >= slice_ms and len(batch.members) < count:
+                self.is_paused, self._lone_slice_ms = True, min(2 * slice_ms, LONE_SLICE_MS_MAX)
                 return False
             task, submission, sender = batch.members[0]
             if task.refusal is not None:
@@ -270,8 +277,13 @@ class Batcher:
 
     def _ends_early(self, batch: _Batch) -> bool:
         """Whether too many have missed again, or the batch has had its half of the time while others wait."""
-        has_had_half = batch.executed and 2 * self._time.left_ms(Kind.LIGHT) < batch.left_ms
-        return batch.missed_again > batch.executed + 1 or bool(batch.has_rivals and has_had_half)
+        if (
+            batch.has_rivals
+            and batch.executed
+            and 2 * self._time.left_ms(Kind.LIGHT) < batch.left_ms
+        ):
+            return True
+        return batch.missed_again > batch.executed + 1
 
     def _note_miss(self, task: Task) -> None:
         """Remember a run that has lacked something. If calls of its contract disturb each other, they need a turn."""

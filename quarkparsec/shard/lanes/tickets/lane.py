@@ -115,6 +115,7 @@ class TicketLane:
     def _hear(self, source: ShardId, item: Any) -> list[Outgoing]:
         match item:
             case lanes.TryLock() | lanes.Prepare() | lanes.CommitTicket() | lanes.Rollback():
+                self._batcher.has_borrowers |= source != self._here
                 return self._participant.hear(source, item)
             case lanes.Submit():
                 taker = self._turn if item.is_turn else self._batcher

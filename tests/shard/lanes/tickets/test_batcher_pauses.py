@@ -51,6 +51,22 @@ def test_a_pause_in_which_nothing_arrives_leaves_the_leg_whole():
     assert shard.finish() == [5]
 
 
+def calls_in_each_slice(shard, *items):
+    counts = []
+    while shard.lane.is_paused:
+        before = len(shard.draft.entries)
+        shard.job(*items)
+        counts.append(len(shard.draft.entries) - before)
+        items = ()
+    return counts
+
+
+def test_slices_grow_only_while_no_other_shard_has_asked_for_a_lock():
+    assert calls_in_each_slice(SlowShard(23)) == [2, 4, 8, 8]
+    lock = OTHER_SHARD, lanes.TryLock(YOUNGER, 1, write(LOCAL))
+    assert calls_in_each_slice(SlowShard(5), lock) == [1, 1, 1, 1]
+
+
 def test_a_lock_is_granted_while_a_batch_runs():
     shard = SlowShard(5)
     shard.job((OTHER_SHARD, lanes.TryLock(YOUNGER, 1, write(LOCAL))))
