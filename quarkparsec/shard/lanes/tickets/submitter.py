@@ -48,7 +48,7 @@ from quarkparsec.wire.lanes import (
 SUBMISSION_BYTES_MAX: Final = TRANSACTION_BYTES_MAX
 """The size of a submission with several transactions. It fits in a frame wherever a single transaction does."""
 
-WINDOW_MIN: Final = 8
+WINDOW_MIN: Final = 4
 """A destination may have executed nothing because it has waited for locks. Then a few calls cost as much as one."""
 
 ALWAYS_NEW: Final = (

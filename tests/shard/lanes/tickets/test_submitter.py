@@ -73,8 +73,8 @@ class Source:
 
 def test_a_busy_shard_gets_few_more_calls_than_it_executes_and_all_once_it_has_time():
     source = Source(50)
-    sent = [source.round(executed) for executed in (10, 0, 50, 50, 50, 50)]
-    assert sent == [50, 15, 8, 16, 32, 50]
+    sent = [source.round(executed) for executed in (10, 0, 50, 50, 50, 50, 50)]
+    assert sent == [50, 15, 4, 8, 16, 32, 50]
 
 
 def test_a_call_that_only_waits_behind_others_of_its_shard_never_wants_a_turn():
