@@ -115,12 +115,13 @@ def _show(
     results: Results, found: Mapping[Setting, Modelled], others: Mapping[str, Sequence[Modelled]]
 ) -> None:
     rows = []
+    alone = {setting.load: each.per_s for setting, each in found.items() if setting.slaves == 1}
     for index, (setting, each) in enumerate(found.items()):
-        alone = [found[one].per_s for one in found if (one.load, one.slaves) == (setting.load, 1)]
+        linear = alone.get(setting.load, 0) * setting.slaves
         rates = each.per_s, *(own[index].per_s for own in others.values())
         busy = fmean(each.busy["slave"]), max(each.busy["slave"]), each.busy["master"][0]
         cells = (
-            f"{each.per_s / (alone[0] * setting.slaves):.0%}" if any(alone) else "",
+            f"{each.per_s / linear:.0%}" if linear else "",
             f"{each.runs:.2f}",
             *(f"{one:.0%}" for one in busy),
         )
