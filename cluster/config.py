@@ -46,6 +46,9 @@ CONFIG_FILE: Final = "cluster.json"
 GATEWAY_PROCESSES_MAX: Final = 32
 """Behind one port. Each is sent every root block, and has a connection to every slave."""
 
+SECRETS_MAX: Final = 4
+"""In one file. A replacement needs two, and one that was given up may have left others."""
+
 _PORTS: Final = range(1, 65_536)
 _NAME: Final = re.compile(r"[^\x00-\x1f\x7f-\x9f]+")
 ALL_ADDRESSES: Final = ("0.0.0.0", "::")  # noqa: S104 - they are only recognised
@@ -205,9 +208,11 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     genesis: str
     """The path of the genesis file."""
     secret: str
-    """The path of 32 random bytes, with mode 0600. Whoever has them belongs to the cluster."""
+    """The path of 32 random bytes, with mode 0600. Whoever has them belongs to the cluster.
+    [While they are replaced](../how-to/secrets.md), further ones follow them."""
     token: str
-    """The path of 32 random bytes in hex, with mode 0600. They sign the tokens for the admin port."""
+    """The path of 32 random bytes in hex, with mode 0600. They sign the tokens for the admin port. While they are
+    replaced, further lines follow."""
     masters: list[MasterConfig]
     """The masters. Several of them need `etcd`."""
     slaves: list[SlaveConfig]
@@ -425,13 +430,18 @@ def create_secret(path: Path) -> None:
 
 
 def load_secret(path: Path) -> bytes:
-    """Read the secret. Raises InvalidInput, also if other users can read the file."""
+    """Read the secret that this host uses. Raises InvalidInput."""
+    return load_secrets(path)[0]
+
+
+def load_secrets(path: Path) -> list[bytes]:
+    """Read all secrets that this host accepts. Raises InvalidInput, also if other users can read the file."""
     try:
         if path.stat().st_mode & 0o077:
             raise InvalidInput(f"{path} is readable by others; run `chmod 600 {path}`")
-        secret = path.read_bytes()
+        held = path.read_bytes()
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
-    if len(secret) != SECRET_BYTES:
-        raise InvalidInput(f"{path} must hold {SECRET_BYTES} bytes")
-    return secret
+    if len(held) % SECRET_BYTES or not 1 <= len(held) // SECRET_BYTES <= SECRETS_MAX:
+        raise InvalidInput(f"{path} must hold {SECRET_BYTES} bytes, but has {len(held)}")
+    return [held[start : start + SECRET_BYTES] for start in range(0, len(held), SECRET_BYTES)]

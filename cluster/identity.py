@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
 
 from cluster.bus.address_book import AddressBook, Place, PresentPlace
-from cluster.bus.connection import Credentials
-from cluster.config import ClusterConfig, load_config, load_secret
+from cluster.bus.credentials import Credentials, PresentSecrets
+from cluster.config import ClusterConfig, load_config, load_secrets
+from cluster.disk.watched import Watched
 from cluster.genesis_file import load_genesis
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.progress import Track, untracked
@@ -24,7 +26,9 @@ class Identity(NamedTuple):
     config: ClusterConfig
     genesis: Genesis
     secret: bytes
+    """The secret that was in use when the process started."""
     addresses: AddressBook | None = None
+    secrets: PresentSecrets | None = None
 
     def place(self, name: str, at_start: Place) -> Place:
         """Where a master or a member of etcd listens, even after another host has replaced its first one."""
@@ -36,7 +40,7 @@ class Identity(NamedTuple):
 
     def credentials(self, role: Role, name: str) -> Credentials:
         """What a process of this cluster presents to the others."""
-        return Credentials(Peer(role, name), self.secret, self.genesis.hash)
+        return Credentials(Peer(role, name), self.secrets or self.secret, self.genesis.hash)
 
 
 def load_identity(path: Path, track: Track = untracked) -> Identity:
@@ -46,5 +50,5 @@ def load_identity(path: Path, track: Track = untracked) -> Identity:
     genesis = load_genesis(folder / config.genesis, track)
     if config.min_epoch_ms is not None:  # the operator's choice, not part of the chain
         genesis = msgspec.structs.replace(genesis, min_epoch_ms=config.min_epoch_ms)
-    secret = load_secret(folder / config.secret)
-    return Identity(folder, config, genesis, secret, AddressBook(path.absolute()))
+    secrets = Watched([folder / config.secret], partial(load_secrets, folder / config.secret))
+    return Identity(folder, config, genesis, secrets()[0], AddressBook(path.absolute()), secrets)

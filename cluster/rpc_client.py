@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from http import HTTPStatus
 from typing import Any, Final
 from urllib.parse import urljoin
@@ -87,11 +87,11 @@ class RpcClient:
         self,
         session: aiohttp.ClientSession,
         url: str,
-        secret: bytes | None = None,
+        secret: bytes | Callable[[], bytes] | None = None,
         others: Sequence[str] = (),
     ) -> None:
-        """`secret` makes the token that the admin port expects with each request. `others` are URLs of the same
-        cluster, which are tried if this one can't be reached.
+        """`secret` makes the token that the admin port expects with each request; a function returns the present one.
+        `others` are URLs of the same cluster, which are tried if this one can't be reached.
         """
         self.url: Final = url
         self.name: Final = shown_url(url)
@@ -136,7 +136,8 @@ class RpcClient:
     async def _post(self, body: bytes) -> Any:
         headers = {}
         if self._secret is not None:
-            headers["Authorization"] = f"Bearer {make_token(self._secret, int(time.time()))}"
+            secret = self._secret() if callable(self._secret) else self._secret
+            headers["Authorization"] = f"Bearer {make_token(secret, int(time.time()))}"
         for _ in self._urls:
             with contextlib.suppress(*_NOT_SENT):
                 return await self._post_to(self._urls[0], body, headers)

@@ -11,7 +11,7 @@ peer, which then stops working on the request. So no work continues for a client
 Both ends show regularly that they are alive. A silent peer is disconnected: TCP alone would keep the connection for
 minutes if the other machine has lost its power or its network.
 
-Between hosts, everything is encrypted (cluster/bus/tls.py).
+Between hosts, everything is encrypted (cluster/bus/tls.py). A connection ends once its peer's secret is removed.
 
 A peer of a newer release may send messages that this one doesn't know. Such a request fails, such a notice is
 dropped, and the connection stays.
@@ -26,16 +26,15 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import secrets
 from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any, Final, Protocol, cast
 
 from cluster.bus.complaints import Complaints
+from cluster.bus.credentials import Credentials as Credentials
 from cluster.bus.open_requests import OpenRequests
 from cluster.bus.port_probe import FarEnd, far_end
 from cluster.bus.tcp_counters import TcpCounters
-from cluster.bus.tls import Tunnel
 from cluster.driver import now_ms
 from cluster.limits import (
     BEAT_MS,
@@ -50,10 +49,8 @@ from cluster.limits import (
     UNREAD_BYTES_MAX,
 )
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
-from quarkparsec.jsonrpc.policy import is_loopback
 from quarkparsec.root.failover.packet_loss import Packets
-from quarkparsec.types import Hash32
-from quarkparsec.versions import OUR_VERSIONS, RELEASE, Versions
+from quarkparsec.versions import RELEASE, Versions
 from quarkparsec.wire.connection_limiter import ConnectionLimiter, network_of
 from quarkparsec.wire.envelope import (
     NOTICE,
@@ -67,7 +64,7 @@ from quarkparsec.wire.envelope import (
     raise_failure,
     to_failure,
 )
-from quarkparsec.wire.session import NONCE_BYTES, Peer, Phase, Session
+from quarkparsec.wire.session import Peer, Phase
 
 log = logging.getLogger("bus")
 complaints: Final = Complaints(log)
@@ -98,41 +95,19 @@ AnswerAtOnce = Callable[["Connection", Message], Message | None]
 It only reads: after an error, `handle` gets the request."""
 
 
-class Credentials:
-    """What this process needs to prove that it belongs to the cluster."""
-
-    def __init__(self, me: Peer, secret: bytes, genesis_hash: Hash32) -> None:
-        self.me: Final = me
-        self.versions = OUR_VERSIONS
-        """What new sessions tell their peers, and demand of them."""
-        self._secret: Final = secret
-        self._genesis_hash: Final = genesis_hash
-
-    def session(self, *, initiator: bool) -> Session:
-        """A new session with a new nonce."""
-        return Session(
-            self.me,
-            secret=self._secret,
-            genesis_hash=self._genesis_hash,
-            nonce=secrets.token_bytes(NONCE_BYTES),
-            initiator=initiator,
-            versions=self.versions,
-        )
-
-    def tunnel(self, host: str, *, initiator: bool) -> Tunnel | None:
-        """A new tunnel for a connection to a port on `host`; None if it can't leave this machine."""
-        return None if is_loopback(host) else Tunnel(self._secret, initiator=initiator)
-
-
 class Connection(asyncio.Protocol):
     """One end of one connection."""
 
-    def __init__(self, session: Session, tunnel: Tunnel | None, handler: PeerHandler) -> None:
+    def __init__(
+        self, credentials: Credentials, host: str, handler: PeerHandler, *, initiator: bool
+    ) -> None:
+        """`host` is the address of the end that listens."""
         self._loop: Final = asyncio.get_running_loop()
         self.ready: Final[asyncio.Future[Peer]] = self._loop.create_future()
         self.lost: Final = asyncio.Event()
-        self._session: Final = session
-        self._tunnel: Final = tunnel
+        self._secrets: Final = credentials.secrets
+        self._session: Final = credentials.session(initiator=initiator)
+        self._tunnel: Final = credentials.tunnel(host, initiator=initiator)
         self._address = ""
         self.far_end: FarEnd | None = None
         """Where the peer is, unless that is on this machine."""
@@ -265,10 +240,14 @@ class Connection(asyncio.Protocol):
         self._beat(self._heard_s)
 
     def _beat(self, last_beat_s: float) -> None:
-        """Send a beat, or disconnect a peer that has sent nothing for too long."""
+        """Send a beat, or disconnect a peer that has sent nothing for too long, or whose secret is gone."""
         loop = self._loop
         if loop.time() - self._heard_s > SILENCE_MS / 1000:
             complaints.warn(self._explain_silence(loop.time() - last_beat_s))
+            self.close()
+            return
+        if self._session.peer_secret not in self._secrets():
+            log.info("disconnecting %s: the secret that it has proved is replaced", self.peer.name)
             self.close()
             return
         self.notify(Beat())
@@ -454,9 +433,7 @@ class Listener:
         self._accepted.discard(connection)
 
     def _accept(self, host: str) -> asyncio.Protocol:
-        session = self._credentials.session(initiator=False)
-        tunnel = self._credentials.tunnel(host, initiator=False)
-        return _Accepted(session, tunnel, self._handler, self._unauthenticated, self)
+        return _Accepted(self._credentials, host, self._handler, self._unauthenticated, self)
 
 
 class _Accepted(Connection):
@@ -464,14 +441,14 @@ class _Accepted(Connection):
 
     def __init__(
         self,
-        session: Session,
-        tunnel: Tunnel | None,
+        credentials: Credentials,
+        host: str,
         handler: PeerHandler,
         unauthenticated: ConnectionLimiter[Connection],
         listener: Listener,
     ) -> None:
         self._paced: Final = _PacedHandler(handler)
-        super().__init__(session, tunnel, self._paced)
+        super().__init__(credentials, host, self._paced, initiator=False)
         self._unauthenticated: Final = unauthenticated
         self._listener: Final = listener
         self._at_once = listener.at_once
@@ -558,8 +535,7 @@ async def connect(
     host: str, port: int, credentials: Credentials, handler: PeerHandler
 ) -> Connection:
     """Connect to a peer. Raises Unavailable, or Rejected or InvalidInput if the handshake fails."""
-    tunnel = credentials.tunnel(host, initiator=True)
-    connection = Connection(credentials.session(initiator=True), tunnel, handler)
+    connection = Connection(credentials, host, handler, initiator=True)
     is_reached = False
     try:
         async with asyncio.timeout(HANDSHAKE_TIMEOUT_MS / 1000):

@@ -41,12 +41,13 @@ _REASONS: Final = {
 class Tunnel:
     """One end of an encrypted connection. It has no socket: bytes go in and come out."""
 
-    def __init__(self, secret: bytes, *, initiator: bool) -> None:
+    def __init__(self, *secrets: bytes, initiator: bool) -> None:
+        """This end has the certificate of the first secret, and accepts those of all."""
         self.is_open = False
         """Whether the peer has proved itself."""
         self._incoming: Final = ssl.MemoryBIO()
         self._outgoing: Final = ssl.MemoryBIO()
-        self._tls: Final = tls_context(secret, initiator=initiator).wrap_bio(
+        self._tls: Final = tls_context(*secrets, initiator=initiator).wrap_bio(
             self._incoming, self._outgoing, server_side=not initiator
         )
         self._early = b""
@@ -84,7 +85,7 @@ class Tunnel:
 
 
 @cache
-def tls_context(secret: bytes, *, initiator: bool) -> ssl.SSLContext:
+def tls_context(secret: bytes, *also_accepted: bytes, initiator: bool) -> ssl.SSLContext:
     """The settings of one end. The key is never written to a disk."""
     # The import takes time, which a cluster on one machine doesn't have to spend.
     from cluster.bus.certificate import certificate_with_key
@@ -96,14 +97,17 @@ def tls_context(secret: bytes, *, initiator: bool) -> ssl.SSLContext:
     if not initiator:
         context.num_tickets = 0  # every connection is proved anew
     both = certificate_with_key(secret)
-    with _piped(both) as certificate, _piped(both) as key:
+    with piped(both) as certificate, piped(both) as key:
         context.load_cert_chain(certificate, key)
-    context.load_verify_locations(cadata=both.decode())
+    for each in (both, *map(certificate_with_key, also_accepted)):
+        context.load_verify_locations(cadata=each.decode())
+    if also_accepted:  # all have one name. Without this, OpenSSL tries only one of them
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     return context
 
 
 @contextlib.contextmanager
-def _piped(text: bytes) -> Iterator[str]:
+def piped(text: bytes) -> Iterator[str]:
     """A path from which a short text can be read once. `ssl` reads keys only from paths."""
     reading, writing = os.pipe()
     try:

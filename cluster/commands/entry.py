@@ -31,6 +31,7 @@ SUBCOMMANDS: Final = {
     "handover": "cluster.commands.following.handover:main",
     "rewind": "cluster.commands.following.rewind:main",
     "verify": "cluster.commands.following.verify:main",
+    "replace-secrets": "cluster.commands.access.replace_secrets:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "audit": "cluster.commands.auditing.command:main",
     "backup": "cluster.commands.backups.backup:main",

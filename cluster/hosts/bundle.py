@@ -13,7 +13,7 @@ import zlib
 from pathlib import Path
 from typing import Final
 
-from cluster.config import CONFIG_FILE
+from cluster.config import CONFIG_FILE, load_secrets
 from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.local.layout import DataDirectory
 from cluster.local.rollback import Rollback
@@ -39,7 +39,9 @@ def unpack(path: Path, directory: DataDirectory, rollback: Rollback) -> None:
     """Fill a data directory, unless it has this cluster already. Raises InvalidInput, Rejected, OSError."""
     files = _read(path)
     if directory.config.exists():
-        if directory.secret.read_bytes() != files[directory.secret.name]:
+        if not any(
+            each in files[directory.secret.name] for each in load_secrets(directory.secret)
+        ):
             raise Rejected(
                 f"{path} has another secret than the cluster in {directory.path}; "
                 "leave out --bundle, or choose another --data-dir"

@@ -10,7 +10,7 @@ from pathlib import Path
 import aiohttp
 
 from cluster.config import CONFIG_FILE, load_config
-from cluster.gateway.port.admin import load_token_secret
+from cluster.gateway.port.admin import watch_token_secrets
 from cluster.local.layout import DataDirectory
 from cluster.rpc_client import RpcClient
 
@@ -20,7 +20,7 @@ async def admin_client(data_dir: Path) -> AsyncIterator[RpcClient]:
     """A client of that cluster's admin ports. Raises InvalidInput, or Unavailable if the directory has no cluster."""
     DataDirectory(data_dir).check_is_there()
     config = load_config(data_dir / CONFIG_FILE)
-    secret = load_token_secret(data_dir / config.token)
+    secrets = watch_token_secrets(data_dir / config.token)
     url, *others = [one.admin.url for one in config.gateways]
     async with aiohttp.ClientSession() as session:
-        yield RpcClient(session, url, secret, others)
+        yield RpcClient(session, url, lambda: secrets()[0], others)

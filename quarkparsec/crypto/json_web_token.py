@@ -18,6 +18,8 @@ from quarkparsec.errors import MALFORMED, InvalidInput
 AGE_S_MAX: Final = 60
 """How far the time in a token may be from ours, as in the engine API."""
 
+WRONG_SIGNATURE: Final = "the token's signature is wrong"
+
 _HEADER: Final = b'{"alg":"HS256","typ":"JWT"}'
 
 
@@ -45,7 +47,7 @@ def check_token(token: str, secret: bytes, now_s: int) -> None:
     if _read(header, _Header).alg != "HS256":
         raise InvalidInput("the token's algorithm must be HS256")
     if not hmac.compare_digest(_decode(signature), _sign(secret, signed)):
-        raise InvalidInput("the token's signature is wrong")
+        raise InvalidInput(WRONG_SIGNATURE)
     if abs(_read(payload, _Payload).iat - now_s) > AGE_S_MAX:
         raise InvalidInput("the token is stale")
 

@@ -12,6 +12,8 @@ Both ends know the cluster's secret. Until a peer has proved that, it can send o
    sender, so a proof can't be sent back to it. The hellos have both nonces, so a proof can't be used again.
 3. From then on, frames have tags. Each direction has its own key, derived in the same way (wire/frames.py).
 
+While the secret is being replaced, an end accepts proofs with several. A direction's key comes from its sender's.
+
 The caller provides the nonces, because this module has no randomness.
 """
 
@@ -19,6 +21,7 @@ from __future__ import annotations
 
 import hmac
 import struct
+from collections.abc import Sequence
 from enum import Enum
 from typing import Final, NamedTuple
 
@@ -89,15 +92,20 @@ class Session:
         nonce: bytes,
         initiator: bool,
         versions: Versions = OUR_VERSIONS,
+        also_accepted: Sequence[bytes] = (),
     ) -> None:
+        """This end proves `secret`. The peer may prove that, or one of `also_accepted`."""
         invariant(len(secret) == SECRET_BYTES, "the secret has 32 bytes")
         invariant(len(nonce) == NONCE_BYTES, "the nonce has 32 bytes")
         self.phase = Phase.HELLO
         self.me: Final = me
         self.peer: Peer | None = None
         self.peer_versions = _FIRST_RELEASE
+        self.peer_secret: bytes | None = None
+        """The secret that the peer has proved."""
         self._versions: Final = versions
         self._secret: Final = secret
+        self._accepted: Final = (secret, *also_accepted)
         self._genesis_hash: Final = genesis_hash
         self._initiator: Final = initiator
         self._hello: Final = _encode_hello(me, genesis_hash, nonce, versions)
@@ -151,22 +159,26 @@ class Session:
     def _on_hello(self, hello: bytes) -> None:
         self.peer, self.peer_versions = _decode_hello(hello, self._genesis_hash, self._versions)
         self._peer_hello = hello
-        self._outgoing += frame(self._mac(b"proof", self._initiator))
+        self._outgoing += frame(self._mac(self._secret, b"proof", self._initiator))
         self.phase = Phase.PROOF
 
     def _on_proof(self, proof: bytes) -> None:
-        if not hmac.compare_digest(proof, self._mac(b"proof", not self._initiator)):
+        for secret in self._accepted:
+            if hmac.compare_digest(proof, self._mac(secret, b"proof", not self._initiator)):
+                break
+        else:
             raise HandshakeRefused("the peer doesn't know the cluster's secret")
-        self._sender = FrameAuthenticator(self._mac(b"key", self._initiator))
-        self._receiver = FrameAuthenticator(self._mac(b"key", not self._initiator))
+        self.peer_secret = secret
+        self._sender = FrameAuthenticator(self._mac(self._secret, b"key", self._initiator))
+        self._receiver = FrameAuthenticator(self._mac(secret, b"key", not self._initiator))
         self._buffer.size_max = FRAME_BYTES_MAX
         self.phase = Phase.OPEN
 
-    def _mac(self, purpose: bytes, by_initiator: bool) -> bytes:
+    def _mac(self, secret: bytes, purpose: bytes, by_initiator: bool) -> bytes:
         ours, theirs = self._hello, self._peer_hello
         hellos = ours + theirs if self._initiator else theirs + ours
         label = _INITIATOR if by_initiator else _RESPONDER
-        return hmac.digest(self._secret, purpose + b" of " + label + hellos, "sha256")
+        return hmac.digest(secret, purpose + b" of " + label + hellos, "sha256")
 
 
 def _encode_hello(me: Peer, genesis_hash: Hash32, nonce: bytes, ours: Versions) -> bytes:

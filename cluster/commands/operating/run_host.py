@@ -15,11 +15,13 @@ from rich.console import Console
 
 from cluster.command import Command
 from cluster.config import ClusterConfig, load_config
+from cluster.disk.watched import version_of
 from cluster.etcd.member import Member
 from cluster.hosts import own_member
 from cluster.hosts.addresses import Addresses
 from cluster.hosts.bundle import pack, unpack
 from cluster.hosts.replacing import take_over
+from cluster.limits import REPORT_MS
 from cluster.local.admin_port import admin_client
 from cluster.local.banner import banner
 from cluster.local.etcd_member import check_installed
@@ -59,7 +61,7 @@ class _Host(NamedTuple):
     "--bundle",
     type=UserPath(),
     help="File from quarkparsec new-cluster --bundle. The first start unpacks it into the data directory. "
-    "When a host is replaced, the file gets the new address.",
+    "When a host or a secret is replaced, the file gets the new one.",
 )
 @click.option(
     "--etcd/--no-etcd",
@@ -159,7 +161,8 @@ async def _run(console: Console, host: _Host, logs: LogOptions) -> None:
         async with Watchdog(console, host.directory, others, logs):
             telling = asyncio.create_task(_tell(console, host, has_run=has_run))
             try:
-                await until_one_ends([stop.wait(), _follow_addresses(console, host)])
+                keeping = _follow_addresses(console, host), _follow_secrets(console, host)
+                await until_one_ends([stop.wait(), *keeping])
             finally:
                 telling.cancel()
 
@@ -174,13 +177,23 @@ async def _follow_addresses(console: Console, host: _Host) -> None:
         await _repack(console, host)
 
 
+async def _follow_secrets(console: Console, host: _Host) -> None:
+    """Keep the secrets in the bundle up to date. With former ones, it could start no host."""
+    files = [host.directory.secret, host.directory.token]
+    packed = version_of(files)
+    while True:
+        await asyncio.sleep(REPORT_MS / 1000)
+        if packed != (packed := version_of(files)):
+            await _repack(console, host)
+
+
 async def _repack(console: Console, host: _Host) -> None:
     """A bundle is of use only while a majority runs, and it names one of those hosts."""
     try:
         if host.bundle is not None:
             await asyncio.to_thread(pack, host.directory, host.bundle, replace=True)
     except OSError as error:
-        warning = f"Warning: {host.bundle} keeps a former address: {error.strerror}"
+        warning = f"Warning: {host.bundle} keeps a former address or secret: {error.strerror}"
         console.print(warning, style="yellow", markup=False)
 
 

@@ -12,7 +12,7 @@ from typing import Any, Final
 import aiohttp
 
 from cluster.config import GatewayConfig
-from cluster.gateway.port.admin import load_token_secret
+from cluster.gateway.port.admin import watch_token_secrets
 from cluster.identity import Identity
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.codec.quantities import data
@@ -40,7 +40,7 @@ def for_relays(faucet: Method) -> Method:
 
 def relayed(faucet: Method, identity: Identity, gateway: GatewayConfig) -> Method:
     """The faucet's method in the other processes. Raises InvalidInput."""
-    secret = load_token_secret(identity.folder / identity.config.token)
+    secrets = watch_token_secrets(identity.folder / identity.config.token)
     turn = (
         asyncio.Lock()
     )  # the admin port takes few connections, and the faucet pays one at a time
@@ -50,7 +50,7 @@ def relayed(faucet: Method, identity: Identity, gateway: GatewayConfig) -> Metho
         call = {"jsonrpc": "2.0", "id": 1, "method": faucet.name, "params": params}
         try:
             async with turn:
-                answer = await _post(gateway.admin.url + FAUCET_PATH, secret, call)
+                answer = await _post(gateway.admin.url + FAUCET_PATH, secrets()[0], call)
         except aiohttp.ClientError as error:
             raise Unavailable("the faucet can't be reached, try again in a moment") from error
         if failure := answer.get("error"):

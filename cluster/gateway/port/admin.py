@@ -1,7 +1,8 @@
 """Authentication for the admin port, which serves JSON-RPC to operators.
 
 Each request needs a JSON Web Token. It is signed with the secret in `jwt.hex`, as between an Ethereum node and its
-consensus client. No other port has the admin methods.
+consensus client. No other port has the admin methods. While the secret is being replaced, the file has several lines:
+the first signs, and all are accepted.
 
 The live page may have a token of its own (cluster/gateway/page/playground.py). It only opens a path with one method.
 """
@@ -11,18 +12,21 @@ from __future__ import annotations
 import hmac
 import re
 import time
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from aiohttp import web
 
-from quarkparsec.crypto.json_web_token import check_token
+from cluster.disk.watched import Watched
+from quarkparsec.codec.text import plain_text
+from quarkparsec.crypto.json_web_token import WRONG_SIGNATURE, check_token
 from quarkparsec.errors import InvalidInput
 
 SPLIT_PATH: Final = "/split"
 
 _BEARER: Final = "Bearer "
-_SECRET: Final = re.compile("[0-9A-Fa-f]{64}")
+_SECRET: Final = re.compile(b"[0-9A-Fa-f]{64}")
 
 
 class TokenGuard:
@@ -30,7 +34,7 @@ class TokenGuard:
 
     def __init__(self, path: Path, split_token: str | None = None) -> None:
         self._split_token: Final = split_token
-        self._secret: Final = load_token_secret(path)
+        self._secrets: Final = watch_token_secrets(path)
 
     def __call__(self, request: web.BaseRequest) -> str | None:
         """Return why a request is refused, or None if it is accepted."""
@@ -42,23 +46,37 @@ class TokenGuard:
                 header, _BEARER + self._split_token
             )
             return None if is_right else "the token is not that of this chain"
-        try:
-            check_token(header[len(_BEARER) :], self._secret, int(time.time()))
-        except InvalidInput as error:
-            return str(error)
-        return None
+        refusals = []
+        for secret in self._secrets():
+            try:
+                check_token(header[len(_BEARER) :], secret, int(time.time()))
+            except InvalidInput as error:
+                refusals.append(str(error))
+            else:
+                return None
+        # The secret that has signed the token finds the real reason.
+        return next((each for each in refusals if each != WRONG_SIGNATURE), WRONG_SIGNATURE)
 
 
 def load_token_secret(path: Path) -> bytes:
-    """The secret that signs tokens. Raises InvalidInput if it is malformed, or if other users can read it."""
+    """The secret that signs tokens. Raises InvalidInput."""
+    return load_token_secrets(path)[0]
+
+
+def watch_token_secrets(path: Path) -> Watched[list[bytes]]:
+    """The secrets of a file, also after it has changed. Raises InvalidInput."""
+    return Watched([path], partial(load_token_secrets, path))
+
+
+def load_token_secrets(path: Path) -> list[bytes]:
+    """All secrets whose tokens are accepted. Raises InvalidInput, also if other users can read the file."""
     try:
         if path.stat().st_mode & 0o077:
             raise InvalidInput(f"{path} is readable by others; run chmod 600 on it")
-        digits = path.read_text().strip().removeprefix("0x")
+        lines = [each.removeprefix(b"0x") for each in plain_text(path.read_bytes()).split()]
     except OSError as error:
         raise InvalidInput(f"can't read {path}: {error.strerror}") from error
-    if (
-        _SECRET.fullmatch(digits) is None
-    ):  # above all, with an empty secret anyone could make tokens
+    # Above all, with an empty secret anyone could make tokens.
+    if not lines or not all(map(_SECRET.fullmatch, lines)):
         raise InvalidInput(f"{path} must hold 64 hex digits")
-    return bytes.fromhex(digits)
+    return [bytes.fromhex(each.decode()) for each in lines]

@@ -1,0 +1,173 @@
+"""`quarkparsec replace-secrets`: key rotation of `secret` and `jwt.hex`, while the chain goes on.
+
+Each of the two files may hold several secrets. The first is used, and all are accepted. So neighbouring steps work
+together, and each host can take a step by itself:
+
+    old  ──add──▶  old, new  ──promote──▶  new, old  ──remove──▶  new
+
+Before a step, the command shakes hands with the slaves as this host would afterwards. So a step that comes too early
+is refused, instead of cutting the host off. Repeating a step changes nothing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import secrets
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import click
+
+from cluster.bus.connection import Connection, connect
+from cluster.bus.credentials import Credentials
+from cluster.command import Command
+from cluster.config import SECRETS_MAX, SlaveConfig, load_secrets
+from cluster.disk.durable import is_private, write_file
+from cluster.gateway.port.admin import load_token_secrets
+from cluster.identity import Identity, load_identity
+from cluster.local.hosts import is_ours
+from cluster.local.layout import DataDirectory
+from cluster.local.rollback import Rollback
+from cluster.options import UserPath, data_dir_option
+from quarkparsec.codec.text import plain_text
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.session import SECRET_BYTES, Peer, Role
+
+ROTATING_PROTOCOL: Final = 11
+"""The first protocol whose processes can read a file with several secrets."""
+
+_FILE: Final = re.compile(rb"\s*secret\s+([0-9a-f]{64})\s+jwt\.hex\s+([0-9a-f]{64})\s*")
+_STEP_BEFORE: Final = {"promote": "add", "remove": "promote"}
+_DONE: Final = {
+    "add": "This host accepts the new secrets, too. Once all hosts do, go on with promote.",
+    "promote": "This host uses the new secrets. Once all hosts do, go on with remove.",
+    "remove": "This host accepts only the new secrets.",
+}
+
+
+class NewSecrets(NamedTuple):
+    """What takes the place of the two files."""
+
+    of_bus: bytes
+    of_admin: bytes
+
+
+@click.command(cls=Command)
+@click.argument("step", type=click.Choice(["new", *_DONE]), required=False)
+@click.argument("file", type=UserPath(), required=False)
+@data_dir_option
+def main(step: str | None, file: Path | None, data_dir: Path) -> None:
+    """Replace the cluster's secret and jwt.hex. The chain needn't stop.
+
+    On one machine, it needs no arguments. On several hosts, the step new writes FILE, which you copy to all of them.
+    Then run add FILE on each host, then promote FILE on each, and then remove FILE on each.
+    """
+    if step is not None and file is None:
+        raise click.UsageError(f"{step} needs the FILE of the new secrets, such as new-secrets")
+    fresh = NewSecrets(secrets.token_bytes(SECRET_BYTES), secrets.token_bytes(SECRET_BYTES))
+    if step == "new" and file is not None:
+        _write_new(file, fresh)
+        return
+    directory = DataDirectory(data_dir)
+    directory.check_is_there()
+    identity = load_identity(directory.config)
+    if step is not None and file is not None:
+        take_step(identity, step, _read_new(file))
+        click.echo(_DONE[step])
+        return
+    config = identity.config
+    hosts = {each.host for each in (*config.masters, *config.slaves, *config.gateways)}
+    if others := sorted(host for host in hosts if not is_ours(host)):
+        raise InvalidInput(
+            f"the cluster also runs on {', '.join(others)}, so it needs the steps new, add, promote "
+            "and remove; see --help"
+        )
+    for each in _DONE:
+        take_step(identity, each, fresh)
+    click.echo(f"{config.secret} and {config.token} are replaced.")
+
+
+def take_step(identity: Identity, step: str, new: NewSecrets) -> None:
+    """Write both files of this host, or neither. Raises InvalidInput, Rejected, OSError."""
+    bus_file = identity.folder / identity.config.secret
+    admin_file = identity.folder / identity.config.token
+    of_bus = _after(step, load_secrets(bus_file), new.of_bus)
+    of_admin = _after(step, load_token_secrets(admin_file), new.of_admin)
+    asyncio.run(_check_slaves(identity, step, of_bus))
+    with Rollback() as rollback:
+        rollback.watch(bus_file, admin_file)
+        write_file(admin_file, [f"{each.hex()}\n".encode() for each in of_admin], private=True)
+        write_file(bus_file, of_bus, private=True)
+
+
+def _after(step: str, held: Sequence[bytes], new: bytes) -> Sequence[bytes]:
+    """The secrets of a file after a step. Raises Rejected if the step before it is missing."""
+    if step == "add":
+        if new not in held and len(held) == SECRETS_MAX:
+            raise Rejected(f"this host has {SECRETS_MAX} secrets; finish an earlier replacement")
+        return held if new in held else [*held, new]
+    if new not in (held if step == "promote" else held[:1]):
+        raise Rejected(f"{_STEP_BEFORE[step]} comes first, with the same file and on every host")
+    return [new, *(each for each in held if each != new)] if step == "promote" else [new]
+
+
+async def _check_slaves(identity: Identity, step: str, planned: Sequence[bytes]) -> None:
+    """Raise Rejected if a running slave wouldn't work with a host that has the `planned` secrets."""
+    me = Credentials(Peer(Role.GATEWAY, "replace-secrets"), lambda: planned, identity.genesis.hash)
+
+    async def greet(slave: SlaveConfig) -> str:
+        """What is wrong with a slave, or ""."""
+        name = f"{slave.name} on {slave.host}"
+        try:
+            connection = await connect(slave.host, slave.port, me, _Silent())
+        except Unavailable:
+            if not is_ours(slave.host):
+                click.echo(f"Warning: {name} doesn't answer; it needs every step, too", err=True)
+            return ""
+        except Rejected as refusal:
+            if step == "add":
+                return f"{name} doesn't work with this host: {refusal}"
+            return f"{name} isn't ready: run {_STEP_BEFORE[step]} there first, with the same file"
+        connection.close()
+        await connection.lost.wait()
+        is_old = connection.versions.protocol < ROTATING_PROTOCOL
+        return f"{name} runs release {connection.release}; upgrade it first" if is_old else ""
+
+    if troubles := [*filter(None, await asyncio.gather(*map(greet, identity.config.slaves)))]:
+        raise Rejected(f"{troubles[0]}. Nothing was changed")
+
+
+class _Silent:
+    """A `PeerHandler` for a connection that ends after its handshake."""
+
+    async def opened(self, connection: Connection) -> None:
+        """The handshake was all."""
+
+    async def handle(self, connection: Connection, message: Message) -> Message:
+        raise InvalidInput(f"a command answers no requests, but got {type(message).__name__}")
+
+    def notice(self, connection: Connection, message: Message) -> None:
+        """No news matters here."""
+
+    def closed(self, connection: Connection) -> None:
+        """The command has closed it."""
+
+
+def _write_new(file: Path, new: NewSecrets) -> None:
+    if file.exists():
+        raise InvalidInput(f"{file} already exists; choose another name")
+    text = f"secret {new.of_bus.hex()}\njwt.hex {new.of_admin.hex()}\n"
+    write_file(file, text.encode(), private=True, replace=False)
+    click.echo(f"Written to {file}. Copy it to all hosts, keep it secret, and go on with add.")
+
+
+def _read_new(file: Path) -> NewSecrets:
+    found = _FILE.fullmatch(plain_text(file.read_bytes()))
+    if found is None:
+        raise InvalidInput(f"{file} is damaged, or wasn't written by replace-secrets new")
+    if not is_private(file):
+        raise InvalidInput(f"{file} is readable by others; run `chmod 600 {file}`")
+    return NewSecrets(*(bytes.fromhex(each.decode()) for each in found.groups()))
