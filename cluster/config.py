@@ -147,7 +147,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
 
     @property
     def url(self) -> str:
-        """The URL for wallets."""
+        """The URL for wallets, unless the cluster has TLS."""
         return Endpoint(self.host, self.port).url
 
     @property
@@ -202,6 +202,33 @@ class EtcdConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return [f"etcd-{index}" for index in range(len(self.endpoints))]
 
 
+Algorithm = Literal["RS256", "RS384", "RS512", "ES256", "ES384", "ES512"]
+
+
+class Authentication(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Whose tokens the JSON-RPC ports accept. Gateways notice changes of these files while they run."""
+
+    key: str = "token.key"
+    """The path of the cluster's own private key, with mode 0600. It signs the tokens of `quarkparsec new-token`."""
+    withdrawn: str = "withdrawn-tokens.txt"
+    """The path of the list that `quarkparsec withdraw-token` writes."""
+    public_key: str | None = None
+    """The path of somebody else's public key in PEM, whose tokens are accepted, too."""
+    algorithm: Algorithm = "RS256"
+    """The algorithm of that key's tokens: `RS256`, `RS384`, `RS512`, `ES256`, `ES384` or `ES512`."""
+    open_methods: tuple[str, ...] = ()
+    """The methods that need no token, such as `["eth_chainId"]`."""
+
+
+class Tls(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The certificate of the JSON-RPC ports and the admin ports. Gateways notice a renewal while they run."""
+
+    cert: str
+    """The path of the certificate, followed by its chain, in PEM."""
+    key: str
+    """The path of its private key in PEM, without a password."""
+
+
 class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The whole file."""
 
@@ -238,6 +265,19 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     limits: dict[str, Written] | msgspec.UnsetType = msgspec.UNSET
     """[The limits that differ from the defaults](limits.md#limits-that-the-operator-sets), by the names of their
     flags, such as `{"rpc.evmtimeout": "10s"}`."""
+    authentication: Authentication | msgspec.UnsetType = msgspec.UNSET
+    """If it is there, even as `{}`, every gateway [asks for tokens](../how-to/users.md)."""
+    tls: Tls | msgspec.UnsetType = msgspec.UNSET
+    """If it is there, every gateway [speaks TLS](../how-to/users.md#tls) at both its ports."""
+
+    @property
+    def scheme(self) -> str:
+        """How the URLs of the gateways begin."""
+        return "https" if self.tls else "http"
+
+    def url_of(self, place: GatewayConfig | Endpoint) -> str:
+        """The URL of a gateway or of its admin port, as people are told it."""
+        return self.scheme + place.url.removeprefix("http")
 
     @property
     def limits_in_force(self) -> Limits:

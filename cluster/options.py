@@ -107,6 +107,17 @@ class Url(ValueType[str]):
         return str(value) if "://" in value else f"http://{value}"
 
 
+class Names(ValueType[tuple[str, ...]]):
+    """Names with commas between them."""
+
+    name = "names"
+
+    def convert(
+        self, value: Any, param: click.Parameter | None, ctx: click.Context | None
+    ) -> tuple[str, ...]:
+        return tuple(name.strip().rstrip("/") for name in value.split(",") if name.strip())
+
+
 class Account(ValueType[Recipient]):
     """An ordinary address. With capital letters, its checksum must be right."""
 
@@ -132,10 +143,13 @@ def url_options(help_text: str) -> Callable[[Callable[..., None]], Callable[...,
         @wraps(command)
         def with_url(url: str, data_dir: Path | None, **others: Any) -> None:
             if data_dir is not None:
+                from cluster.local.own_urls import public_url  # it loads aiohttp
+
                 source = click.get_current_context().get_parameter_source("url")
                 if source is not ParameterSource.DEFAULT:
                     raise click.UsageError("use either --url or --data-dir")
-                url = load_config(data_dir / "cluster.json").gateways[0].url
+                config = load_config(data_dir / "cluster.json")
+                url = public_url(data_dir, config, config.gateways[0])
             command(url=url, **others)
 
         return url_option(folder_option(with_url))

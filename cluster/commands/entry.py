@@ -31,6 +31,8 @@ SUBCOMMANDS: Final = {
     "handover": "cluster.commands.following.handover:main",
     "rewind": "cluster.commands.following.rewind:main",
     "verify": "cluster.commands.following.verify:main",
+    "new-token": "cluster.commands.access.new_token:main",
+    "withdraw-token": "cluster.commands.access.withdraw_token:main",
     "replace-secrets": "cluster.commands.access.replace_secrets:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
     "audit": "cluster.commands.auditing.command:main",

@@ -21,14 +21,14 @@ from quarkparsec.errors import MALFORMED, InvalidInput
 
 _CONFIG: Final = "cluster.json"
 _SECRET_SIZES: Final = {"secret": 32, "jwt.hex": 65}
-_KEYS: Final = (*_SECRET_SIZES, "producer.key", "faucet.key")
+_KEYS: Final = (*_SECRET_SIZES, "producer.key", "faucet.key", "token.key")
 
 _DRAFT: Final = r"(\.\d+\.new)?"
 """What follows the name of a file while it is being written."""
 
 _FILES: Final = (
-    r"cluster\.json|last-valid\.json|genesis\.(json|summary)|secret|jwt\.hex|(producer|faucet)\.key"
-    r"|pace-override\.json|txpool\.journal|migration\.txt|rewound-\d+\.txt|unfinished-rewind"
+    r"cluster\.json|last-valid\.json|genesis\.(json|summary)|secret|jwt\.hex|(producer|faucet|token)\.key"
+    r"|pace-override\.json|txpool\.journal|migration\.txt|rewound-\d+\.txt|unfinished-rewind|withdrawn-tokens\.txt"
 )
 _DRAFT_FOLDERS: Final = r"unfinished-restore|(un)?finished-sync"
 _DATABASE_FOLDERS: Final = r"format-2|migration|(audit|repair)-[a-z0-9_]{8}"

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from http import HTTPStatus
 from typing import Final, TypeVar
 from urllib.parse import SplitResult, urlsplit
 from urllib.request import proxy_bypass
@@ -17,12 +18,12 @@ import aiohttp
 import msgspec
 from aiohttp.helpers import proxies_from_env
 
-from cluster.rpc_client import Call, encode_batch, encode_call, post
+from cluster.rpc_client import Call, encode_batch, encode_call, post, refused_certificate
 from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, read_typed_json
 from quarkparsec.errors import MALFORMED, Unavailable
 from quarkparsec.following.urls import HTTP_SCHEMES, shown_url, without_secrets
 from quarkparsec.jsonrpc.policy import is_loopback
-from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
+from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, UNAUTHORIZED, RpcError
 
 ANSWER_BYTES_MAX: Final = 8 * 2**20
 """Twice the largest answer that a follower asks for."""
@@ -44,6 +45,7 @@ Result = TypeVar("Result")
 class _Error(msgspec.Struct):
     code: int
     message: str = ""
+    data: object = None
 
 
 class Reply(msgspec.Struct):
@@ -57,6 +59,8 @@ class Reply(msgspec.Struct):
         """The result. Raises RpcError if the source has refused, and Unavailable for anything but a `kind`."""
         if self.error is not None:
             text = printable(self.error.message)
+            if self.error.code == UNAUTHORIZED:  # this node's fault, not that of its own client
+                raise Unavailable(f"it refuses this node ({text})")
             if self.error.code == METHOD_NOT_FOUND:
                 text += "; it is no QuarkParsec node, runs an older release, or doesn't serve this namespace"
             raise RpcError(self.error.code, text)
@@ -127,6 +131,8 @@ class SourceClient:
 
     def _redacted(self, reply: Reply) -> Reply:
         if reply.error is not None:
+            if reply.error.code == UNAUTHORIZED and isinstance(reply.error.data, str):
+                reply.error.message += f": {reply.error.data}"
             reply.error.message = without_secrets(reply.error.message, self._url.geturl())
         return reply
 
@@ -154,10 +160,7 @@ class SourceClient:
         except TimeoutError as error:
             raise Unavailable("it doesn't answer in time") from error
         except aiohttp.ClientConnectorCertificateError as error:
-            raise Unavailable(
-                f"its certificate is refused: {error.certificate_error}; "
-                "SSL_CERT_FILE can name a private certificate authority"
-            ) from error
+            raise Unavailable(refused_certificate(error)) from error
         except aiohttp.ClientConnectorError as error:
             raise Unavailable("it can't be reached") from error
         except (aiohttp.ClientError, OSError, ValueError) as error:
@@ -185,13 +188,25 @@ class SourceClient:
         # After an error, an old answer may still arrive on it.
         socket, self._socket = self._socket, None
         if socket is None:
-            socket = await session.ws_connect(self._url.geturl(), max_msg_size=ANSWER_BYTES_MAX)
+            socket = await self._open_socket(session)
         await socket.send_str(body.decode())
         message = await socket.receive()
         if message.type is not aiohttp.WSMsgType.TEXT:
             raise Unavailable("its WebSocket was closed, or sent something else than an answer")
         self._socket = socket
         return str(message.data).encode()
+
+    async def _open_socket(
+        self, session: aiohttp.ClientSession
+    ) -> aiohttp.ClientWebSocketResponse:
+        try:
+            return await session.ws_connect(self._url.geturl(), max_msg_size=ANSWER_BYTES_MAX)
+        except aiohttp.WSServerHandshakeError as error:
+            if error.status != HTTPStatus.UNAUTHORIZED:
+                raise
+            raise Unavailable(
+                "it refuses this node (Unauthorized: its URL has no valid token or login)"
+            ) from None
 
 
 def _proxy_for(url: SplitResult) -> str | None:

@@ -13,6 +13,7 @@ import asyncio
 import contextlib
 import logging
 import os
+import ssl
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -22,6 +23,8 @@ from typing import Any, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from cluster.access.certificates import watch_certificate
+from cluster.access.users import Users
 from cluster.config import GatewayConfig
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
@@ -68,6 +71,7 @@ from quarkparsec.wire.session import Role
 log = logging.getLogger("gateway")
 
 _POLL_S: Final = 0.02
+_WITH_TOKEN: Final = "Content-Type, Authorization"  # noqa: S105 - the headers that pages may send
 
 
 @asynccontextmanager
@@ -128,7 +132,9 @@ async def serve(
             if admin:
                 await admin.start(config.admin.host, config.admin.port)
             if has_public:
-                log.info("JSON-RPC on http://%s:%d", config.host, config.port)
+                log.info(
+                    "JSON-RPC on %s://%s:%d", identity.config.scheme, config.host, config.port
+                )
             await (_report_followers(node, share.scoreboard, stop) if share else stop.wait())
         finally:
             await asyncio.gather(*(each.stop() for each in (public, admin) if each))
@@ -238,12 +244,13 @@ def _public_server(
         )
 
     answer, at_key = handlers(of_http)
+    users = identity.config.authentication
     return HttpServer(
         answer,
-        config.policy,
+        config.policy._replace(headers=_WITH_TOKEN) if users else config.policy,
         at_key=at_key,
         connections_max=min(HTTP_CONNECTIONS_MAX, allow_open_files() // 2),
-        show_page=partial(page, node),
+        show_page=partial(page, node, scheme=identity.config.scheme),
         budget=config.client_budget,
         publisher=publisher,
         find_file=PageFiles(identity, config) if config.has_page else lambda _: None,
@@ -251,7 +258,15 @@ def _public_server(
         share=share,
         extra_wait_ms=node.limits.extra_wait_ms,
         of_sockets=None if of_sockets == of_http else handlers(of_sockets),
+        users=Users(identity.folder, users) if users else None,
+        tls=_certificate(identity),
     )
+
+
+def _certificate(identity: Identity) -> Callable[[], ssl.SSLContext] | None:
+    """Returns the present settings of TLS, if the ports speak it. Raises InvalidInput."""
+    tls = identity.config.tls
+    return watch_certificate(identity.folder, tls) if tls else None
 
 
 def check_private(host: str) -> None:
@@ -283,16 +298,19 @@ def _admin_server(
     answer = _answer(node, ADMIN_METHODS, node)
     policy, at_path = AccessPolicy(), {}
     if token is not None:
-        policy = AccessPolicy(
-            origins=frozenset({LOCALHOST}), headers="Content-Type, Authorization"
-        )
+        policy = AccessPolicy(origins=frozenset({LOCALHOST}), headers=_WITH_TOKEN)
         at_path[SPLIT_PATH] = _answer(
             node, {"admin_reshard": ADMIN_METHODS["admin_reshard"]}, node
         )
     if faucet is not None and config.shares_port:
         at_path[FAUCET_PATH] = _answer(node, {faucet.name: for_relays(faucet)}, node)
     return HttpServer(
-        answer, policy, guard, connections_max=ADMIN_CONNECTIONS_MAX, at_path=at_path
+        answer,
+        policy,
+        guard,
+        connections_max=ADMIN_CONNECTIONS_MAX,
+        at_path=at_path,
+        tls=_certificate(identity),
     )
 
 

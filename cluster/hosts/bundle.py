@@ -19,9 +19,9 @@ from cluster.local.layout import DataDirectory
 from cluster.local.rollback import Rollback
 from quarkparsec.errors import InvalidInput, Rejected
 
-_PUBLIC: Final = r"genesis\.(json|summary)|etcd/(cert\.pem|[^/]+\.yml)"
+_PUBLIC: Final = r"genesis\.(json|summary)|withdrawn-tokens\.txt|etcd/(cert\.pem|[^/]+\.yml)"
 _FILES: Final = re.compile(
-    rf"{_PUBLIC}|cluster\.json|secret|jwt\.hex|(producer|faucet)\.key|etcd/(key\.pem|password)"
+    rf"{_PUBLIC}|cluster\.json|secret|jwt\.hex|(producer|faucet|token)\.key|etcd/(key\.pem|password)"
 )
 
 

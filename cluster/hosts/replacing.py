@@ -14,6 +14,7 @@ import asyncio
 import socket
 from collections.abc import Collection, Iterable
 from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 import aiohttp
@@ -29,6 +30,7 @@ from cluster.limits import REPORT_MS, SILENCE_MS
 from cluster.local.etcd_member import NEW_MARK, has_data
 from cluster.local.hosts import answers, is_ours
 from cluster.local.layout import DataDirectory
+from cluster.local.own_urls import public_url
 from cluster.rpc_client import RpcClient
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.policy import is_loopback
@@ -52,7 +54,7 @@ def take_over(directory: DataDirectory, addresses: Addresses, lost: str, own: st
         raise Unavailable(f"a majority of the hosts must run to replace one: {error}") from error
     config = load_config(directory.config)
     if not (here := _here(config)):
-        _move(config, addresses, lost, own)
+        _move(directory.path, config, addresses, lost, own)
     elif not any(lost in (host, *addresses.history.get(name, ())) for name, host in here.items()):
         raise _has_processes(config)
     for member in own_members(directory, load_config(directory.config)):
@@ -61,7 +63,9 @@ def take_over(directory: DataDirectory, addresses: Addresses, lost: str, own: st
             member.write_configuration(member.join(addresses.history.get(member.name, ())))
 
 
-def _move(config: ClusterConfig, addresses: Addresses, lost: str, own: str | None) -> None:
+def _move(
+    folder: Path, config: ClusterConfig, addresses: Addresses, lost: str, own: str | None
+) -> None:
     hosts = hosts_of(config)
     names = [name for name, host in hosts.items() if host == lost]
     if not names:
@@ -76,7 +80,7 @@ def _move(config: ClusterConfig, addresses: Addresses, lost: str, own: str | Non
     check_config(with_hosts(config, dict.fromkeys(names, own)), has_begun=True)
     _check_is_silent(config, lost)
     _check_others_are_a_majority(config, lost)
-    asyncio.run(_check_is_away(config, lost, names))
+    asyncio.run(_check_is_away(folder, config, lost, names))
     addresses.record(names, lost, own)
 
 
@@ -112,11 +116,14 @@ def _check_others_are_a_majority(config: ClusterConfig, lost: str) -> None:
         )
 
 
-async def _check_is_away(config: ClusterConfig, lost: str, names: Collection[str]) -> None:
+async def _check_is_away(
+    folder: Path, config: ClusterConfig, lost: str, names: Collection[str]
+) -> None:
     """Raise Rejected if the leading master keeps hearing a host. Gateways that don't tell are passed over."""
     deadline_ms = now_ms() + NOTICED_MS
     async with aiohttp.ClientSession() as session:
-        gateways = [RpcClient(session, each.url) for each in config.gateways if each.host != lost]
+        urls = [public_url(folder, config, each) for each in config.gateways if each.host != lost]
+        gateways = [RpcClient(session, url) for url in urls]
         while heard := await _heard(gateways, names):
             if now_ms() > deadline_ms:
                 raise Rejected(

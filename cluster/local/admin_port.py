@@ -12,6 +12,7 @@ import aiohttp
 from cluster.config import CONFIG_FILE, load_config
 from cluster.gateway.port.admin import watch_token_secrets
 from cluster.local.layout import DataDirectory
+from cluster.local.own_urls import admin_url
 from cluster.rpc_client import RpcClient
 
 
@@ -21,6 +22,6 @@ async def admin_client(data_dir: Path) -> AsyncIterator[RpcClient]:
     DataDirectory(data_dir).check_is_there()
     config = load_config(data_dir / CONFIG_FILE)
     secrets = watch_token_secrets(data_dir / config.token)
-    url, *others = [one.admin.url for one in config.gateways]
+    url, *others = [admin_url(data_dir, config, one) for one in config.gateways]
     async with aiohttp.ClientSession() as session:
         yield RpcClient(session, url, lambda: secrets()[0], others)

@@ -32,15 +32,17 @@ def banner(
     """
     shard_count = int(cluster["shardCount"], 16)
     for gateway in config.gateways:
-        yield f"JSON-RPC   {gateway.url}"
+        yield f"JSON-RPC   {config.url_of(gateway)}"
         if gateway.shares_port:
             yield f"gateways   {gateway.processes} processes behind that port"
+    if config.authentication:
+        yield f"users      each needs a TOKEN: quarkparsec new-token NAME --data-dir {directory.path}"
     if config.gateways[0].has_page:
         identity = load_identity(directory.config)
         yield f"live page  {page_link(identity, config.gateways[0])}"
         if (key := load_faucet_key(identity, config.gateways[0])) is not None:
             yield f"faucet     on the live page; it pays from 0x{recipient_of(key).hex()}"
-    yield f"admin RPC  {config.gateways[0].admin.url} (token in {directory.token})"
+    yield f"admin RPC  {config.url_of(config.gateways[0].admin)} (token in {directory.token})"
     if len(config.masters) > 1:
         yield f"masters    {len(config.masters)}: {cluster['master']} leads"
     yield f"chain id   {int(cluster['chainId'], 16)}"

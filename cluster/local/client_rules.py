@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.command import Switch
 from cluster.config import ClusterConfig, GatewayConfig
-from cluster.options import ValueType
+from cluster.options import Names
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import ANY, LOCALHOST
 from quarkparsec.jsonrpc.proxies import parse_proxies
@@ -51,17 +51,6 @@ def _changed(gateway: GatewayConfig, rules: ClientRules) -> GatewayConfig:
     if is_usual and rules.ws_origins is not None:
         asked.setdefault("origins", None)  # HTTP has no list of its own, so it shares this one
     return msgspec.structs.replace(gateway, **asked)
-
-
-class _Names(ValueType[tuple[str, ...]]):
-    """Names with commas between them."""
-
-    name = "names"
-
-    def convert(
-        self, value: Any, param: click.Parameter | None, ctx: click.Context | None
-    ) -> tuple[str, ...]:
-        return tuple(name.strip().rstrip("/") for name in value.split(",") if name.strip())
 
 
 def _with_localhost(_: object, __: object, hosts: tuple[str, ...] | None) -> object:
@@ -120,7 +109,7 @@ _OPTIONS: Final = (
     click.option(
         "--http.corsdomain",
         "origins",
-        type=_Names(),
+        type=Names(),
         callback=_check_origins,
         help="Web pages that may use the node, such as https://app.example. localhost: those of this machine; "
         "*: all.",
@@ -129,7 +118,7 @@ _OPTIONS: Final = (
     click.option(
         "--ws.origins",
         "ws_origins",
-        type=_Names(),
+        type=Names(),
         callback=_check_origins,
         help="Web pages that may open a WebSocket.",
         show_default="as before, or those of --http.corsdomain",
@@ -137,7 +126,7 @@ _OPTIONS: Final = (
     click.option(
         "--http.vhosts",
         "hosts",
-        type=_Names(),
+        type=Names(),
         callback=_with_localhost,
         help="Names by which clients may call the node, such as that of its container. *: any.",
         show_default="as before, or localhost",
@@ -145,7 +134,7 @@ _OPTIONS: Final = (
     click.option(
         "--http.api",
         "apis",
-        type=_Names(),
+        type=Names(),
         callback=_check_apis,
         help="Namespaces that the JSON-RPC server has. eth must be among them. "
         "The live page, its faucet and `quarkparsec status` need qp.",
@@ -154,7 +143,7 @@ _OPTIONS: Final = (
     click.option(
         "--ws.api",
         "ws_apis",
-        type=_Names(),
+        type=Names(),
         callback=_check_apis,
         help="Namespaces that WebSockets have. eth must be among them, and the live page needs qp.",
         show_default="as before, or those of --http.api",
@@ -174,7 +163,7 @@ _OPTIONS: Final = (
     ),
     click.option(
         "--trusted-proxies",
-        type=_Names(),
+        type=Names(),
         metavar="ADDRESSES",
         callback=_check_proxies,
         help="Addresses or networks of proxies whose X-Forwarded-For is believed, such as 127.0.0.1,10.0.0.0/24. "

@@ -71,6 +71,12 @@ def names_here(config: ClusterConfig) -> set[str]:
     return sharing | {process.name for process in processes if process.host in ours}
 
 
+def other_hosts(config: ClusterConfig) -> list[str]:
+    """The addresses of masters, slaves and gateways that don't belong to this machine."""
+    hosts = {each.host for each in (*config.masters, *config.slaves, *config.gateways)}
+    return sorted(host for host in hosts if not is_ours(host))
+
+
 def members_here(config: EtcdConfig) -> list[str]:
     """The members of etcd whose address belongs to this machine."""
     members = zip(config.names, config.endpoints, strict=True)

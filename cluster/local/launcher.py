@@ -35,6 +35,7 @@ from cluster.freed_memory import return_small_objects
 from cluster.genesis_file import is_large, load_genesis
 from cluster.identity import load_identity
 from cluster.limits import REQUEST_TIMEOUT_MS
+from cluster.local.access_options import access_of, access_options
 from cluster.local.adding import add_slave
 from cluster.local.admin_port import admin_client
 from cluster.local.banner import banner, known_keys
@@ -49,6 +50,7 @@ from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.layout import DataDirectory, Options, Plan, check_options
 from cluster.local.limit_options import limit_options, limits_of
 from cluster.local.log_files import open_console
+from cluster.local.own_urls import public_url
 from cluster.local.ports import PortReservations, reserve_client_ports, reserve_ports
 from cluster.local.readiness import Readiness
 from cluster.local.rollback import Rollback
@@ -136,6 +138,7 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     show_default="8545, or a follower's as before",
 )
 @rule_options
+@access_options
 @limit_options
 @click.option(
     "--admin-port",
@@ -194,7 +197,7 @@ def main(
     The first start creates the chain in the data directory; later starts continue it.
     """
     console = open_console(logs)
-    rules, limits = rules_of(options), limits_of(options)
+    rules, limits, access = rules_of(options), limits_of(options), access_of(options)
     if not (clean or in_memory):
         options |= kept_ports(data_dir, click.get_current_context())
     if options["admin_port"] is None:
@@ -204,7 +207,7 @@ def main(
     options["cores"] = max(1, (options["cores"] or usable_cores()) // count)
     if in_memory:
         options["dev"], data_dir = True, _temporary_folder()
-    wanted = Options(**options, rules=rules, limits=limits, joining=joining)
+    wanted = Options(**options, rules=rules, limits=limits, joining=joining, access=access)
     if count > 1 and wanted.dev:
         raise InvalidInput(
             "a development chain can go back, so it can't be followed; leave out --dev"
@@ -438,7 +441,7 @@ async def _announce(
     Raises Unavailable if the master does not answer.
     """
     async with admin_client(directory.path) as admin, aiohttp.ClientSession() as session:
-        public = RpcClient(session, config.gateways[0].url)
+        public = RpcClient(session, public_url(directory.path, config, config.gateways[0]))
         start_block = 0 if config.follow else load_genesis(directory.genesis).empty_until
         readiness = Readiness(admin, public, start_block)
         missing = await readiness.wait(
@@ -468,12 +471,12 @@ async def _announce_follower(
     console: Console, directory: DataDirectory, config: ClusterConfig, timeout_s: float
 ) -> None:
     """Print where a further cluster is once it answers, and from then on what goes wrong there."""
-    name, url = directory.path.name, config.gateways[0].url
+    name, url = directory.path.name, public_url(directory.path, config, config.gateways[0])
     async with admin_client(directory.path) as admin, aiohttp.ClientSession() as session:
         missing = await Readiness(admin, RpcClient(session, url)).wait(timeout_s)
     warning = f". Warning: {missing}" if missing else ""
     console.print(
-        f"{name:10} {url} (data in {directory.path}){warning}",
+        f"{name:10} {config.url_of(config.gateways[0])} (data in {directory.path}){warning}",
         soft_wrap=True,
         highlight=False,
         markup=False,

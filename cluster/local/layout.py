@@ -7,6 +7,7 @@
     lock-slave-0 …  held by each slave
     secret          what the processes prove to one another, mode 0600
     jwt.hex         the token of the admin port, mode 0600
+    token.key       signs the tokens of JSON-RPC's users, mode 0600; beside it withdrawn-tokens.txt
     faucet.key      the private key of the live page's faucet, if it has one; mode 0600
     producer.key    the keys with which it signs blocks, or would as a follower that takes over; mode 0600
     evidence/       a follower's proof that the producer has lied
@@ -56,6 +57,7 @@ from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.following.keys import KEY_FILE, add_key, give_key, key_beside, read_keys
 from cluster.gateway.page.faucet_key import FAUCET_FILE, faucet_key_beside
 from cluster.genesis_file import DEVNET, load_genesis, save_genesis
+from cluster.local.access_options import Access, give_token_key, with_access
 from cluster.local.chosen_chain import continue_chain, new_chain
 from cluster.local.client_rules import ClientRules, with_rules
 from cluster.local.etcd_member import mark_as_new, member_names
@@ -115,6 +117,7 @@ class Options(NamedTuple):
     """What a new cluster may use."""
     limits: Mapping[str, Written] = {}
     """The limits to change, by their names."""
+    access: Access = Access()
 
     @property
     def rpc_ports(self) -> RpcPorts:
@@ -254,7 +257,7 @@ class DataDirectory:
             plan = _plan_first_start(options, ports, track)
             self._check_replaces_nothing(plan)
         config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
-        config = with_limits(config, options.limits)
+        config = with_access(with_limits(config, options.limits), options.access, self.path)
         config = _with_sources(with_gateway_processes(config, options.gateways), options.joining)
         if options.min_epoch_ms is not None:
             plan = plan._replace(override=Override(options.min_epoch_ms, config.min_epoch_ms))
@@ -278,6 +281,7 @@ class DataDirectory:
             add_key(self.path / KEY_FILE)
         if joining.sync == "snap" and plan.config.follow and not self.chains:
             make_folder(self.unfinished_sync)
+        give_token_key(self.path, plan.config, rollback)
         self.make_folders()
         mark_as_new(members)
         rollback.watch(self.config)

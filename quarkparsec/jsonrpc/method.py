@@ -56,7 +56,7 @@ class Client(NamedTuple):
     """The client that sent a request."""
 
     network_address: str
-    """The client's IP address."""
+    """For whom limits count the request: the client's IP address, or its user if it has one."""
     spend: Callable[[int], bool]
     """Pays a cost from the client's budget. If there isn't enough left, it pays nothing and returns False."""
     add_bytes: Callable[[int], bool]
@@ -67,6 +67,10 @@ class Client(NamedTuple):
     """Whether a request may wait for a block. Only the first members of a batch may, because others wait for them."""
     subscriber: Subscriber | None = None
     """The client as a subscriber; None if the connection only carries answers, as over HTTP."""
+    refusal: Callable[[str], RpcError | None] | None = None
+    """Says why the client may not call the method of a name. None if the port has no users."""
+    ip_address: str | None = None
+    """The client's IP address, if `network_address` names a user instead."""
 
     def pay(self, cost: int) -> None:
         """Spend a part of the budget. Raises RpcError if there isn't enough left."""

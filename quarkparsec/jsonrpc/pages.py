@@ -34,13 +34,13 @@ Add this URL to your wallet as a network, or ask for the latest block:
 """
 
 
-def page(node: Node, path: str, host: str) -> Page:
+def page(node: Node, path: str, host: str, scheme: str = "http") -> Page:
     """The page at a path. `host` is where the client found this server."""
     if path == "/health":
         trouble = _trouble(node)
         return Page(503, f"{trouble}\n") if trouble else Page(200, f"ok\n{_warnings(node)}")
     if path == "/":
-        url = f"http://{host}/"
+        url = f"{scheme}://{host}/"
         return Page(
             200, _WELCOME.format(version=node.client_version, chain_id=node.chain_id, url=url)
         )

@@ -1,9 +1,9 @@
 """Recognises *plain* HTTP requests, which is what wallets and libraries send nearly all the time.
 
-A general server takes longer for a request than most methods do. A plain request needs none: it is a POST to / in
-HTTP/1.1, with a small body of a stated length, on a connection that stays open. Its head has only printable ASCII, no
-header twice, and none that changes how the request is read. Nothing is refused here. Whatever isn't plain is left to
-the general server, so the two can't disagree about where a request ends (RFC 9112, section 11.2).
+A general server takes longer for a request than most methods do. A plain request needs none: it is a POST to / or to
+/token/TOKEN in HTTP/1.1, with a small body of a stated length, on a connection that stays open. Its head has only
+printable ASCII, no header twice, and none that changes how the request is read. Nothing is refused here. Whatever
+isn't plain is left to the general server, so the two can't disagree about where a request ends (RFC 9112, 11.2).
 """
 
 from __future__ import annotations
@@ -13,11 +13,21 @@ from typing import Final, NamedTuple
 
 from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.policy import AccessPolicy, RequestHead, cors_headers, refuse
+from quarkparsec.jsonrpc.users import bearer_token
 
 END_OF_HEAD: Final = b"\r\n\r\n"
 LAST_CHUNK: Final = b"0\r\n\r\n"
 
-_HEAD: Final = re.compile(rb"POST / HTTP/1\.1((?:\r\n[a-zA-Z0-9-]+:[ -~]*){1,32})", re.ASCII)
+SPEAKS_TLS: Final = b"this port speaks TLS: use https:// or wss://\n"
+"""The body of the answer to a request that should have been encrypted."""
+
+_HEAD: Final = re.compile(
+    rb"POST /(?:token/([\w.-]+)/?)? HTTP/1\.1((?:\r\n[a-zA-Z0-9-]+:[ -~]*){1,32})", re.ASCII
+)
+_OK: Final = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
+_UNAUTHORIZED: Final = (
+    b"HTTP/1.1 401 Unauthorized\r\nContent-Type: application/json\r\nWWW-Authenticate: Bearer\r\n"
+)
 _LENGTH: Final = re.compile(r"[1-9][0-9]{0,5}", re.ASCII)
 _UNUSUAL: Final = frozenset({"transfer-encoding", "content-encoding", "expect", "upgrade"})
 
@@ -30,10 +40,22 @@ class PlainHead(NamedTuple):
     """The headers that let a web page read the answer."""
     forwarded_client: str | None = None
     """The client that `X-Forwarded-For` names. It counts only if the peer is a trusted proxy."""
+    token: str | None = None
+    """A user's token, from the path or else from a header."""
 
-    def of_answer(self, size_bytes: int | None, date: bytes, *, is_last: bool = False) -> bytes:
-        """The head of the answer, in chunks if it has no size. `is_last`: the connection closes after it."""
-        start = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n"
+    def of_answer(
+        self,
+        size_bytes: int | None,
+        date: bytes,
+        *,
+        is_last: bool = False,
+        is_refused: bool = False,
+    ) -> bytes:
+        """The head of the answer, in chunks if it has no size. `is_last`: the connection closes after it.
+
+        `is_refused`: the request had no token for its method.
+        """
+        start = _UNAUTHORIZED if is_refused else _OK
         if is_last:
             start += b"Connection: close\r\n"
         if size_bytes is None:
@@ -50,12 +72,14 @@ class PlainHead(NamedTuple):
         )
 
 
-def read_plain_head(head: bytes, policy: AccessPolicy) -> PlainHead | None:
+def read_plain_head(
+    head: bytes, policy: AccessPolicy, *, has_users: bool = False
+) -> PlainHead | None:
     """Read a head without its empty line. None unless it is plain, and the policy accepts it."""
     found = _HEAD.fullmatch(head)
-    if found is None:
+    if found is None or (found[1] and not has_users):
         return None
-    lines = [line.partition(":") for line in found[1].decode().split("\r\n")[1:]]
+    lines = [line.partition(":") for line in found[2].decode().split("\r\n")[1:]]
     headers = {name.lower(): value.strip() for name, _, value in lines}
     length = headers.get("content-length", "")
     is_plain = (
@@ -75,7 +99,8 @@ def read_plain_head(head: bytes, policy: AccessPolicy) -> PlainHead | None:
     text = "".join(f"{name}: {value}\r\n" for name, value in granted)
     forwarded_for = headers.get("x-forwarded-for")
     client = policy.proxies.client_in(forwarded_for) if forwarded_for else None
-    return PlainHead(int(length), text.encode(), client)
+    token = found[1].decode() if found[1] else bearer_token(headers.get("authorization"))
+    return PlainHead(int(length), text.encode(), client, token if has_users else None)
 
 
 def chunk(piece: bytes) -> bytes:

@@ -7,7 +7,7 @@ Libraries check codes or messages, so both are geth's wherever geth has the same
     -32601  no such method                             -32003  the answers of a batch are too large
     -32602  arguments are missing or malformed         -32005  a limit of this server (EIP-1474)
     -32603  a bug in the node; no details              -38026  a limit that execution-apis leaves to the server
-                                                           3   execution reverted; data is the return data
+    -40100  no token for it, as in Besu; data says why     3   execution reverted; data is the return data
                                                            4   not committed in time; data is the hash (EIP-7966)
                                                            5   waits for a nonce or money; data is the hash
                                                         4444   pruned history; data is the first kept block
@@ -41,6 +41,7 @@ UNAVAILABLE: Final = -32002
 RESPONSE_TOO_LARGE: Final = -32003
 LIMIT_EXCEEDED: Final = -32005
 CLIENT_LIMIT_EXCEEDED: Final = -38026
+UNAUTHORIZED: Final = -40100
 REVERTED: Final = 3
 TIMED_OUT: Final = 4
 NOT_READY: Final = 5

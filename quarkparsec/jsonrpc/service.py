@@ -208,7 +208,8 @@ class Service:
             ]
         method = self._methods.get(name)
         self._counts.methods["unknown" if method is None else method.name] += len(requests)
-        obstacle = None if method is None else self._obstacle(name)
+        refusal = client.refusal(name) if method is not None and client.refusal else None
+        obstacle = None if method is None else refusal or self._obstacle(name)
         if method is not None and obstacle is None:
             return _calls(method, requests, start, client)
         error = obstacle or method_not_found(name)

@@ -10,7 +10,14 @@ from itertools import pairwise
 import msgspec
 
 from cluster import ROOT
-from cluster.config import ClusterConfig, EtcdConfig, GatewayConfig, ProcessConfig
+from cluster.config import (
+    Authentication,
+    ClusterConfig,
+    EtcdConfig,
+    GatewayConfig,
+    ProcessConfig,
+    Tls,
+)
 from quarkparsec.chain.genesis.fields import FIELDS
 from quarkparsec.errors import InvalidInput
 from quarkparsec.operator_limits import DEFAULT_LIMITS, RESULT_BYTES_MAX, TABLE
@@ -24,6 +31,8 @@ def cluster_fields() -> str:
         "A master or a slave": ProcessConfig,
         "A gateway": GatewayConfig,
         "etcd": EtcdConfig,
+        "authentication": Authentication,
+        "tls": Tls,
     }
     return "\n".join(f"## {title}\n\n{struct_table(kind)}" for title, kind in sections.items())
 

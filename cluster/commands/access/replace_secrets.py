@@ -27,7 +27,7 @@ from cluster.config import SECRETS_MAX, SlaveConfig, load_secrets
 from cluster.disk.durable import is_private, write_file
 from cluster.gateway.port.admin import load_token_secrets
 from cluster.identity import Identity, load_identity
-from cluster.local.hosts import is_ours
+from cluster.local.hosts import is_ours, other_hosts
 from cluster.local.layout import DataDirectory
 from cluster.local.rollback import Rollback
 from cluster.options import UserPath, data_dir_option
@@ -79,8 +79,7 @@ def main(step: str | None, file: Path | None, data_dir: Path) -> None:
         click.echo(_DONE[step])
         return
     config = identity.config
-    hosts = {each.host for each in (*config.masters, *config.slaves, *config.gateways)}
-    if others := sorted(host for host in hosts if not is_ours(host)):
+    if others := other_hosts(config):
         raise InvalidInput(
             f"the cluster also runs on {', '.join(others)}, so it needs the steps new, add, promote "
             "and remove; see --help"

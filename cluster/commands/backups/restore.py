@@ -152,10 +152,13 @@ def _local_config(genesis: Genesis, shape: WantedShape) -> ClusterConfig:
 
 def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[str]:
     """What the old cluster may have had, and no backup has."""
-    if load_config(directory.config).retention is None:
+    config = load_config(directory.config)
+    if config.retention is None:
         yield "a backup doesn't have --keep-blocks, so nothing is pruned until you set it again"
     if not (directory.path / FAUCET_FILE).exists():
         yield f"a backup doesn't have a faucet's key; if there was one, copy {FAUCET_FILE} into {directory.path}"
+    if not config.authentication:
+        yield "a backup has neither users nor TLS, so JSON-RPC asks for no token until you set that again"
     if genesis.producer is not None:
         yield (
             f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until "

@@ -18,6 +18,7 @@ from cluster.etcd.certificates import create_authority
 from cluster.etcd.member import Member
 from cluster.following.keys import KEY_FILE, add_key
 from cluster.hosts.bundle import pack
+from cluster.local.access_options import access_of, access_options, give_token_key, with_access
 from cluster.local.hosts import config_of_hosts
 from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.layout import DataDirectory
@@ -70,6 +71,7 @@ from quarkparsec.errors import InvalidInput
     show_default="all",
 )
 @follow_options
+@access_options
 @limit_options
 def main(
     hosts: tuple[str, ...], data_dir: Path, genesis: Path, bundle: Path | None, **options: Any
@@ -87,6 +89,7 @@ def main(
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports)
     config = with_limits(with_retention(config, options["keep_blocks"]), limits_of(options))
+    config = with_access(config, access_of(options), directory.path)
     urls, trusted = options["follow"], options["trust"]
     with progress_bars() as track:
         text, chain = begun_chain(genesis, None, track)
@@ -100,6 +103,7 @@ def main(
         directory.create(text, chain, genesis, rollback, follows=bool(urls))
         if urls:
             add_key(directory.path / KEY_FILE)
+        give_token_key(directory.path, config, rollback)
         if config.etcd is not None:
             _write_etcd(directory.path, config.etcd)
         save_config(directory.config, config)

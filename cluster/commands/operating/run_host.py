@@ -14,7 +14,7 @@ import click
 from rich.console import Console
 
 from cluster.command import Command
-from cluster.config import ClusterConfig, load_config
+from cluster.config import Authentication, ClusterConfig, load_config
 from cluster.disk.watched import version_of
 from cluster.etcd.member import Member
 from cluster.hosts import own_member
@@ -22,6 +22,7 @@ from cluster.hosts.addresses import Addresses
 from cluster.hosts.bundle import pack, unpack
 from cluster.hosts.replacing import take_over
 from cluster.limits import REPORT_MS
+from cluster.local.access_options import check_access
 from cluster.local.admin_port import admin_client
 from cluster.local.banner import banner
 from cluster.local.etcd_member import check_installed
@@ -29,6 +30,7 @@ from cluster.local.hosts import names_here
 from cluster.local.launcher import processes, watch
 from cluster.local.layout import DataDirectory
 from cluster.local.log_files import open_console
+from cluster.local.own_urls import public_url
 from cluster.local.readiness import Readiness
 from cluster.local.rollback import Rollback
 from cluster.local.watchdog import Watchdog
@@ -110,6 +112,7 @@ def main(
             directory.check_is_there()
         is_usual = bundle is not None or lost is not None
         config, addresses = load_config(directory.config), Addresses(directory)
+        check_access(directory.path, config)
         runs_etcd = own_member.supervises(directory, config, runs_etcd, is_usual=is_usual)
         if lost is not None:
             if runs_etcd:
@@ -178,8 +181,10 @@ async def _follow_addresses(console: Console, host: _Host) -> None:
 
 
 async def _follow_secrets(console: Console, host: _Host) -> None:
-    """Keep the secrets in the bundle up to date. With former ones, it could start no host."""
+    """Keep the secrets in the bundle up to date, and the withdrawn tokens, which a new host must refuse, too."""
+    users = Authentication()
     files = [host.directory.secret, host.directory.token]
+    files += [host.directory.path / name for name in (users.key, users.withdrawn)]
     packed = version_of(files)
     while True:
         await asyncio.sleep(REPORT_MS / 1000)
@@ -209,7 +214,9 @@ async def _tell(console: Console, host: _Host, *, has_run: bool) -> None:
         aiohttp.ClientSession() as session,
         asyncio.TaskGroup() as tasks,
     ):
-        readiness = Readiness(admin, RpcClient(session, own.url))
+        readiness = Readiness(
+            admin, RpcClient(session, public_url(directory.path, host.config, own))
+        )
         said = ""
         while (missing := await readiness.wait(START_S)) and not has_run:
             if missing != said:

@@ -24,6 +24,7 @@ from cluster.commands.operating.overview import overview
 from cluster.config import load_config
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.layout import DataDirectory
+from cluster.local.own_urls import public_url
 from cluster.options import Url, data_dir_option
 from cluster.rpc_client import RpcClient
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
@@ -47,6 +48,7 @@ _IF_REMOTE: Final = (
     "or with quarkparsec run-host on each of several hosts"
 )
 _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"
+_IF_UNAUTHORIZED: Final = "Name the cluster by --data-dir, or put a token with qp:* into --url"
 
 
 @click.command(cls=Command)
@@ -70,7 +72,7 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     urls = [url] if url else _gateways(data_dir)
     if watch:
         with contextlib.suppress(KeyboardInterrupt):
-            asyncio.run(_watch(urls))
+            asyncio.run(_watch(urls, None if url else data_dir))
         return
     view = asyncio.run(_read_once(urls))
     problems = diagnose(view, time.time())
@@ -86,7 +88,8 @@ def _gateways(data_dir: Path) -> list[str]:
     """The URLs of the cluster's gateways. Raises Unavailable if the directory has no cluster."""
     directory = DataDirectory(data_dir)
     directory.check_is_there()
-    return [f"http://{one.host}:{one.port}" for one in load_config(directory.config).gateways]
+    config = load_config(directory.config)
+    return [public_url(directory.path, config, one) for one in config.gateways]
 
 
 async def _read_once(urls: Sequence[str]) -> dict[str, Any]:
@@ -94,12 +97,14 @@ async def _read_once(urls: Sequence[str]) -> dict[str, Any]:
         return await _read(session, urls)
 
 
-async def _watch(urls: Sequence[str]) -> None:
+async def _watch(urls: Sequence[str], data_dir: Path | None) -> None:
     async with aiohttp.ClientSession() as session:
         with Live(console=Console(highlight=False), screen=True, auto_refresh=False) as live:
             while True:
                 live.update(await _draw(session, urls), refresh=True)
                 await asyncio.sleep(REFRESH_S)
+                with contextlib.suppress(QuarkparsecError):  # their tokens would expire
+                    urls = _gateways(data_dir) if data_dir else urls
 
 
 async def _draw(session: aiohttp.ClientSession, urls: Sequence[str]) -> RenderableType:
@@ -134,7 +139,8 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
         try:
             views[url] = await RpcClient(session, url).call("qp_getCluster")
         except Rejected as error:
-            reason, advice = str(error), _IF_REFUSED
+            reason = str(error)
+            advice = _IF_UNAUTHORIZED if reason.startswith("Unauthorized") else _IF_REFUSED
         except QuarkparsecError as error:
             reason = str(error)
         else:

@@ -41,6 +41,7 @@ def for_relays(faucet: Method) -> Method:
 def relayed(faucet: Method, identity: Identity, gateway: GatewayConfig) -> Method:
     """The faucet's method in the other processes. Raises InvalidInput."""
     secrets = watch_token_secrets(identity.folder / identity.config.token)
+    url = identity.config.url_of(gateway.admin) + FAUCET_PATH
     turn = (
         asyncio.Lock()
     )  # the admin port takes few connections, and the faucet pays one at a time
@@ -50,7 +51,7 @@ def relayed(faucet: Method, identity: Identity, gateway: GatewayConfig) -> Metho
         call = {"jsonrpc": "2.0", "id": 1, "method": faucet.name, "params": params}
         try:
             async with turn:
-                answer = await _post(gateway.admin.url + FAUCET_PATH, secrets()[0], call)
+                answer = await _post(url, secrets()[0], call)
         except aiohttp.ClientError as error:
             raise Unavailable("the faucet can't be reached, try again in a moment") from error
         if failure := answer.get("error"):
@@ -64,6 +65,7 @@ async def _post(url: str, secret: bytes, call: object) -> Any:
     headers = {"Authorization": f"Bearer {make_token(secret, int(time.time()))}"}
     async with (
         aiohttp.ClientSession(raise_for_status=True) as session,
-        session.post(url, json=call, headers=headers) as response,
+        # The first process is on this machine, at an address that its certificate needn't name.
+        session.post(url, json=call, headers=headers, ssl=False) as response,
     ):
         return read_json(await response.read())

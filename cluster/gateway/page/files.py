@@ -43,7 +43,7 @@ class PageFiles:
 
     def __init__(self, identity: Identity, gateway: GatewayConfig) -> None:
         token = split_token(identity, gateway)
-        split_url = gateway.admin.url + SPLIT_PATH if token else None
+        split_url = identity.config.url_of(gateway.admin) + SPLIT_PATH if token else None
         self._policy: Final = f"{_POLICY} {split_url}" if split_url else _POLICY
         self._files: Final[dict[str, tuple[bytes, dict[str, str]]]] = {}
         for path in _FOLDER.rglob("*"):
@@ -81,6 +81,7 @@ class PageFiles:
             "Content-Type": _TYPES[path.suffix],
             "Content-Security-Policy": self._policy,
             "Cross-Origin-Resource-Policy": "same-origin",
+            "Referrer-Policy": "no-referrer",  # the page's URL may have a token
             "X-Content-Type-Options": "nosniff",
             "Cache-Control": "no-cache",
             "ETag": f'"{sha256(body).hexdigest()[:16]}"',

@@ -19,6 +19,7 @@ from cluster.gateway.port.admin import load_token_secret
 from cluster.identity import Identity
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.jsonrpc.policy import is_loopback
+from quarkparsec.jsonrpc.users import TOKEN_PATH
 
 _GENESIS_BYTES_MAX: Final = 2**20
 """A larger genesis file is no playground's. Reading all its accounts would delay every start."""
@@ -44,5 +45,8 @@ def split_token(identity: Identity, gateway: GatewayConfig) -> str | None:
 def page_link(identity: Identity, gateway: GatewayConfig) -> str:
     """The page's URL for the operator. Browsers send a fragment to no server."""
     token = None if identity.genesis.development else split_token(identity, gateway)
-    url = gateway.url.replace("//0.0.0.0:", "//127.0.0.1:")  # browsers refuse the former
+    url = identity.config.url_of(gateway)
+    url = url.replace("//0.0.0.0:", "//127.0.0.1:")  # browsers refuse the former
+    if identity.config.authentication:  # what the launcher prints ends up in logs
+        url += f"{TOKEN_PATH}TOKEN"
     return f"{url}/#token={token}" if token else f"{url}/"

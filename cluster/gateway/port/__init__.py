@@ -5,6 +5,8 @@ http_connection  one connection, and its plain requests
 shared_port      one port for several processes
 acceptor         which of them takes a connection
 scoreboard       what they know of each other
+encryption       TLS for one connection
+tokens           the tokens of users
 admin            the token for the operators' port
 websocket        requests over a WebSocket
 publisher        notifications for subscribers

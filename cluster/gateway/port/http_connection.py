@@ -9,7 +9,7 @@ be late.
 
 A client may close its side after its last request (a half-close). The connection closes after the answers.
 
-A connection of a trusted proxy belongs to the client of its latest request.
+A connection belongs to the user of its latest request. Without one, a trusted proxy's belongs to that one's client.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.plain_http import END_OF_HEAD, PlainHead, chunk, unavailable
 from quarkparsec.jsonrpc.streams import Stream
+from quarkparsec.jsonrpc.users import Caller
 from quarkparsec.wire.connection_limiter import network_of
 
 TIMED_OUT: Final = "request timed out"
@@ -94,6 +95,11 @@ class HttpConnection(asyncio.BufferedProtocol):
     address: str
     """The address of the client. It differs from `peer` behind a trusted proxy."""
     network: str
+    """For whom limits count the connection: a network of addresses, or a user."""
+    token: str | None = None
+    caller: Caller | None = None
+    """On a port with users: the token of the latest request, and whose it is."""
+    user: str | None = None
 
     def __init__(self, port: Port) -> None:
         self.ending: Final = asyncio.Event()
@@ -167,10 +173,10 @@ class HttpConnection(asyncio.BufferedProtocol):
             self._is_general_busy = False
             self._close_if_finished()
 
-    def belong_to(self, address: str) -> None:
-        """Count what follows for the client at this address."""
-        if address != self.address:
-            self.address, self.network = address, network_of(address)
+    def belong_to(self, address: str, user: str | None = None) -> None:
+        """Count what follows for a user, or else for the client at this address."""
+        if address != self.address or user != self.user:
+            self.address, self.user, self.network = address, user, user or network_of(address)
 
     # --- what asyncio calls
 

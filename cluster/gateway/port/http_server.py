@@ -6,6 +6,7 @@ plain requests without aiohttp (cluster/gateway/port/http_connection.py), under 
 
 - which requests are accepted (quarkparsec.jsonrpc.policy),
 - who the client is behind a trusted proxy (quarkparsec.jsonrpc.proxies),
+- which user has sent a request, and what that may call (cluster.access.users),
 - which connection is closed when there are too many (quarkparsec.wire.connection_limiter),
 - how much memory answers may take (quarkparsec.jsonrpc.quotas).
 """
@@ -16,6 +17,7 @@ import asyncio
 import contextlib
 import gc
 import logging
+import ssl
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from http import HTTPStatus
@@ -24,9 +26,12 @@ from typing import Final, cast
 from aiohttp import HttpVersion11, web
 from aiohttp.http_exceptions import HttpProcessingError
 
+from cluster.access.users import Users
 from cluster.driver import now_ms
 from cluster.freed_memory import return_freed_memory
+from cluster.gateway.port import tokens
 from cluster.gateway.port.acceptor import Acceptor
+from cluster.gateway.port.encryption import TlsLayer
 from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection, http_date
 from cluster.gateway.port.outbox import Outbox
 from cluster.gateway.port.pacing import paced
@@ -56,7 +61,7 @@ from quarkparsec.jsonrpc.limits import (
     RPC_BODY_BYTES_MAX,
     RPC_BUDGET_PER_SECOND,
 )
-from quarkparsec.jsonrpc.method import Client, Subscriber
+from quarkparsec.jsonrpc.method import Client, Cost, Subscriber
 from quarkparsec.jsonrpc.pages import Page
 from quarkparsec.jsonrpc.plain_http import LAST_CHUNK, PlainHead, read_plain_head
 from quarkparsec.jsonrpc.policy import (
@@ -67,8 +72,10 @@ from quarkparsec.jsonrpc.policy import (
     refuse,
     refuse_socket,
 )
+from quarkparsec.jsonrpc.protocol import encode_error
 from quarkparsec.jsonrpc.quotas import MemoryBudget, RateLimiter, ResponseBytes
 from quarkparsec.jsonrpc.streams import Reply
+from quarkparsec.jsonrpc.users import is_unauthorized, unauthorized
 from quarkparsec.types import ShardKey
 from quarkparsec.wire.connection_limiter import ConnectionLimiter
 
@@ -111,13 +118,18 @@ class HttpServer:
         share: PortShare | None = None,
         extra_wait_ms: int = 0,
         of_sockets: tuple[Handler, AtKey] | None = None,
+        users: Users | None = None,
+        tls: Callable[[], ssl.SSLContext] | None = None,
     ) -> None:
         """`budget`: what one client may spend each second; 0 is no limit. `at_path` answers at further paths.
 
         Without `show_page`, there are no pages; without `publisher`, no WebSockets; without `scrape`, no `/metrics`.
         With a `share`, other processes serve the same port: budgets and `connections_max` count for all together.
         An answer may take `extra_wait_ms` longer than usual. `of_sockets`: the `answer` and `at_key` of WebSockets.
+        With `users`, requests need a token. `tls` returns the settings for a new connection, if the port speaks TLS.
         """
+        self._users: Final = users
+        self._tls: Final = tls
         self.read_buffer: Final = memoryview(bytearray(SOCKET_READ_BYTES))
         self.extra_wait_ms: Final = extra_wait_ms
         self._answer: Final = answer
@@ -142,23 +154,13 @@ class HttpServer:
         self._handed_over = 0
         """Connections that aiohttp has taken over."""
         self._listener: asyncio.Server | Acceptor | None = None
-        self._general: Final = web.Server(
-            self._handle,
-            handler_cancellation=True,
-            access_log=None,
-            logger=log,
-            auto_decompress=False,
-            read_bufsize=HTTP_READ_BYTES
-            // 4,  # aiohttp pauses above twice this: after one full read
-            keepalive_timeout=HTTP_KEEPALIVE_MS / 1000,
-            lingering_time=HTTP_LINGER_MS / 1000,
-        )
+        self._general: Final = _general_server(self._handle)
 
     async def start(self, host: str, port: int) -> int:
         """Listen, and return the port. Raises Unavailable if the port isn't available."""
         log.addFilter(_is_our_fault)
         logging.getLogger("aiohttp.websocket").setLevel(logging.ERROR)  # it warns of odd clients
-        loop, protocol = asyncio.get_running_loop(), partial(HttpConnection, self)
+        loop, protocol = asyncio.get_running_loop(), self._new_protocol
         if self._share is not None:
             self._listener = Acceptor(self._share, protocol, partial(len, self._limiter))
             return port
@@ -206,23 +208,27 @@ class HttpServer:
 
     def recognise(self, head: bytes) -> PlainHead | None:
         known = self._heads.get(head)
-        if (
-            known is None
-            and self._guard is None
-            and (known := read_plain_head(head, self._policy))
-        ):
-            self._heads.put(head, known)
+        if known is None and self._guard is None:
+            known = read_plain_head(head, self._policy, has_users=self._users is not None)
+            if known is not None:
+                self._heads.put(head, known)
         return known
 
     async def serve(self, connection: HttpConnection, head: PlainHead, body: bytes) -> None:
-        if connection.is_proxy:
-            self._attribute(connection, head.forwarded_client)
+        if connection.is_proxy or self._users:
+            await self._attribute(connection, head.forwarded_client, head.token)
+        caller = connection.caller
         with self._holding(connection) as held:
             held.add(len(body))
-            answer = await self._work(connection, self._answer, body, held)
+            if caller is not None and caller.is_shut_out:
+                answer: Reply = encode_error(None, unauthorized(caller.fault))
+            else:
+                answer = await self._work(connection, self._answer, body, held)
             date, is_last = http_date(), connection.ending.is_set()
             if isinstance(answer, bytes):
-                await connection.send(head.of_answer(len(answer), date, is_last=is_last), answer)
+                is_refused = caller is not None and is_unauthorized(answer)
+                start = head.of_answer(len(answer), date, is_last=is_last, is_refused=is_refused)
+                await connection.send(start, answer)
             else:
                 await connection.send(head.of_answer(None, date, is_last=is_last), b"")
                 await connection.send_stream(answer)
@@ -237,11 +243,17 @@ class HttpServer:
     # --- what aiohttp calls
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
-        connection = _connection_of(request)
+        connection, token, forwarded = _connection_of(request), None, None
+        if self._users:
+            if (redirect := tokens.with_slash(request)) is not None:
+                return redirect
+            token, request = tokens.take_token(request)
         if connection.is_proxy:
             forwarded_for = ",".join(request.headers.getall("X-Forwarded-For", ()))
-            self._attribute(connection, self._policy.proxies.client_in(forwarded_for))
+            forwarded = self._policy.proxies.client_in(forwarded_for)
         with connection.general_request():
+            if connection.is_proxy or self._users:
+                await self._attribute(connection, forwarded, token)
             response = await self._route(request, connection)
         if response.status == HTTPStatus.METHOD_NOT_ALLOWED:
             pages = "" if self._show_page is None else "GET, HEAD, "
@@ -266,22 +278,32 @@ class HttpServer:
         if request.method == "OPTIONS":
             origin = request.headers.get("Origin")
             return web.Response(headers=preflight_headers(origin, self._policy))
+        if (refused := self._refuse_caller(request, connection)) is not None:
+            return refused
         if self._scrape is not None and request.method != "POST" and request.path == "/metrics":
             with self._holding(connection) as held:
                 return await self._respond(request, self._scrape, held, _METRICS_TYPE)
         if request.method != "POST":
             file = self._find_file(request)
             return self._page(request) if file is None else file
-        if self._guard is not None and (reason := self._guard(request)) is not None:
-            headers = cors_headers(request.headers.get("Origin"), self._policy)
-            headers["WWW-Authenticate"] = "Bearer"
-            return web.Response(status=401, text=reason, headers=headers)
         try:
             answer_at = self._find(request.path, self._answer, self._at_key)
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
         with self._holding(connection) as held:
             return await self._respond(request, answer_at, held)
+
+    def _refuse_caller(
+        self, request: web.BaseRequest, connection: HttpConnection, *, is_socket: bool = False
+    ) -> web.Response | None:
+        """The answer to a request that lacks its token: a user's, or the one that the guard asks for."""
+        if connection.caller is not None:
+            error = tokens.refusal_of(request, connection.caller, is_socket=is_socket)
+            return None if error is None else tokens.refuse_with(error, request, self._policy)
+        if self._guard and request.method == "POST" and (reason := self._guard(request)):
+            headers = cors_headers(request.headers.get("Origin"), self._policy)
+            return web.Response(status=401, text=reason, headers=headers | tokens.CHALLENGE)
+        return None
 
     async def _respond(
         self,
@@ -302,7 +324,12 @@ class HttpServer:
         except web.HTTPClientError as error:
             return web.Response(status=error.status, text=error.text)
         headers = cors_headers(request.headers.get("Origin"), self._policy)
-        return await _send(request, answer, {**headers, "Content-Type": content_type})
+        headers["Content-Type"] = content_type
+        if self._users and is_unauthorized(answer):
+            return await _send(
+                request, answer, headers | tokens.CHALLENGE, HTTPStatus.UNAUTHORIZED
+            )
+        return await _send(request, answer, headers)
 
     def _page(self, request: web.BaseRequest) -> web.Response:
         if self._show_page is None:
@@ -319,11 +346,13 @@ class HttpServer:
         refusal = refuse_socket(headers.get("Host"), headers.get("Origin"), self._policy)
         if refusal is not None:
             return web.Response(status=refusal.status, text=refusal.reason)
+        socket, connection = new_socket(), _connection_of(request)
+        if (refused := self._refuse_caller(request, connection, is_socket=True)) is not None:
+            return refused
         try:
             answer_at = self._find(request.path, *self._of_sockets)
         except InvalidInput as error:
             return web.Response(status=404, text=str(error))
-        socket, connection = new_socket(), _connection_of(request)
         try:
             await socket.prepare(request)
         except ValueError:  # aiohttp expects ASCII in these headers
@@ -333,17 +362,31 @@ class HttpServer:
         hold = partial(self._holding, connection)
         inbox = Inbox(connection.transport, self._budget, connection.network)
         connection.on_socket_data = inbox.add
+        users = self._users if connection.user else None
         await Conversation(inbox, outbox, publisher, ask, hold, connection.ending).hold_with(
-            socket
+            socket, partial(tokens.until_invalid, users, connection) if users else None
         )
         return socket
 
     # --- within
 
-    def _attribute(self, connection: HttpConnection, client: str | None) -> None:
-        """Count a trusted proxy's connection and its request for a client; for the proxy itself if it names none."""
-        connection.belong_to(client or connection.peer)
+    def _new_protocol(self) -> asyncio.BufferedProtocol:
+        connection = HttpConnection(self)
+        return connection if self._tls is None else TlsLayer(self._tls(), connection)
+
+    async def _attribute(
+        self, connection: HttpConnection, forwarded: str | None, token: str | None
+    ) -> None:
+        """Count a connection and its request for their user, else for a trusted proxy's client, else for the peer."""
+        caller = self._users.identify(token) if self._users else None
+        connection.token, connection.caller = token, caller
+        address = forwarded if forwarded and connection.is_proxy else connection.peer
+        connection.belong_to(address, caller.client_name if caller else None)
         self._limiter.move(connection, connection.network, now_ms())
+        if token and connection.user is None:  # a wrong signature is verified each time
+            network = self._network(connection.network)
+            network.pay(Cost.EXECUTION)
+            await asyncio.sleep(network.debt_ms() / 1000)
 
     async def _work_in_time(
         self,
@@ -368,11 +411,13 @@ class HttpServer:
         """Answer a body. Raises Unavailable."""
         network = self._network(connection.network)
         client = Client(
-            connection.address,
+            connection.user or connection.address,
             network.pay,
             held.add,
             network.batch_turns,
             subscriber=subscriber,
+            refusal=connection.caller.refusal if connection.caller else None,
+            ip_address=connection.address if connection.user else None,
         )
         self._limiter.begin_work(connection, now_ms())
         try:
@@ -424,7 +469,7 @@ class _TrimmingBytes(ResponseBytes):
 
 
 class _Network:
-    """The limits that all clients of one network share (quarkparsec.wire.connection_limiter defines a network)."""
+    """The limits that all requests of one user or one network share (quarkparsec.wire.connection_limiter)."""
 
     def __init__(self, name: str, rate_limiter: RateLimiter) -> None:
         self.name: Final = name
@@ -442,6 +487,22 @@ class _Network:
         return self._rate_limiter.spend_bytes(size_bytes, now_ms())
 
 
+def _general_server(
+    handle: Callable[[web.BaseRequest], Awaitable[web.StreamResponse]],
+) -> web.Server:
+    """aiohttp's server, for all requests that aren't plain."""
+    return web.Server(
+        handle,
+        handler_cancellation=True,
+        access_log=None,
+        logger=log,
+        auto_decompress=False,
+        read_bufsize=HTTP_READ_BYTES // 4,  # aiohttp pauses above twice this: after one full read
+        keepalive_timeout=HTTP_KEEPALIVE_MS / 1000,
+        lingering_time=HTTP_LINGER_MS / 1000,
+    )
+
+
 def _connection_of(request: web.BaseRequest) -> HttpConnection:
     """The connection on which aiohttp has read a request. Raises ConnectionError if the client has left."""
     if request.transport is None or request.transport.is_closing():
@@ -450,10 +511,10 @@ def _connection_of(request: web.BaseRequest) -> HttpConnection:
 
 
 async def _send(
-    request: web.BaseRequest, answer: Reply, headers: dict[str, str]
+    request: web.BaseRequest, answer: Reply, headers: dict[str, str], status: int = HTTPStatus.OK
 ) -> web.StreamResponse:
     """Send an answer: aiohttp writes the head, and the connection the body."""
-    response = web.StreamResponse(headers=headers)
+    response = web.StreamResponse(status=status, headers=headers)
     has_chunks = (
         request.version >= HttpVersion11
     )  # then aiohttp announces them, and writes the last one

@@ -4,7 +4,7 @@ Each message is answered like the body of an HTTP request, with the same rate li
 In addition, the client can subscribe to notifications (cluster/gateway/port/publisher.py).
 
 When the gateway stops, running requests are answered and new ones refused. Then the socket closes with 1001, "going
-away".
+away". When its token expires or is withdrawn, all work ends at once, and it closes with 1008, "policy violation".
 """
 
 from __future__ import annotations
@@ -111,9 +111,18 @@ class Conversation:
         self._turns: Final = asyncio.Semaphore(SOCKET_PARALLEL_MAX)
         self._requests: Final[set[asyncio.Task[None]]] = set()
 
-    async def hold_with(self, socket: web.WebSocketResponse[bool]) -> None:
-        """Answer all messages until the client leaves. Then its work and its subscriptions end."""
-        goodbye = asyncio.create_task(self._go_away(socket))
+    async def hold_with(
+        self,
+        socket: web.WebSocketResponse[bool],
+        until_invalid: Callable[[], Awaitable[str]] | None = None,
+    ) -> None:
+        """Answer all messages until the client leaves. Then its work and its subscriptions end.
+
+        `until_invalid` waits until the client's token is no longer valid, and returns why.
+        """
+        goodbyes = [asyncio.create_task(self._go_away(socket))]
+        if until_invalid is not None:
+            goodbyes.append(asyncio.create_task(self._dismiss(socket, until_invalid)))
         try:
             async for message in socket:
                 if message.type not in (WSMsgType.TEXT, WSMsgType.BINARY):
@@ -124,7 +133,8 @@ class Conversation:
                 self._requests.add(request)
                 request.add_done_callback(self._answered)
         finally:
-            goodbye.cancel()
+            for goodbye in goodbyes:
+                goodbye.cancel()
             self._fall_silent()
             self._inbox.close()
             self._outbox.close()
@@ -135,6 +145,13 @@ class Conversation:
             await asyncio.wait(self._requests, timeout=SOCKET_DRAIN_MS / 1000)
         self._fall_silent()
         await socket.close(code=WSCloseCode.GOING_AWAY, message=STOPPING.encode(), drain=False)
+
+    async def _dismiss(
+        self, socket: web.WebSocketResponse[bool], until_invalid: Callable[[], Awaitable[str]]
+    ) -> None:
+        reason = await until_invalid()
+        self._fall_silent()
+        await socket.close(code=WSCloseCode.POLICY_VIOLATION, message=reason.encode(), drain=False)
 
     def _fall_silent(self) -> None:
         for request in self._requests:

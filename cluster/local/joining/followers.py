@@ -1,6 +1,7 @@
 """`--clusters`: further clusters on this machine, which follow the first one.
 
 Each has a data directory inside the first one's, one replica, and ports that are ten higher than those before it.
+All have the first one's users and certificate.
 """
 
 from __future__ import annotations
@@ -9,8 +10,10 @@ from contextlib import ExitStack
 from typing import Final
 
 from cluster.config import ClusterConfig
+from cluster.local.access_options import Access
 from cluster.local.joining.chain import Joining, check_followable
 from cluster.local.layout import DataDirectory, Options, Plan
+from cluster.local.own_urls import public_url
 from cluster.local.ports import PortReservations, reserve_client_ports, reserve_ports
 from cluster.local.rollback import Rollback
 from cluster.local.shape import LOOPBACK, RpcPorts
@@ -19,6 +22,9 @@ from quarkparsec.progress import untracked
 
 PORT_STEP: Final = 10
 """A cluster with five replicas has ten ports for clients."""
+
+TOKEN_S: Final = 10 * 365 * 86_400
+"""A follower gets a new token at each start, and that must last until the next."""
 
 
 def check_followers(first: Plan, options: Options, count: int, ports: PortReservations) -> None:
@@ -49,9 +55,11 @@ def prepare_followers(
 ) -> list[tuple[DataDirectory, ClusterConfig]]:
     """The data directories and configurations. They stay locked in `locks`. Raises InvalidInput, Rejected,
     OSError."""
-    joining, found = Joining((config.gateways[0].url,), config.trusted, is_local=True), []
+    found = []
     for number in range(1, count + 1):
-        directory = DataDirectory(first.path / f"follower-{number}")
+        name = f"follower-{number}"
+        url = public_url(first.path, config, config.gateways[0], name, lasts_s=TOKEN_S)
+        directory = DataDirectory(first.path / name)
         lock = directory.lock_alone(locks, rollback)
         rpc_port, admin_port = _ports_of(number, options)
         own = options._replace(
@@ -62,11 +70,12 @@ def prepare_followers(
             replicas=None,
             rpc_port=rpc_port,
             admin_port=admin_port,
-            joining=joining,
+            joining=Joining((url,), config.trusted, is_local=True),
+            access=Access(shared_with=config),
         )
         plan = directory.plan(own, ports, untracked)
         reserve_ports(plan.config, ports)
-        directory.write(plan, joining, rollback)
+        directory.write(plan, own.joining, rollback)
         found.append((directory, plan.config))
         lock.share()
     return found

@@ -104,6 +104,10 @@ REFUSALS = {
     "confirm-clock": "cannot connect",
     "reshard --shards 16": "cannot connect",
     "rebalance --yes --remove slave-1": "cannot connect",
+    f"{RUN} --rpc-http-authentication-jwt-public-key-file broken.json": "no public key",
+    "new-token ann --expires-in soon": "must be a time",
+    "withdraw-token a.b.c": "nothing was withdrawn",
+    "replace-secrets add broken.json": "is damaged",
     "compile-lua broken.json": "broken.json",
 }
 """Command lines beside a stopped cluster in `data`, with words of their errors."""
@@ -128,6 +132,9 @@ WRITERS = (
     f"{NEW_CLUSTER} --bundle cluster.tgz",
     "export-genesis --output chain.json",
     "rewind 15 --data-dir follower",
+    f"{NEW_CLUSTER} --rpc-http-authentication-enabled",
+    "new-token ann",
+    "withdraw-token --user ann",
 )
 
 READERS = {"status", "send", "loadtest", "verify", "audit", "log"}

@@ -15,6 +15,7 @@ from click.testing import CliRunner
 
 from cluster import ROOT
 from cluster.commands import compile_lua
+from cluster.commands.access import new_token
 from cluster.following.evidence_files import EVIDENCE_FOLDER
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.clients.toolbox import CHROMIUM, KEYS, Toolbox, chromium_needed, node_needed
@@ -161,3 +162,18 @@ def test_a_flag_turns_the_page_off(tmp_path: Path) -> None:
         assert "This is a JSON-RPC server" in ask(cluster.port, "/", Accept="text/html")
         assert ask(cluster.port, "/page/main.js").startswith("404")
         assert "-32601" in ask(cluster.port, "/", "page_getHistory")
+
+
+def test_the_page_of_a_development_chain_with_users_works_with_a_token(
+    tmp_path: Path, toolbox: Toolbox
+) -> None:
+    flags = "--dev", "--rpc-http-authentication-enabled"
+    chain = RunningCluster(tmp_path / "data", *flags)
+    chain.launch()
+    try:
+        link = printed_link(chain)
+        made = CliRunner().invoke(new_token.main, ["ann", "--data-dir", str(chain.data_dir)])
+        url = link.replace("TOKEN", made.output.strip()).rstrip("/")
+        toolbox.run(chain, "live_page_users", KEYS[0], CHROMIUM=str(CHROMIUM), RPC_URL=url)
+    finally:
+        chain.stop()

@@ -44,10 +44,10 @@ class Step(NamedTuple):
     keeps_running: bool
 
 
-def steps(title: str) -> Iterator[Step]:
+def steps(title: str, page: Path = PAGE) -> Iterator[Step]:
     """The steps of one part of the guide, without the installation of packages."""
-    text = PAGE.read_text()
-    assert f" {title}\n" in text, f"{PAGE} has no part {title}"
+    text = page.read_text()
+    assert f" {title}\n" in text, f"{page} has no part {title}"
     part = re.split(r"^##+ ", text.split(f" {title}\n", 1)[1], maxsplit=1, flags=re.MULTILINE)[0]
     for where, commands in _COMMANDS.findall(part):
         named = tuple(int(number) for number in re.findall(r"10\.0\.0\.(\d+)", where))
@@ -92,9 +92,11 @@ class Guide:
         """What the commands on a host have printed."""
         return (self.home(host) / "said.log").read_text()
 
-    def follow(self, title: str, first: int = 0, stop: int | None = None) -> None:
+    def follow(
+        self, title: str, first: int = 0, stop: int | None = None, page: Path = PAGE
+    ) -> None:
         """Do the steps of one part of the guide, or those from `first` on and before `stop`."""
-        for step in list(steps(title))[first:stop]:
+        for step in list(steps(title, page))[first:stop]:
             for host in step.hosts:
                 self._do(host, step)
 

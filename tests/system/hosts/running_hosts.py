@@ -66,20 +66,20 @@ class RunningHosts:
 
     def stop(self) -> None:
         """Press Ctrl-C on all hosts."""
-        self._guide_followed.interrupt()
+        self.guide.interrupt()
 
     def data(self) -> Path:
         """A data directory that shows the databases of all hosts."""
         whole = self._folder / "whole"
         whole.mkdir(exist_ok=True)
         for host in HOSTS:
-            for path in (self._guide_followed.home(host) / "data").iterdir():
+            for path in (self.guide.home(host) / "data").iterdir():
                 if not (whole / path.name).exists():
                     (whole / path.name).symlink_to(path)
         return whole
 
     @property
-    def _guide_followed(self) -> Guide:
+    def guide(self) -> Guide:
         assert self._guide is not None, "the hosts don't run yet"
         return self._guide
 

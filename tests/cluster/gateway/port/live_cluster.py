@@ -55,8 +55,10 @@ class LiveCluster(MemoryCluster):
 
 
 @asynccontextmanager
-async def serving(cluster: LiveCluster, policy: AccessPolicy | None = None) -> AsyncIterator[str]:
-    """The URL of the cluster's port."""
+async def serving(
+    cluster: LiveCluster, policy: AccessPolicy | None = None, **options: Any
+) -> AsyncIterator[str]:
+    """The URL of the cluster's port. `options` are the server's."""
 
     def answer(node: Node) -> Handler:
         return Service(node, METHODS, together=_together, report_fault=_report).handle
@@ -66,7 +68,7 @@ async def serving(cluster: LiveCluster, policy: AccessPolicy | None = None) -> A
 
     publisher, port = Publisher(cluster), free_port()
     server = HttpServer(
-        answer(cluster), policy or AccessPolicy(), at_key=at_key, publisher=publisher
+        answer(cluster), policy or AccessPolicy(), at_key=at_key, publisher=publisher, **options
     )
     await server.start("127.0.0.1", port)
     try:

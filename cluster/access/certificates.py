@@ -1,0 +1,87 @@
+"""The certificate with which the ports for clients speak TLS. Each connection gets the latest valid one."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import ssl
+from functools import partial
+from pathlib import Path
+from typing import Final, NoReturn
+
+from cluster.bus.tls import piped
+from cluster.config import Tls
+from cluster.disk.watched import Watched
+from quarkparsec.codec.text import plain_text
+from quarkparsec.errors import InvalidInput
+
+PEM_BYTES_MAX: Final = 2**15
+"""A file must fit into a pipe. A chain of four large certificates has a third of this."""
+
+_CERTIFICATE: Final = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----", re.S)
+_KEY: Final = re.compile(rb"-----END [A-Z ]*PRIVATE KEY-----")
+
+
+def watch_certificate(folder: Path, settings: Tls) -> Watched[ssl.SSLContext]:
+    """The settings of a server, also after a renewal. `folder` is the data directory. Raises InvalidInput."""
+    files = folder / settings.cert, folder / settings.key
+    return Watched(files, partial(server_context, *files))
+
+
+def server_context(cert: Path, key: Path) -> ssl.SSLContext:
+    """The settings of a server with these PEM files. Raises InvalidInput."""
+    chain, private = _read(cert), _read(key)
+    if not 0 < len(_CERTIFICATE.findall(chain)) == chain.count(b"-----BEGIN CERT"):
+        raise InvalidInput(f"{cert} holds no complete certificate in PEM")
+    if not _KEY.search(private):
+        raise InvalidInput(f"{key} holds no complete private key in PEM")
+
+    def refuse_password() -> NoReturn:
+        """OpenSSL would ask at the terminal."""
+        raise InvalidInput(f"{key} has a password; `openssl pkey` writes the key without one")
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.options |= ssl.OP_NO_RENEGOTIATION  # so writing never has to wait for the client
+    context.set_alpn_protocols(["http/1.1"])
+    try:
+        with piped(chain) as chain_path, piped(private) as key_path:
+            context.load_cert_chain(chain_path, key_path, refuse_password)
+    except OSError as error:
+        raise InvalidInput(f"TLS can't use {cert} and {key}: {_fault(chain, private)}") from error
+    return context
+
+
+def _fault(chain: bytes, private: bytes) -> str:
+    """Why OpenSSL refuses a certificate with a key. Python loses its reason if it has read them from pipes."""
+    from cryptography import x509
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives.serialization import load_pem_private_key
+
+    try:
+        certified = x509.load_pem_x509_certificates(chain)[0].public_key()
+        if certified != load_pem_private_key(private, None).public_key():
+            return "that isn't the key of the first certificate"
+    except (ValueError, TypeError, UnsupportedAlgorithm):
+        return "one of them is damaged"
+    return "OpenSSL refuses them, as it does with a key or a signature that is too weak"
+
+
+def fingerprint(cert: Path) -> str:
+    """The SHA-256 of the first certificate in a PEM file, in hex. Raises InvalidInput."""
+    found = _CERTIFICATE.search(_read(cert))
+    try:
+        encoded = ssl.PEM_cert_to_DER_cert(found[0].decode() if found else "")
+    except ValueError as error:
+        raise InvalidInput(f"{cert} holds no complete certificate in PEM") from error
+    return hashlib.sha256(encoded).hexdigest()
+
+
+def _read(path: Path) -> bytes:
+    try:
+        text = plain_text(path.read_bytes())
+    except OSError as error:
+        raise InvalidInput(f"can't read {path}: {error.strerror}") from error
+    if len(text) > PEM_BYTES_MAX:
+        raise InvalidInput(f"{path} has more than {PEM_BYTES_MAX:,} bytes, which no chain needs")
+    return text

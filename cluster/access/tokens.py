@@ -1,0 +1,181 @@
+"""The tokens of JSON-RPC's users: JSON Web Tokens as Besu takes them, signed and verified by PyJWT.
+
+A cluster has a key of its own, which signs with ES256, because short tokens suit a URL. It may also trust somebody
+else's public key. Each key has one algorithm, whatever a token's header says.
+
+Importing PyJWT takes 50 ms, so only clusters with users import this module.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import jwt
+import msgspec
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+
+from cluster.config import Authentication
+from cluster.disk.durable import is_private, write_file
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.codec.text import plain_text
+from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.jsonrpc.users import Grant, Withdrawals, is_user_name, parse_withdrawals
+
+TOKEN_CHARACTERS_MAX: Final = 8_000
+"""aiohttp reads no longer line of a request. A token with a hundred permissions has 4,000."""
+
+RSA_BITS_MIN: Final = 2_048
+"""RFC 7518, section 3.3."""
+
+_OWN_ALGORITHM: Final = "ES256"
+_CURVES: Final = {"ES256": "secp256r1", "ES384": "secp384r1", "ES512": "secp521r1"}
+_UNREADABLE_KEY: Final = (ValueError, TypeError, UnsupportedAlgorithm)
+_MALFORMED_TOKEN: Final = "the token is malformed"  # noqa: S105 - a message
+
+
+class Issuer(NamedTuple):
+    """A key whose tokens are accepted."""
+
+    key: rsa.RSAPublicKey | ec.EllipticCurvePublicKey
+    algorithm: str
+
+
+class _Claims(msgspec.Struct):
+    """Other claims are ignored, as in Besu. PyJWT judges none: times count anew for each request."""
+
+    exp: float | None = None
+    nbf: float = 0
+    iat: float = 0
+    permissions: list[str] = []
+    sub: Any = None
+    username: Any = None
+
+
+def create_key(path: Path) -> None:
+    """Write a new key for a cluster. Raises OSError, also if there is one."""
+    text = ec.generate_private_key(ec.SECP256R1()).private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+    write_file(path, text, private=True, replace=False)
+
+
+def make_token(
+    folder: Path, settings: Authentication, user: str, permissions: Sequence[str], lasts_s: int
+) -> str:
+    """A new token from the key of the cluster in a data directory. Raises InvalidInput."""
+    now_s = int(time.time())
+    # A withdrawal covers its whole second, and this token comes after it.
+    issued_s = max(now_s, load_withdrawals(folder / settings.withdrawn).users.get(user, 0) + 1)
+    claims = {
+        "sub": user,
+        "permissions": list(permissions),
+        "iat": issued_s,
+        "exp": now_s + lasts_s,
+        "jti": secrets.token_urlsafe(9),
+    }
+    return jwt.encode(claims, _load_own_key(folder / settings.key), _OWN_ALGORITHM)
+
+
+def verify(token: str, issuers: Sequence[Issuer]) -> Grant:
+    """What a token says, if one of the issuers has signed it. Raises InvalidInput, which never repeats it."""
+    if len(token) > TOKEN_CHARACTERS_MAX or not token.isascii():
+        raise InvalidInput(_MALFORMED_TOKEN)
+    algorithms = " or ".join(sorted({each.algorithm for each in issuers}))
+    reason = f"the token's algorithm must be {algorithms}"
+    for issuer in issuers:
+        try:
+            payload = jwt.PyJWS().decode(token, issuer.key, [issuer.algorithm])
+        except jwt.InvalidAlgorithmError:
+            continue
+        except jwt.InvalidSignatureError:
+            reason = "the token's signature is wrong"
+        except (jwt.PyJWTError, RecursionError, TypeError):  # the last two in older versions
+            raise InvalidInput(_MALFORMED_TOKEN) from None
+        else:
+            return _grant(token, payload)
+    raise InvalidInput(reason)
+
+
+def _grant(token: str, payload: bytes) -> Grant:
+    try:
+        claims = read_typed_json(payload, _Claims)
+    except (InvalidInput, *MALFORMED) as error:
+        raise InvalidInput(f"the token's claims are malformed: {error}") from None
+    if claims.exp is None:
+        raise InvalidInput("the token has no expiry (exp)")
+    # Without the signature: anybody can turn one of ECDSA into a second valid one.
+    token_id = hashlib.sha256(token.rpartition(".")[0].encode()).hexdigest()[:32]
+    user = next(filter(is_user_name, (claims.sub, claims.username)), token_id)
+    return Grant(token_id, user, frozenset(claims.permissions), claims.exp, claims.nbf, claims.iat)
+
+
+def load_issuers(folder: Path, settings: Authentication) -> list[Issuer]:
+    """The keys that the cluster in a data directory trusts. Raises InvalidInput."""
+    own = Issuer(_load_own_key(folder / settings.key).public_key(), _OWN_ALGORITHM)
+    if settings.public_key is None:
+        return [own]
+    return [own, load_public_key(folder / settings.public_key, settings.algorithm)]
+
+
+def load_public_key(path: Path, algorithm: str) -> Issuer:
+    """Somebody else's key from a PEM file. Raises InvalidInput unless it suits the algorithm."""
+    text = _read(path)
+    try:
+        key = serialization.load_pem_public_key(text)
+    except _UNREADABLE_KEY:
+        advice = "; `openssl pkey -pubout` makes that of a private one" * (b"PRIVATE" in text)
+        raise InvalidInput(f"{path} holds no public key in PEM{advice}") from None
+    if isinstance(key, rsa.RSAPublicKey) and algorithm not in _CURVES:
+        if key.key_size < RSA_BITS_MIN:
+            raise InvalidInput(f"{path} has {key.key_size} bits, but RSA needs {RSA_BITS_MIN}")
+        return Issuer(key, algorithm)
+    if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name == _CURVES.get(algorithm):
+        return Issuer(key, algorithm)
+    needed = f"a key on the curve {_CURVES[algorithm]}" if algorithm in _CURVES else "an RSA key"
+    raise InvalidInput(
+        f"{algorithm} needs {needed}, but {path} holds another kind; "
+        "name its algorithm with --rpc-http-authentication-jwt-algorithm"
+    )
+
+
+def load_withdrawals(path: Path) -> Withdrawals:
+    """The list of withdrawn tokens, which is empty without its file. Raises InvalidInput."""
+    try:
+        return parse_withdrawals(path.read_bytes())
+    except FileNotFoundError:
+        return Withdrawals()
+    except OSError as error:
+        raise InvalidInput(f"can't read {path}: {error.strerror}") from error
+    except InvalidInput as error:
+        raise InvalidInput(f"{path}: {error}") from error
+
+
+def _load_own_key(path: Path) -> ec.EllipticCurvePrivateKey:
+    if not path.exists():
+        raise InvalidInput(
+            f"{path} is missing; copy it from another host, or create it with quarkparsec new-token"
+        )
+    text = _read(path)
+    if not is_private(path):
+        raise InvalidInput(f"{path} is readable by others; run `chmod 600 {path}`")
+    try:
+        key = serialization.load_pem_private_key(text, None)
+    except _UNREADABLE_KEY:
+        key = None
+    if isinstance(key, ec.EllipticCurvePrivateKey) and key.curve.name == _CURVES[_OWN_ALGORITHM]:
+        return key
+    raise InvalidInput(f"{path} is damaged: it must hold a private key on the curve P-256, in PEM")
+
+
+def _read(path: Path) -> bytes:
+    try:
+        return plain_text(path.read_bytes())
+    except OSError as error:
+        raise InvalidInput(f"can't read {path}: {error.strerror}") from error

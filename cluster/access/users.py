@@ -1,0 +1,66 @@
+"""Authentication of JSON-RPC: says who has sent a request, from its token.
+
+A signature is verified once, and then cached. Expiry and withdrawal are checked for every request.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from cluster.config import Authentication
+from cluster.disk.watched import Watched
+from quarkparsec.cache import Cache
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.users import TOKEN_PATH, Caller, Grant
+
+RECHECK_MS: Final = 500
+"""How often a gateway looks for withdrawals and new keys, and an open WebSocket at its token."""
+
+VERIFIED_MAX: Final = 8_192
+"""Tokens whose signatures a gateway remembers: several for each connection that it may have."""
+
+NO_TOKEN: Final = f"this node needs a token: send `Authorization: Bearer TOKEN`, or use the path {TOKEN_PATH}TOKEN/"
+
+
+class Users:
+    """The users of one gateway."""
+
+    def __init__(self, folder: Path, settings: Authentication) -> None:
+        """`folder` is the data directory. Raises InvalidInput."""
+        from cluster.access import tokens  # a node without users doesn't load PyJWT
+
+        keys = [folder / each for each in (settings.key, settings.public_key) if each]
+        listed = folder / settings.withdrawn
+        self._verify: Final = tokens.verify
+        self._read_issuers: Final = Watched(keys, partial(tokens.load_issuers, folder, settings))
+        self._read_withdrawn: Final = Watched([listed], partial(tokens.load_withdrawals, listed))
+        self._issuers, self._withdrawn = self._read_issuers(), self._read_withdrawn()
+        self._read_s = -math.inf
+        self._open_methods: Final = frozenset(settings.open_methods)
+        self._verified: Cache[str, Grant] = Cache(VERIFIED_MAX)
+
+    def identify(self, token: str | None) -> Caller:
+        """The sender of a request with this token, or with none."""
+        if not token:
+            return Caller(None, self._open_methods, NO_TOKEN)
+        now_s = time.time()
+        if abs(now_s - self._read_s) * 1000 >= RECHECK_MS:
+            self._read_files(now_s)
+        grant = self._verified.get(token)
+        if grant is None:
+            try:
+                grant = self._verify(token, self._issuers)
+            except InvalidInput as error:
+                return Caller(None, self._open_methods, str(error))
+            self._verified.put(token, grant)
+        fault = grant.fault(now_s, self._withdrawn)
+        return Caller(None if fault else grant, self._open_methods, fault)
+
+    def _read_files(self, now_s: float) -> None:
+        self._read_s, self._withdrawn = now_s, self._read_withdrawn()
+        if (issuers := self._read_issuers()) is not self._issuers:
+            self._issuers, self._verified = issuers, Cache(VERIFIED_MAX)

@@ -1,0 +1,71 @@
+"""`quarkparsec withdraw-token`: adds to the revocation list that the gateways of a host read."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import sys
+import time
+from pathlib import Path
+
+import click
+
+from cluster.access.tokens import load_issuers, load_withdrawals, verify
+from cluster.command import Command
+from cluster.config import Authentication, load_config
+from cluster.disk.durable import write_file
+from cluster.local.hosts import other_hosts
+from cluster.local.layout import DataDirectory
+from cluster.options import data_dir_option
+from quarkparsec.codec.text import plain_text
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.users import check_user_name, token_withdrawal, user_withdrawal
+
+
+@click.command(cls=Command)
+@click.argument("token", required=False)
+@click.option("--user", help="Withdraw all tokens that this user has been given so far.")
+@data_dir_option
+def main(token: str | None, user: str | None, data_dir: Path) -> None:
+    """Withdraw TOKEN, or all tokens of a user. With - as TOKEN, it is read from standard input.
+
+    Within a second, the gateways of this host refuse it, and close its WebSockets. Run this on every host.
+    """
+    if (token is None) == (user is None):
+        raise click.UsageError("name either a TOKEN or a --user")
+    directory = DataDirectory(data_dir)
+    directory.check_is_there()
+    config = load_config(directory.config)
+    settings = config.authentication or Authentication()
+    listed = directory.path / settings.withdrawn
+    withdrawn = load_withdrawals(listed)
+    if user is not None:
+        check_user_name(user)
+        # A token that follows a withdrawal at once is dated a second ahead.
+        until_s = max(int(time.time()), withdrawn.users.get(user, 0) + 1)
+        line, done = user_withdrawal(user, until_s), f"All tokens that {user} has so far are"
+    else:
+        text = plain_text(sys.stdin.buffer.read()).decode("latin-1") if token == "-" else token  # noqa: S105 - no secret
+        try:
+            issuers = load_issuers(directory.path, settings)
+            grant = verify((text or "").strip(), issuers)
+        except InvalidInput as error:
+            raise InvalidInput(f"{error}; nothing was withdrawn") from error
+        line, done = token_withdrawal(grant.token_id), f"This token of {grant.user} is"
+    _add_line(listed, line)
+    click.echo(f"{done} withdrawn.")
+    if not config.authentication:
+        click.echo("Warning: this cluster asks for no token, so everybody may use it", err=True)
+    if others := other_hosts(config):
+        click.echo(f"That holds only for this host. Run the same command on {', '.join(others)}.")
+
+
+def _add_line(path: Path, line: str) -> None:
+    """Commands that run at the same time lose no line."""
+    folder = os.open(path.parent, os.O_RDONLY)
+    try:
+        fcntl.flock(folder, fcntl.LOCK_EX)
+        before = plain_text(path.read_bytes()).rstrip() if path.exists() else b""
+        write_file(path, (before + f"\n{line}\n".encode()).lstrip())
+    finally:
+        os.close(folder)

@@ -1,0 +1,77 @@
+"""Permissions are Besu's, and a token is valid only in its time and until it is withdrawn."""
+
+import pytest
+
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.protocol import encode_batch, encode_error, encode_result
+from quarkparsec.jsonrpc.users import (
+    Grant,
+    Withdrawals,
+    bearer_token,
+    is_unauthorized,
+    parse_withdrawals,
+    split_path,
+    token_withdrawal,
+    unauthorized,
+    user_withdrawal,
+)
+
+ID = "ab" * 16
+GRANT = Grant(ID, "Ann B", frozenset(), expires_s=200, begins_s=100, issued_s=90)
+
+
+@pytest.mark.parametrize(
+    ("permission", "permitted"),
+    [
+        ("*:*", {"eth_call", "eth_chainId", "net_version"}),
+        ("eth:*", {"eth_call", "eth_chainId"}),
+        ("eth:call", {"eth_call"}),
+        ("*:call", set()),
+        ("eth:c*", set()),
+        ("eth_call", set()),
+    ],
+)
+def test_a_permission_opens_everything_a_namespace_or_a_method(permission, permitted):
+    grant = GRANT._replace(permissions=frozenset({permission}))
+    assert set(filter(grant.permits, ["eth_call", "eth_chainId", "net_version"])) == permitted
+
+
+def test_a_token_is_valid_from_its_beginning_until_just_before_its_expiry():
+    faults = [GRANT.fault(now_s, Withdrawals()) for now_s in (99.9, 100, 199.9, 200)]
+    assert faults == ["the token isn't valid yet", "", "", "the token has expired"]
+
+
+@pytest.mark.parametrize(
+    ("lines", "is_withdrawn"),
+    [
+        ([token_withdrawal(ID)], True),
+        ([token_withdrawal("cd" * 16)], False),
+        ([user_withdrawal("Ann B", 90), user_withdrawal("Ann B", 5)], True),
+        ([user_withdrawal("Ann B", 89)], False),
+        ([user_withdrawal("Ann", 90)], False),
+    ],
+)
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_list_withdraws_single_tokens_and_a_users_earlier_ones(lines, is_withdrawn, encoding):
+    withdrawn = parse_withdrawals("\r\n".join(["# a note", *lines, "", " "]).encode(encoding))
+    assert GRANT.fault(150, withdrawn) == "the token was withdrawn" * is_withdrawn
+
+
+def test_a_wrong_line_is_named_but_not_repeated():
+    with pytest.raises(InvalidInput, match="line 2 is neither") as refusal:
+        parse_withdrawals(b"\neyJhbGci.eyJzdWIi.c2ln\n")
+    assert "eyJ" not in str(refusal.value)
+
+
+def test_a_token_is_found_in_a_path_and_in_a_header():
+    paths = ["/token/a.b", "/token/a.b/key/00000001", "/health"]
+    assert [*map(split_path, paths)] == [("a.b", "/"), ("a.b", "/key/00000001"), (None, "/health")]
+    headers = ["Bearer a.b", "bearer  a.b", "Basic a.b", None]
+    assert [*map(bearer_token, headers)] == ["a.b", "a.b", None, None]
+
+
+def test_only_the_error_alone_counts_as_unauthorized():
+    refused = encode_error("x" * 1000, unauthorized("why"))
+    assert is_unauthorized(refused)
+    assert not is_unauthorized(encode_batch([refused]))
+    assert not is_unauthorized(encode_result(1, refused.decode()))
