@@ -1,5 +1,6 @@
 """A host is only replaced if it is lost, and by an address that the others can reach."""
 
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -28,7 +29,7 @@ def replace_third(monkeypatch):
         monkeypatch.setattr(replacing, "NOTICED_MS", -1)
         monkeypatch.setattr(RpcClient, "call", view)
         addresses = Mock()
-        replacing._move(CONFIG, addresses, HOSTS[2], own)
+        replacing._move(Path(), CONFIG, addresses, HOSTS[2], own)
         return addresses.record.call_args.args[1:]
 
     return run
