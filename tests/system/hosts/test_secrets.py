@@ -65,9 +65,10 @@ def test_three_hosts_replace_their_secrets_without_a_restart_or_a_lost_payment(t
             for step in (1, 2, 3):
                 guide.follow(PART, step, step + 1, PAGE)
                 until_all_have_paid()
-            logs = (guide.home(host) / "data/logs" / f"slave-{host - 1}.log" for host in HOSTS)
-            for log in logs:
-                wait_for(lambda log=log: "proved is replaced" in log.read_text(), "none is closed")
+            wait_for(  # of a connection's two ends, only the first to notice says so
+                lambda: "proved is replaced" in str(files_of(hosts, "data/logs/*.log")),
+                "the connections of the old secret stay open",
+            )
             until_all_have_paid()
         finally:
             stop.set()
