@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -11,7 +11,7 @@ import click
 
 from cluster.options import ValueType
 from quarkparsec.chain.genesis.values import read_checked_address
-from quarkparsec.chain.list_edits import LISTS, carried
+from quarkparsec.chain.list_edits import LISTS, carried, withdrawn_by
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.checksum import with_checksum
@@ -23,14 +23,17 @@ NOBODY: Final = "nobody"
 
 
 class Accounts(ValueType[list[str]]):
-    """Addresses with commas between them, or `@file` for those in a file. `everybody` gives none."""
+    """Addresses with commas between them, or `@file` for those in a file. A word, usually `everybody`, gives none."""
 
     name = "addresses"
+
+    def __init__(self, for_none: str | None = EVERYBODY) -> None:
+        self._for_none: Final = for_none
 
     def convert(
         self, value: Any, param: click.Parameter | None, ctx: click.Context | None
     ) -> list[str]:
-        if value == EVERYBODY:
+        if value == self._for_none:
             return []
         try:
             text = _read(Path(value[1:]).expanduser()) if value.startswith("@") else value
@@ -141,6 +144,18 @@ def later_edits(plan: Mapping[str, Any], upcoming: Sequence[Mapping[str, Any]]) 
                         f"{verb} 0x{with_checksum(min(some).hex())}{more}"
                     )
     return notes
+
+
+def withdrawals(
+    change: Mapping[str, Any], at_block: int, upcoming: Sequence[Mapping[str, Any]]
+) -> Iterator[str]:
+    """A note for each scheduled change that one for this block withdraws."""
+    fields = {"members": "members", "threshold": "threshold", "role_admins": "roleAdmins"}
+    gone = withdrawn_by([name for name, field in fields.items() if change.get(field) is not None])
+    for each in upcoming:
+        names = [name.replace("_", " ") for name in gone if fields[name] in each]
+        if names and (block := int(each["atBlock"], 16)) > at_block:
+            yield f"Note: this withdraws the {' and '.join(names)} that were scheduled for block {block:,}"
 
 
 def _read(path: Path) -> str:

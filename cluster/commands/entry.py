@@ -29,6 +29,7 @@ SUBCOMMANDS: Final = {
     "change-rules": "cluster.commands.operating.change_rules:main",
     "confirm-clock": "cluster.commands.operating.confirm_clock:main",
     "handover": "cluster.commands.following.handover:main",
+    "add-key": "cluster.commands.members.add_key:main",
     "rewind": "cluster.commands.following.rewind:main",
     "verify": "cluster.commands.following.verify:main",
     "new-token": "cluster.commands.access.new_token:main",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import secrets
+from collections.abc import Iterator
 from fractions import Fraction
 from pathlib import Path
 from typing import Any, Final
@@ -12,6 +13,7 @@ import click
 
 from cluster.command import Command
 from cluster.commands.allow_lists import (
+    EVERYBODY,
     allow_option,
     deny_option,
     deployer_notes,
@@ -19,7 +21,14 @@ from cluster.commands.allow_lists import (
     edited_denials,
     how_many,
 )
+from cluster.commands.members.options import LabelledAddress, threshold_option
 from cluster.commands.operating.fee_options import fee_options, shown_fee_rule
+from cluster.commands.role_contracts import (
+    add_role_contracts,
+    admin_option,
+    circulating,
+    with_sender_role,
+)
 from cluster.disk.durable import write_file
 from cluster.following.keys import add_key, key_beside
 from cluster.gateway.page.faucet_key import faucet_key_beside
@@ -44,6 +53,8 @@ from quarkparsec.chain.genesis.values import (
     read_checked_address,
     read_number,
 )
+from quarkparsec.chain.members.quorum import usual_threshold
+from quarkparsec.chain.permissions.roles import MINTER
 from quarkparsec.chain.rules import USUAL_DOUBLING_S
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
@@ -118,6 +129,9 @@ class _Gift(ValueType[Gift]):
 @allow_option("sender", "send transactions")
 @deny_option
 @allow_option("deployer", "create contracts")
+@admin_option("sender", "Only accounts with a role may send transactions. These")
+@admin_option("deployer", "Only accounts with a role may create contracts. These")
+@admin_option("minter", "Accounts with a role can issue ether from a reserve. These")
 @click.option(
     "--producer",
     type=Account(),
@@ -129,6 +143,13 @@ class _Gift(ValueType[Gift]):
     type=Account(),
     help="Account whose key, kept offline, can appoint another producer.",
 )
+@click.option(
+    "--member",
+    type=LabelledAddress(),
+    multiple=True,
+    help="An organisation that certifies blocks and approves changes of the rules. Can be repeated.",
+)
+@threshold_option("just above half")
 @click.option(
     "--min-epoch-ms",
     type=click.IntRange(0, 2**63 - 1),
@@ -172,15 +193,13 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
                 f"{output if output.exists() else path} already exists; choose another --output"
             )
     fields, producer_key = _base_fields(base, shards, options), secrets.token_bytes(32)
-    fields["producer"] = data(options["producer"] or recipient_of(producer_key))
-    fields.pop("owner", None)
-    if options["owner"] is not None:
-        fields["owner"] = data(options["owner"])
+    _set_keys(fields, options, recipient_of(producer_key))
     gifts: list[Gift] = [*options["fund"]]
     if faucet:
         gifts.insert(0, (recipient_of(key), FAUCET_ETHER * WEI_PER_ETHER))
     _fund(fields["alloc"], gifts)
     _set_rules(fields, options)
+    add_role_contracts(fields, options, recipient_of(key) if faucet else None)
     if faucet and fields.get("senders"):
         fields["senders"] = edited(fields["senders"], [[data(recipient_of(key))]])
     of_coinbase = _choose_coinbase(fields, options["coinbase"], gifts)
@@ -192,7 +211,7 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     _describe(output, genesis, of_coinbase, key_file if faucet else None)
     for warning in start_warnings(genesis):
         click.echo(warning, err=True)
-    if genesis.base_fee and not genesis.supply:
+    if genesis.base_fee and not circulating(genesis):
         click.echo(
             "Warning: the chain has no ether, so nobody can pay for gas. Add accounts to `alloc` before it "
             "begins, or make another file with --fund, --faucet or --free-gas",
@@ -203,6 +222,18 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
             f"{key_beside(output)} is the producer's key. "
             "Keep it secret, and beside the file until the chain has begun"
         )
+
+
+def _set_keys(fields: dict[str, Any], options: dict[str, Any], new_producer: Recipient) -> None:
+    """Name the producer, and the owner or the members. Those of the base file belong to another chain."""
+    for name in ("owner", "members", "threshold"):
+        fields.pop(name, None)
+    fields["producer"] = data(options["producer"] or new_producer)
+    if options["owner"] is not None:
+        fields["owner"] = data(options["owner"])
+    if options["member"] or options["threshold"]:
+        fields["members"] = list(options["member"])
+        fields["threshold"] = options["threshold"] or usual_threshold(len(options["member"]))
 
 
 def _write(
@@ -334,6 +365,8 @@ def _check_senders_have_ether(genesis: Genesis) -> None:
         return
     entries, permissions = genesis.alloc.entries, genesis.permissions
     senders = permissions.senders - permissions.denied_senders
+    if permissions.sender_roles:
+        senders |= permissions.role_admins | with_sender_role(genesis)
     if senders and not any(each in entries and entries[each].balance for each in senders):
         raise InvalidInput(
             "no allowed sender would have ether for gas; --fund one of them, or add --free-gas"
@@ -341,7 +374,7 @@ def _check_senders_have_ether(genesis: Genesis) -> None:
 
 
 def _describe(output: Path, genesis: Genesis, of_coinbase: str, key_file: Path | None) -> None:
-    ether, (_, senders, deployers) = genesis.supply / WEI_PER_ETHER, genesis.permissions
+    ether, (_, senders, deployers) = circulating(genesis) / WEI_PER_ETHER, genesis.permissions
     click.echo(
         f"{output}: chain {genesis.chain_id}, {genesis.shard_count} shards, {ether:,} ether, "
         f"hash {genesis.hash.hex()}"
@@ -350,8 +383,8 @@ def _describe(output: Path, genesis: Genesis, of_coinbase: str, key_file: Path |
     click.echo(
         f"Tips go to {_shown(genesis.coinbase)}{', whose key nobody has' if is_lost else of_coinbase}"
     )
-    if senders or deployers:
-        click.echo(f"Who may send: {how_many(senders)}. Who may deploy: {how_many(deployers)}")
+    for line in (*_who_may(genesis), *_members(genesis)):
+        click.echo(line)
     if denied := genesis.permissions.denied_senders:
         click.echo(f"Who is denied: {how_many(denied)}")
     for line in _choices(genesis):
@@ -361,6 +394,32 @@ def _describe(output: Path, genesis: Genesis, of_coinbase: str, key_file: Path |
     if key_file is not None:
         click.echo(
             f"{key_file} is the faucet's key. Keep it secret, and beside the file until the chain has begun"
+        )
+
+
+def _who_may(genesis: Genesis) -> Iterator[str]:
+    permissions = genesis.permissions
+    senders, deployers = (
+        " and ".join([*[how_many(listed)] * bool(listed), "accounts with a role"])
+        if has_roles
+        else how_many(listed)
+        for listed, has_roles in (
+            (permissions.senders, permissions.sender_roles),
+            (permissions.deployers, permissions.deployer_roles),
+        )
+    )
+    if (senders, deployers) != (EVERYBODY, EVERYBODY):
+        yield f"Who may send: {senders}. Who may deploy: {deployers}"
+    if genesis.key_of_contract(MINTER) is not None:
+        yield f"Accounts with a role can issue more ether, with mintNativeCoin at {data(MINTER)}"
+
+
+def _members(genesis: Genesis) -> Iterator[str]:
+    if count := len(genesis.members):
+        threshold = genesis.threshold
+        yield (
+            f"Members: {', '.join(each.label for each in genesis.members)}. {threshold} of {count} must sign, "
+            f"so {count - threshold} may be lost, and {2 * threshold - count - 1} may lie"
         )
 
 

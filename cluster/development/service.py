@@ -310,7 +310,7 @@ class ChainService:
                 return Resharded(chain.split(order.shard_count), order.shard_count)
             case ChangeRules():
                 wanted = RuleChange.from_item(rlp.decode(order.change))
-                block, before, after, _ = chain.change_rules(wanted, is_dry_run=order.is_dry_run)
+                block, before, after, *_ = chain.change_rules(wanted, is_dry_run=order.is_dry_run)
                 return RulesChanged(block, before.encode(), after.encode())
         moves = self._placing.apply(order)
         self._tell_topology()

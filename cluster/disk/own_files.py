@@ -21,13 +21,13 @@ from quarkparsec.errors import MALFORMED, InvalidInput
 
 _CONFIG: Final = "cluster.json"
 _SECRET_SIZES: Final = {"secret": 32, "jwt.hex": 65}
-_KEYS: Final = (*_SECRET_SIZES, "producer.key", "faucet.key", "token.key")
+_KEYS: Final = (*_SECRET_SIZES, "producer.key", "member.key", "faucet.key", "token.key")
 
 _DRAFT: Final = r"(\.\d+\.new)?"
 """What follows the name of a file while it is being written."""
 
 _FILES: Final = (
-    r"cluster\.json|last-valid\.json|genesis\.(json|summary)|secret|jwt\.hex|(producer|faucet|token)\.key"
+    r"cluster\.json|last-valid\.json|genesis\.(json|summary)|secret|jwt\.hex|(producer|member|faucet|token)\.key"
     r"|pace-override\.json|txpool\.journal|migration\.txt|rewound-\d+\.txt|unfinished-rewind|withdrawn-tokens\.txt"
 )
 _DRAFT_FOLDERS: Final = r"unfinished-restore|(un)?finished-sync"
@@ -39,7 +39,7 @@ _IN_PROCESS: Final = (
     r"|shard-\d+(\.(copy|whole)-\d+-\d+|\.gone|\.draft|\.damaged-\d+)?"
 )
 _IN_FOLDERS: Final = {
-    "evidence": r"block-\d+\.json",
+    "evidence": r"(block-\d+|member-0x[0-9a-f]{40})\.json",
     "sources": r"[0-9a-f]+\.json",
     "etcd": r"(cert|key|member-.+)\.pem|password|member|supervised",
 }

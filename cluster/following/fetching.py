@@ -137,13 +137,15 @@ async def _whole_proof(
 
 
 async def learn_producers(client: SourceClient, producers: Producers) -> list[SignedBlock]:
-    """Tell `producers` of all changes that a source knows. Returns the signed blocks that made them."""
+    """Tell `producers` of all changes that a source knows, until the chain has members. Returns the signed blocks
+    that made them."""
     taken: list[SignedBlock] = []
-    while True:
+    while not producers.has_members:
         some = await client.call(list[bytes], "qp_getProducers", producers.last)
-        taken += map(producers.take, some)
+        taken += (producers.take(each) for each in some if not producers.has_members)
         if len(some) < SUCCESSIONS_AT_ONCE:
-            return taken
+            break
+    return taken
 
 
 def check_chain(genesis: Genesis, genesis_hash: str) -> None:

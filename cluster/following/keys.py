@@ -1,28 +1,41 @@
-"""The keys with which a cluster signs blocks: `producer.key` in the data directory, one in each line.
+"""The keys of a cluster, in the data directory: `producer.key` signs blocks, and `member.key` attestations.
 
-The last one is the newest. Earlier ones stay, because a block is signed when a follower asks for it.
+Each line has a private key, or says in JSON where a remote signer is. The last one is the newest. Earlier ones stay,
+because a block is signed when a follower asks for it.
 """
 
 from __future__ import annotations
 
+import asyncio
+import logging
 import secrets
 from pathlib import Path
 from typing import Final
 
+import msgspec
+
 from cluster.disk.durable import write_file
+from cluster.following.remote_signer import RemoteKey, SignerSettings
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.crypto.signatures import is_private_key
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, malformed_as
+from quarkparsec.following.urls import check_url
 from quarkparsec.types import Recipient
 
 KEY_FILE: Final = "producer.key"
+MEMBER_KEY_FILE: Final = "member.key"
+
+StoredKey = bytes | RemoteKey
 
 DEVNET_KEY: Final = bytes(keccak(b"QuarkParsec devnet producer"))
 """The key of the devnet's producer. It is public, like the keys of the devnet's accounts."""
+
+log = logging.getLogger("network")
 
 
 def key_beside(genesis: Path) -> Path:
@@ -30,29 +43,100 @@ def key_beside(genesis: Path) -> Path:
     return genesis.parent / f"{genesis.stem}.{KEY_FILE}"
 
 
-def read_keys(path: Path) -> dict[Recipient, bytes]:
+def read_keys(path: Path) -> dict[Recipient, StoredKey]:
     """The keys in a file; none if it doesn't exist. Raises InvalidInput."""
     try:
-        lines = as_utf8(path.read_bytes()).decode(errors="replace").split()
+        lines = as_utf8(path.read_bytes()).decode(errors="replace").splitlines()
     except FileNotFoundError:
         return {}
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
+    keys: list[StoredKey] = []
+    for line in map(str.strip, lines):
+        keys += [_remote_key(path, line)] if line.startswith("{") else _private_keys(path, line)
+    return {address_of(key): key for key in keys}
+
+
+def read_one_key(path: Path) -> bytes:
+    """The only private key in a file. Raises InvalidInput."""
+    match list(read_keys(path).values()):
+        case [bytes(key)]:
+            return key
+    raise InvalidInput(f"{path} must exist, and have one private key")
+
+
+def address_of(key: StoredKey) -> Recipient:
+    """The address under which a key signs."""
+    return recipient_of(key) if isinstance(key, bytes) else key.address
+
+
+def add_key(path: Path, key: StoredKey | None = None) -> Recipient:
+    """Add a key to a file, by default a new one, in place of any other of its address. Returns that address.
+    Raises InvalidInput, OSError."""
+    key = key or secrets.token_bytes(32)
+    lines = (
+        data(each) if isinstance(each, bytes) else msgspec.json.encode(each.settings).decode()
+        for each in (read_keys(path) | {address_of(key): key}).values()
+    )
+    write_file(path, "".join(f"{line}\n" for line in lines).encode(), private=True)
+    return address_of(key)
+
+
+def _private_keys(path: Path, line: str) -> list[StoredKey]:
     try:
-        keys = [parse_data(f"0x{line.removeprefix('0x')}", size=32) for line in lines]
+        keys = [parse_data(f"0x{each.removeprefix('0x')}", size=32) for each in line.split()]
     except InvalidInput:  # its message would show the key
         keys = [b""]
     if not all(map(is_private_key, keys)):
         raise InvalidInput(f"each line of {path} must be a private key of 64 hexadecimal digits")
-    return {recipient_of(key): key for key in keys}
+    return [*keys]
 
 
-def add_key(path: Path, key: bytes | None = None) -> Recipient:
-    """Add a key to a file, by default a new one. Returns its address. Raises InvalidInput, OSError."""
-    key = key or secrets.token_bytes(32)
-    lines = dict.fromkeys((*read_keys(path).values(), key))
-    write_file(path, "".join(f"{data(each)}\n" for each in lines).encode(), private=True)
-    return recipient_of(key)
+def _remote_key(path: Path, line: str) -> RemoteKey:
+    with malformed_as(InvalidInput, f"a remote signer in {path}"):
+        settings = read_typed_json(line.encode(), SignerSettings)
+    check_url(settings.url)
+    return RemoteKey(settings)
+
+
+class KeyFile:
+    """The keys in a file that an operator may change at any time."""
+
+    def __init__(self, path: Path) -> None:
+        self.keys: dict[Recipient, StoredKey] = {}
+        self._path: Final = path
+        self._read_at: tuple[int, int] | None = None
+        """The time and the size of the file when it was read last."""
+        self._closing: Final[set[asyncio.Task[None]]] = set()
+
+    def refresh(self) -> bool:
+        """Read the keys again if the file has changed. Returns whether they are new."""
+        found = self._path.stat() if self._path.exists() else None
+        before, self._read_at = self._read_at, found and (found.st_mtime_ns, found.st_size)
+        if before == self._read_at:
+            return False
+        try:
+            keys = read_keys(self._path)
+        except InvalidInput as error:
+            log.warning("%s; the keys from before still count, so correct the file", error)
+            return False
+        self.close()
+        self.keys = keys
+        return True
+
+    @property
+    def trouble(self) -> str:
+        """Why the last request to a remote signer has failed; "" if none has."""
+        return next((each.trouble for each in self._remote() if each.trouble), "")
+
+    def close(self) -> None:
+        """Close the connections to remote signers."""
+        for key in self._remote():
+            self._closing.add(task := asyncio.create_task(key.close()))
+            task.add_done_callback(self._closing.discard)
+
+    def _remote(self) -> list[RemoteKey]:
+        return [each for each in self.keys.values() if isinstance(each, RemoteKey)]
 
 
 def give_key(folder: Path, genesis: Genesis, source: Path | None = None) -> None:

@@ -10,7 +10,10 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.driver import Driver, clock_ahead_ms, now_ms
+from cluster.following.attesting import Attesting
 from cluster.following.evidence_files import EvidenceFiles
 from cluster.following.fetching import SourcePeer, explained, fetch
 from cluster.following.signing import Signing
@@ -27,6 +30,7 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
 from quarkparsec.store import Reader
 from quarkparsec.types import Hash32
+from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import NetworkStatus
 
 INLINE_RANGE_BYTES_MAX: Final = 2**14
@@ -57,33 +61,53 @@ class SourcePoller:
         self._follower: Final = Follower(
             now_ms(), identity.genesis, machine, machine.role, machine.importer, reader
         )
+        self.attesting: Final = Attesting(identity, machine, driver, reader, self._certified)
+        self._had_members = False
+        """Whether the tasks exchange attestations, too."""
         self._name: Final = secrets.token_bytes(NAME_BYTES)
         self._tasks: list[asyncio.Task[None]] = []
         self._changed = asyncio.Event()
         self._unsaved = ""
         """An accusation whose file couldn't be written."""
-        self.status = NetworkStatus(follows=machine.role.follows)
+        self.status = NetworkStatus(
+            follows=machine.role.follows, certification=self.attesting.status()
+        )
 
     def tick(self) -> None:
         """Update and report the follower's status. Call this a few times a second, and after an operator's
         request."""
         self._follower.accusation = self._unsaved or self._files.accusation()
         self._follower.tick(now_ms(), now_ms() + clock_ahead_ms())
+        self.attesting.tick()
         self.committed()
         self._report()
 
     def committed(self) -> None:
         """A block may have changed the role, and has made room for more."""
-        if self._follower.update(now_ms()):
-            self.close()
+        had_members, self._had_members = self._had_members, self.attesting.has_members
+        if self._follower.update(now_ms()) or had_members != self._had_members:
+            self._cancel()
+            works = self._keep_asking, *[self.attesting.keep_exchanging] * self._had_members
             self._tasks = [
-                asyncio.create_task(self._keep_asking(url)) for url in self._follower.urls
+                asyncio.create_task(work(url)) for work in works for url in self._follower.urls
             ]
             for task in self._tasks:
                 task.add_done_callback(self._ended)
             self._report()
         if self._tasks:
             self._wake()
+        self.attesting.go_on()
+        certification, certificates = (
+            self.status.certification,
+            self._machine.role.certifier.certificates,
+        )
+        if certification is not None and certification.certified != certificates.certified:
+            self._report()
+
+    def _certified(self) -> None:
+        """The cluster has learned of a certificate, which may have changed its role."""
+        self._report()
+        self.committed()
 
     def refuted(self, effect: Refuted) -> None:
         """The machine has found a block invalid."""
@@ -92,6 +116,10 @@ class SourcePoller:
 
     def close(self) -> None:
         """Ask nobody any more."""
+        self.attesting.close()
+        self._cancel()
+
+    def _cancel(self) -> None:
         for task in self._tasks:
             task.cancel()
 
@@ -207,11 +235,17 @@ class SourcePoller:
         asyncio.get_running_loop().call_soon(self.committed)
 
     def _report(self) -> None:
-        before, self.status = self.status, self._follower.status(now_ms())
-        status = self.status
+        status = self._follower.status(now_ms())
+        trouble = status.trouble or ("" if status.follows else self._signing.key_file.trouble)
+        has_news = not (status.follows and (status.trouble or status.is_syncing))
+        status = replace(
+            status, trouble=trouble, certification=self.attesting.status(has_news=has_news)
+        )
+        before, self.status = self.status, status
         if status == before:
             return
         self._tell(status)
+        _log_members(before.certification, status.certification)
         if status.follows != before.follows:
             log.info(
                 "this cluster %s the chain from now on",
@@ -237,3 +271,18 @@ class SourcePoller:
     def _ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
             self._driver.fail(error)
+
+
+def _log_members(before: Certification | None, now: Certification | None) -> None:
+    if before is None or now is None:
+        return
+    if now.trouble and now.trouble != before.trouble:
+        log.warning(
+            "this cluster's member doesn't sign: %s; see docs/how-to/members.md", now.trouble
+        )
+    was_missing = {each.address for each in before.members if each.is_missing}
+    for member in now.members:
+        if member.is_missing and member.address not in was_missing:
+            log.warning("the member %s doesn't sign; ask its operator to look at it", member.label)
+        elif member.is_missing is False and member.address in was_missing:
+            log.info("the member %s signs again", member.label)

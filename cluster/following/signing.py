@@ -10,16 +10,20 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Final, Protocol, TypeVar
 
 from cluster.driver import Driver, now_ms
-from cluster.following.keys import KEY_FILE, read_keys
+from cluster.following.keys import KEY_FILE, KeyFile
+from cluster.following.remote_signer import NotSignedYet
 from cluster.identity import Identity
+from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
-from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.codec import rlp
+from quarkparsec.errors import Unavailable
 from quarkparsec.following.signed_chain import SignedChain
 from quarkparsec.following.snap_sync import landmarks_page
 from quarkparsec.following.sources import PAUSE_MS_MAX, PROBE_MS
 from quarkparsec.following.tenure_exchange import pack_succession, read_succession
 from quarkparsec.following.urls import check_url
+from quarkparsec.limits import SUCCESSIONS_AT_ONCE
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Hash32, Recipient
@@ -58,7 +62,7 @@ class Signing:
         rule_orders: RuleRecorder,
     ) -> None:
         self._genesis: Final = identity.genesis
-        self._path: Final = identity.folder / KEY_FILE
+        self.key_file: Final = KeyFile(identity.folder / KEY_FILE)
         self._machine: Final = machine
         self._driver: Final = driver
         self._store: Final = store
@@ -69,24 +73,18 @@ class Signing:
         self._rested_s = 0.0
         self._followers_heard_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
         """The time by which every follower of this cluster has shown its last signature."""
-        self._read_at: tuple[int, int] | None = None
-        """The time and the size of the file when it was read last."""
 
     def tick(self) -> None:
         """Read the keys again if their file has changed."""
-        found = self._path.stat() if self._path.exists() else None
-        before, self._read_at = self._read_at, found and (found.st_mtime_ns, found.st_size)
-        if before != self._read_at:
-            try:
-                self._machine.role.keys = read_keys(self._path)
-            except InvalidInput as error:
-                log.warning("%s; the keys from before still count, so correct the file", error)
+        if self.key_file.refresh():
+            self._machine.role.keys = self.key_file.keys
 
     def close(self) -> None:
         """The store isn't used any more."""
+        self.key_file.close()
         self._thread.shutdown(wait=True, cancel_futures=True)
 
-    async def answer(self, query: wire.NetworkQuery) -> Message:
+    async def answer(self, query: wire.SigningQuery) -> Message:
         """Answer a query about signed blocks or the producer. Raises InvalidInput, PrunedHistory, Rejected,
         Unavailable."""
         machine, head = self._machine, self._machine.head.number
@@ -129,7 +127,7 @@ class Signing:
         return await self._read(lambda it: read_succession(it.genesis, packed))
 
     async def obey(
-        self, order: wire.NetworkOrder, status: Callable[[], wire.NetworkStatus]
+        self, order: wire.ProducerOrder, status: Callable[[], wire.NetworkStatus]
     ) -> Message:
         """Do what an operator wants. Raises InvalidInput, Rejected."""
         if isinstance(order, wire.Appoint) and not order.is_forced:
@@ -141,15 +139,20 @@ class Signing:
                 self._request(role.resume, head)
                 return Nothing()
             case wire.Appoint():
-                text = role.appointment(head)
+                quorum = _quorum_in(order.change) if order.change else None
+                text = role.appointment(head, quorum)
                 if not order.is_forced:
                     role.check_loses_nothing(head, status().sources)
                 if order.signature:
-                    self._request(role.appoint, head, order.signature)
+                    self._request(role.appoint, head, order.signature, quorum)
                 return Encoded(text.encode())
             case wire.HandOverTo():
                 check_url(order.url)
-                change = RuleChange(Epoch(order.block), producer=Recipient(order.producer))
+                change = RuleChange(
+                    Epoch(order.block),
+                    producer=Recipient(order.producer),
+                    signatures=order.signatures or None,
+                )
                 role.check_hands_over(head, Recipient(order.producer))
                 self._machine.check_change(change)
                 if not order.is_dry_run:
@@ -162,6 +165,15 @@ class Signing:
     async def _read(
         self, read: Callable[[SignedChain], Result], *, is_light: bool = False
     ) -> Result:
+        """Read signed blocks. If a remote signer has the key, ask it for each signature that is missing."""
+        for _ in range(SUCCESSIONS_AT_ONCE + 1):
+            try:
+                return await self._read_once(read, is_light=is_light)
+            except NotSignedYet as lacking:
+                await lacking.key.fetch(lacking.text)
+        raise Unavailable("the remote signer has been asked too often for one answer; try again")
+
+    async def _read_once(self, read: Callable[[SignedChain], Result], *, is_light: bool) -> Result:
         """Blocks need the same interpreter, so the thread rests for twice as long as it has worked."""
         if is_light:
             return read(SignedChain(self._genesis, self._store, self._machine.role))
@@ -181,3 +193,8 @@ class Signing:
                     self._rested_s = 3 * time.monotonic() - 2 * began_s
         finally:
             self._waiting -= 1
+
+
+def _quorum_in(encoded: bytes) -> Quorum:
+    change = RuleChange.from_item(rlp.decode(encoded))
+    return Quorum(change.members or (), change.threshold or 0)

@@ -8,6 +8,7 @@ A source gets no login but the one in its URL, and no error repeats a secret of 
 from __future__ import annotations
 
 import asyncio
+import ssl
 from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Final, TypeVar
@@ -77,7 +78,9 @@ def printable(text: str) -> str:
 class SourceClient:
     """The connections to one URL. All methods raise Unavailable if there is no proper answer."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, tls: ssl.SSLContext | None = None) -> None:
+        """`tls`: in place of the system's authorities."""
+        self._tls: Final = tls
         parts = urlsplit(url)
         self.name: Final = shown_url(url)
         self._url: Final = parts._replace(scheme=HTTP_SCHEMES[parts.scheme])
@@ -148,6 +151,7 @@ class SourceClient:
         try:
             if self._session is None:
                 self._session = aiohttp.ClientSession(
+                    connector=aiohttp.TCPConnector(ssl=self._tls or True),
                     auto_decompress=False,
                     cookie_jar=aiohttp.DummyCookieJar(),
                     middlewares=(_refuse_redirects,),

@@ -123,6 +123,13 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
     yield Metric.SOURCES_USABLE.at(sum(not each.trouble for each in status.sources))
     yield Metric.PRODUCER_LIED.at(status.has_evidence)
     yield Metric.LOST_BLOCKS.at(max(0, head + 1 - status.lost_from) if status.lost_from else 0)
+    if (certification := status.certification) is not None:
+        yield Metric.FINALIZED_BLOCK.at(min(head, certification.certified))
+        yield Metric.MEMBERS_THRESHOLD.at(certification.threshold)
+        for member in certification.members:
+            if member.is_missing is not None:
+                yield Metric.MEMBER_SIGNING.at(not member.is_missing, member.label)
+            yield Metric.MEMBER_LIED.at(member.is_accused, member.label)
 
 
 def _of_member_status(

@@ -3,9 +3,11 @@ holds the secret that they ask for. Every gateway has one, and any of them will 
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
+from typing import Any
 
 import aiohttp
 
@@ -25,3 +27,13 @@ async def admin_client(data_dir: Path) -> AsyncIterator[RpcClient]:
     url, *others = [admin_url(data_dir, config, one) for one in config.gateways]
     async with aiohttp.ClientSession() as session:
         yield RpcClient(session, url, lambda: secrets()[0], others)
+
+
+def ask_admin(data_dir: Path, method: str, *params: object) -> Any:
+    """The answer of that cluster to one call. Raises InvalidInput, Rejected, Unavailable."""
+
+    async def ask() -> Any:
+        async with admin_client(data_dir) as admin:
+            return await admin.call(method, *params)
+
+    return asyncio.run(ask())

@@ -43,8 +43,13 @@ from cluster.local.block_lines import Block, follow_blocks
 from cluster.local.client_rules import rule_options, rules_of
 from cluster.local.etcd_member import check_installed, member_names
 from cluster.local.joining.chain import Joining, wait_for_source
-from cluster.local.joining.followers import check_followers, prepare_followers
+from cluster.local.joining.followers import (
+    check_can_have_followers,
+    check_followers,
+    prepare_followers,
+)
 from cluster.local.joining.kept_ports import kept_ports
+from cluster.local.joining.members import announce_members
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.layout import DataDirectory, Options, Plan, check_options
@@ -174,6 +179,11 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     default=1,
     help="Run this many clusters: the first one, and followers of it, each with its own URL.",
 )
+@click.option(
+    "--members",
+    type=click.IntRange(1, 15),
+    help="Also run this many followers, and make them the chain's members. That can't be undone.",
+)
 @log_options
 @console_level_option
 @start_timeout_option
@@ -203,15 +213,13 @@ def main(
     if options["admin_port"] is None:
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] and not in_memory else 0
     joining = Joining(options.pop("follow"), options.pop("trust"), options.pop("sync"))
-    count = options.pop("clusters")
+    members = options.pop("members") or 0
+    count = max(options.pop("clusters"), members + 1)
     options["cores"] = max(1, (options["cores"] or usable_cores()) // count)
     if in_memory:
         options["dev"], data_dir = True, _temporary_folder()
     wanted = Options(**options, rules=rules, limits=limits, joining=joining, access=access)
-    if count > 1 and wanted.dev:
-        raise InvalidInput(
-            "a development chain can go back, so it can't be followed; leave out --dev"
-        )
+    check_can_have_followers(wanted, count - 1, members)
     check_options(wanted)
     wanted_engine()  # slaves would refuse a wrong one again and again
     directory = DataDirectory(data_dir)
@@ -240,6 +248,7 @@ def main(
                 in_memory=in_memory,
                 quiet=quiet,
                 others=others,
+                members=members,
                 on_ready=rollback.commit,
             )
         )
@@ -381,12 +390,13 @@ async def run(
     in_memory: bool = False,
     quiet: bool = False,
     others: Sequence[tuple[DataDirectory, ClusterConfig]] = (),
+    members: int = 0,
     on_ready: Callable[[], None] = lambda: None,
 ) -> None:
     """Start the processes, print where they are, keep them running, and stop them at a signal.
 
     Unless `quiet`, it prints a line for each block with transactions. `others` are further clusters, which follow
-    this one. `on_ready` is called once the cluster answers.
+    this one, and so many of them are to be its `members`. `on_ready` is called once the cluster answers.
     """
     stop = stop_signal()
     children = processes(config, dev=dev, in_memory=in_memory)
@@ -417,6 +427,9 @@ async def run(
                         _announce_follower(console, other, its_config, start_timeout_s)
                     )
                 )
+            if chosen := [each for each, _ in others[:members]]:
+                made = announce_members(console, directory, chosen, start_timeout_s)
+                reports.append(asyncio.create_task(made))
             if not quiet:
                 reports.append(asyncio.create_task(show_blocks(console, directory, head)))
         else:

@@ -48,6 +48,8 @@ from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_transfer import Reach, reach_of
 from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.members.attester import MaySign
+from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.states import (
     EpochCommitted,
     Excluded,
@@ -63,7 +65,7 @@ from quarkparsec.root.states import (
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.store import Store
-from quarkparsec.types import Epoch
+from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Work
@@ -73,8 +75,15 @@ from quarkparsec.wire.member_status import (
     SlaveReport,
     StandbyReport,
 )
+from quarkparsec.wire.members import BeginAttesting, MemberQuery
 from quarkparsec.wire.moves import MoveReport
-from quarkparsec.wire.network import HandOverTo, NetworkOrder, NetworkQuery, ShowSuccession
+from quarkparsec.wire.network import (
+    HandOverTo,
+    NetworkOrder,
+    ProducerOrder,
+    ShowSuccession,
+    SigningQuery,
+)
 from quarkparsec.wire.operations import (
     ChangeRules,
     Cleared,
@@ -266,7 +275,9 @@ class Master:
             raise Unavailable("this master doesn't lead any more")
         if isinstance(message, _Order):
             return await self._obey(message)
-        if isinstance(message, NetworkQuery):
+        if isinstance(message, MemberQuery):
+            return self._poller.attesting.answer(message)
+        if isinstance(message, SigningQuery):
             return await self._signing.answer(message)
         match message:
             case ShowSuccession():
@@ -295,7 +306,11 @@ class Master:
             return Cleared()
         if isinstance(message, HandOverTo):
             self._hide_secrets([message.url])
-        if isinstance(message, NetworkOrder):
+        if isinstance(message, BeginAttesting):
+            self._poller.attesting.begin(Recipient(message.address), self._poller.status)
+            self._poller.tick()
+            return Nothing()
+        if isinstance(message, ProducerOrder):
             done = await self._signing.obey(message, lambda: self._poller.status)
             self._poller.tick()
             return done
@@ -480,6 +495,8 @@ class Master:
                 slave.notify(effect)
         elif isinstance(effect, Refuted):
             self._poller.refuted(effect)
+        elif isinstance(effect, MaySign | Equivocated):
+            self._poller.attesting.announced(effect)
         elif isinstance(effect, Rearranged | Held):
             if isinstance(effect, Rearranged):
                 self._tell_topology(effect.topology)

@@ -107,7 +107,9 @@ class RuleOrders:
     async def record(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
         """Check and record a change on a chain of true blocks, whoever has the key of a new producer. Raises
         Rejected."""
-        block, before, after, recorded_by = self._machine.check_change(change)
+        block, before, after, recorded_by, proposal = self._machine.check_change(change)
+        if before.members and before.quorum != after.quorum:
+            self._machine.role.certifier.check_can_hand_off(now_ms())
         if not is_dry_run:
             self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
             await self._until(recorded_by)
@@ -117,7 +119,7 @@ class RuleOrders:
                     await asyncio.wait_for(
                         self._until(Epoch(self.last.number + 1)), NEW_FEE_WAIT_MS / 1000
                     )
-        return RulesChanged(block, before.encode(), after.encode())
+        return RulesChanged(block, before.encode(), after.encode(), proposal)
 
     async def _until(self, block: Epoch) -> None:
         """Wait until a root block is committed."""
@@ -138,8 +140,9 @@ class RuleOrders:
                 block.number,
                 block.revision,
             )
-        if block.upcoming != tuple(one for one in before.upcoming if one.block > block.number):
-            changes = [f"{_describe(one)} from block {one.block}" for one in block.upcoming]
+        upcoming = [one._replace(approval=None) for one in block.upcoming if one.values]
+        if upcoming != [one for one in before.upcoming if one.block > block.number]:
+            changes = [f"{_describe(one)} from block {one.block}" for one in upcoming]
             log.info(
                 "block %d records these changes of rules: %s",
                 block.number,
@@ -149,7 +152,10 @@ class RuleOrders:
 
 def _values(rules: ChainRules | RuleChange) -> dict[str, Any]:
     """The rules that an operator can change, by name."""
-    return {name: getattr(rules, name) for name in (*RuleChange._fields[1:], *rules.named_only)}
+    names = (
+        name for name in RuleChange._fields[1:] + RuleChange.named_only if hasattr(rules, name)
+    )
+    return {name: getattr(rules, name) for name in names}
 
 
 def _describe(rules: ChainRules | RuleChange) -> str:
@@ -157,7 +163,8 @@ def _describe(rules: ChainRules | RuleChange) -> str:
     shown = {name: data(one) if isinstance(one, bytes) else one for name, one in values.items()}
     for name in ("senders", "deployers"):
         shown[name] = None if values[name] is None else len(values[name]) or "everybody"
-    shown["denied_senders"] = rules.denied_senders and len(rules.denied_senders)
+    for name in ("denied_senders", "role_admins", "members"):
+        shown[name] = values[name] and len(values[name])
     if isinstance(rules, RuleChange):  # it can switch these off
         shown |= {name: "none" for name in rules.named_only if values[name] in (0, frozenset())}
     return ", ".join(f"{name} {value}" for name, value in shown.items() if value)

@@ -67,6 +67,34 @@ groups:
             This follower stays at its last good block. `quarkparsec status` names the file with the evidence, which
             `quarkparsec verify` checks on any node. Tell the chain's other users. See docs/concepts/network.md.
 
+      - alert: MemberLied
+        expr: max without (instance) (max_over_time(quarkparsec_member_lied[1m])) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The member {{ $labels.member }} has signed two histories"
+          description: >-
+            Its key may be stolen. `quarkparsec status` names the file with the evidence, which `quarkparsec verify`
+            checks. Tell the other members, and replace that key. See docs/how-to/members.md.
+
+      - alert: FinalizedStandsStill
+        expr: >-
+          sum by (job) (max without (instance) (quarkparsec_member_signing)) < max by (job) (quarkparsec_members_threshold)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Too few members sign, so no block is certified"
+          description: >-
+            Blocks go on, but bridges and exchanges wait. MemberMissing and `quarkparsec status` say who doesn't sign.
+
+      - alert: MemberMissing
+        expr: max without (instance) (quarkparsec_member_signing) == 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "The member {{ $labels.member }} doesn't sign"
+          description: >-
+            Ask its operator to run `quarkparsec status` there, which says why. See docs/how-to/members.md.
+
       - alert: BlocksLost
         expr: max without (instance) (max_over_time(quarkparsec_lost_blocks[1m])) > 0
         labels: {severity: critical}

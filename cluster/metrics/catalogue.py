@@ -62,6 +62,16 @@ class Metric(Enum):
     )
     PRODUCER_LIED = "gauge", "", "1 if a follower has stopped with evidence against the producer."
 
+    # --- the members, on a chain that has some
+    FINALIZED_BLOCK = "gauge", "", "The last block that the members have certified."
+    MEMBERS_THRESHOLD = "gauge", "", "How many members must sign a block."
+    MEMBER_SIGNING = "gauge", "member", "0 if a member hasn't signed a block within five seconds."
+    MEMBER_LIED = (
+        "gauge",
+        "member",
+        "1 if there is evidence that a member has signed two histories.",
+    )
+
     # --- epochs
     EPOCH_SECONDS = "histogram", "process", "Time from the opening of an epoch to its commit."
     EPOCH_PHASE_SECONDS = "histogram", "process phase", "Time of the phases of committed epochs."

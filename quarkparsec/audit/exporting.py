@@ -166,7 +166,7 @@ class Export:
         yield from self._lost_rules()
 
     def _lost_rules(self) -> Iterator[str]:
-        if self._rules.senders or self._rules.deployers:
+        if self._rules.senders or self._rules.deployers or self._rules.permissions.role_lists:
             yield "the format has no allow-lists, so everybody may send and deploy"
         if self._rules.denied_senders:
             yield "the format has no deny-list, so the denied senders may send"
@@ -202,8 +202,12 @@ class Export:
             fields["code_size_limit"] = rules.code_size_limit
             fields["senders"] = list(map(data, sorted(rules.senders)))
             fields["deployers"] = list(map(data, sorted(rules.deployers)))
-        if rules.denied_senders:
-            fields["denied_senders"] = list(map(data, sorted(rules.denied_senders)))
+        for name in ("denied_senders", "role_admins"):
+            if accounts := getattr(rules, name):
+                fields[name] = list(map(data, sorted(accounts)))
+        fields |= {
+            name: True for name in ("sender_roles", "deployer_roles") if getattr(rules, name)
+        }
         # A development chain ignores the doubling time of its file, but the new chain is none.
         if seconds := (self._genesis if self._genesis.development else rules).base_fee_doubling_s:
             fields["base_fee_doubling_s"] = seconds

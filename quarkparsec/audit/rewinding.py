@@ -4,6 +4,7 @@ A cluster with lost blocks can then follow the new producer. What it knows of te
 the proof. The shards are written first and the root chain last, so the same rewind completes an interrupted one.
 
 A key must never sign two histories. So the present producer can't go back, and a deposed one needs a new key.
+No cluster goes back beyond a certified block.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.following.role import NetworkSettings, StoredRole
 from quarkparsec.root.following.tenures import Tenures
+from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -57,6 +59,7 @@ class Rewind:
         self._chain: Final = RootStore(root)
         self._directory: Final = Directory(root, genesis)
         self._tenures: Final = Tenures(genesis, root)
+        self._certificates: Final = Certificates(genesis, root)
         self._role: Final = StoredRole.read(root)
         self.head: Final = self._chain.head()
         self._check_signs_once()
@@ -107,7 +110,7 @@ class Rewind:
         if self._genesis.development:
             raise Rejected("a development chain goes back with evm_snapshot and evm_revert")
         producer = self._tenures.highest.producer
-        if producer is None or self._tenures.ahead:
+        if producer is None or self._tenures.ahead or self._contradicts_certificate():
             return
         if producer in self._settings.keys or not self._role.is_follower(self._settings):
             raise Rejected(
@@ -115,7 +118,18 @@ class Rewind:
                 "two histories. If another producer has been appointed, start it once with --follow and that URL"
             )
 
+    def _contradicts_certificate(self) -> bool:
+        missed = self._certificates.missed
+        return missed is not None and self._chain.hash_of(missed.number) not in (
+            None,
+            missed.statement.block_hash,
+        )
+
     def _last_common(self) -> int:
+        certificates = self._certificates
+        knows_no_better = certificates.has_members and not self._tenures.lost_from(self.head)
+        if knows_no_better or self._contradicts_certificate():
+            return certificates.certified  # every history that goes on has it
         if not self._tenures.lost_from(self.head):
             raise Rejected(
                 "no block of this cluster is known to be lost; to drop blocks all the same, "
@@ -133,6 +147,10 @@ class Rewind:
         head, oldest = self.head, max(self._chain.oldest(), self._genesis.first_block)
         if number >= head.number:
             raise Rejected(f"the last block is {head.number}, so none comes after block {number}")
+        if number < (certified := self._certificates.certified):
+            raise Rejected(
+                f"the members have certified the blocks up to {certified}, and no rewind drops one of those"
+            )
         if number < oldest:
             raise Rejected(f"block {number} is no longer kept; the oldest is {oldest}")
         block = self._chain.require(number)
@@ -178,6 +196,6 @@ class Rewind:
             producer = rules_in_force(block.rules, self._genesis.rules).producer
             key = self._settings.keys.get(producer) if producer else None
             signature = self._chain.signature(block.number)
-            if signature is None and key:
+            if signature is None and isinstance(key, bytes):  # a remote signer isn't asked
                 signature = BlockSignature.make(self._genesis, block, key)
             yield SignedBlock(block, (), signature)

@@ -50,6 +50,7 @@ from quarkparsec.runners.call_message import CallMessage, decode_call
 from quarkparsec.runners.evm.call import FeeCapTooLow, GasTooLow, call_and_keep, check_fees
 from quarkparsec.runners.evm.world import MONEY, OutOfTime
 from quarkparsec.runners.outcome import FAILURE, SUCCESS
+from quarkparsec.runners.permits import roles_of_sender
 from quarkparsec.runners.validity import (
     InsufficientFunds,
     NonceTooHigh,
@@ -307,7 +308,8 @@ class _Simulation:
         raw = encode_without_signature(unsigned)
         transaction = decode_transaction(raw, call.sender, is_signed=False, cluster=block.chain_id)
         sizes = Permissions(block.permissions.code_size_limit)
-        check_permitted(transaction, block.permissions if self._query.validates else sizes)
+        permissions = block.permissions if self._query.validates else sizes
+        check_permitted(transaction, permissions, roles_of_sender(self.journal))
         if self._query.validates:
             check_nonce(transaction, expected)
         if self._query.validates or call.max_fee_per_gas:

@@ -3,11 +3,14 @@
 A change records a whole list, which was made from the one before it. Left alone, it would undo every edit that is
 recorded afterwards for an earlier block. So an account that loses its permission loses it in all later lists. One
 that gets it keeps it until a scheduled change takes it away from that very account.
+
+The members and the admins of roles aren't merged like that, because nobody would have approved the result. A change
+of those withdraws the later ones.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from quarkparsec.errors import Rejected
@@ -18,6 +21,12 @@ LISTS: Final = ("senders", "deployers", _DENY_LIST)
 """The rules that list accounts."""
 
 _Accounts = frozenset[Recipient]
+
+
+def withdrawn_by(changed: Collection[str]) -> list[str]:
+    """The rules whose later changes are withdrawn if these rules change."""
+    groups = ("members", "threshold"), ("role_admins",)
+    return [name for group in groups if set(group) & set(changed) for name in group]
 
 
 def carried(

@@ -1,4 +1,4 @@
-"""The rules of a chain that can change at a block: its fork, limits, fees, coinbase, permissions and producer.
+"""The rules of a chain that can change at a block: fork, limits, fees, coinbase, permissions, producer and members.
 
 The genesis file gives the first rules. A root block *records* a change, together with the later block from which it
 holds. Every root block lists the changes that are still to come, so the rules of a block follow from its parent
@@ -10,9 +10,6 @@ rules of the genesis file, and list their transactions by shard.
 
 To add a rule, list it in `_LATER_RULES`, and give `ChainRules` and `RuleChange` an attribute with its default. It has
 no position in their tuples, and is encoded by its name. docs/contributing.md has all steps.
-
-A *revision* is a change of rules that a release brings. No block records it beforehand: a block just names a higher
-one than its parent.
 """
 
 from __future__ import annotations
@@ -22,15 +19,34 @@ from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.fork import FEATURES, FORKS, Fork
-from quarkparsec.chain.list_edits import LISTS, carried
+from quarkparsec.chain.list_edits import LISTS, carried, withdrawn_by
+from quarkparsec.chain.members.quorum import Members, Quorum
+from quarkparsec.chain.permissions import NOBODY
+from quarkparsec.chain.permissions import USUAL_PERMISSIONS as USUAL_PERMISSIONS
+from quarkparsec.chain.permissions import AllowList as AllowList
+from quarkparsec.chain.permissions import Permissions as Permissions
+from quarkparsec.chain.revisions import CHECKED_PLACES as CHECKED_PLACES
+from quarkparsec.chain.revisions import FEE_RULES as FEE_RULES
+from quarkparsec.chain.revisions import LATEST_REVISION as LATEST_REVISION
+from quarkparsec.chain.revisions import MEMBERS_AND_ROLES as MEMBERS_AND_ROLES
+from quarkparsec.chain.revisions import ONLY_GAS_DECIDES as ONLY_GAS_DECIDES
+from quarkparsec.chain.revisions import RUNS_ANYWHERE as RUNS_ANYWHERE
+from quarkparsec.chain.revisions import SHARED_CALLS as SHARED_CALLS
+from quarkparsec.chain.revisions import upgrade_advice as upgrade_advice
+from quarkparsec.chain.rule_values import (
+    decode_account,
+    decode_accounts,
+    encode_first_fields,
+    encode_keys,
+    encode_permissions,
+    item_of,
+    value_of,
+)
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected, UnknownRules
-from quarkparsec.limits import (
-    BLOCK_GAS_MAX,
-    CODE_BYTES_MAX,
-)
+from quarkparsec.limits import BLOCK_GAS_MAX, CODE_BYTES_MAX
 from quarkparsec.named_only import NamedOnly
-from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
+from quarkparsec.types import Epoch, Gas, Recipient
 from quarkparsec.versions import FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
 
 UPCOMING_CHANGES_MAX: Final = 16
@@ -51,69 +67,18 @@ PRICE_MAX: Final = 2**63 - 1
 USUAL_DOUBLING_S: Final = 72
 """The doubling time of a new chain's base fee. Ethereum's, an eighth more in every 12 s, is 70.6 s."""
 
-AllowList = frozenset[Recipient]
-"""The accounts that may do something. An empty list allows everybody."""
-
-ONLY_GAS_DECIDES: Final = 1
-"""The revision from which no transaction is given up (`runners.trial`), and Lua's prices bound its time."""
-
-SHARED_CALLS: Final = 1
-"""The revision from which a call of lane 2 may have several transactions (`legs`)."""
-
-RUNS_ANYWHERE: Final = 2
-"""The revision from which a call may run in any shard, and a shard keeps references to the code that it borrows."""
-
-FEE_RULES: Final = 3
-"""The revision from which a chain can have rules for its base fee, and a deny-list."""
-
-CHECKED_PLACES: Final = 4
-"""The revision from which a follower checks the keys and accounts that the producer has chosen."""
-
-LATEST_REVISION: Final = CHECKED_PLACES
-"""The revision to which this release takes a chain."""
-
-_NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
-"""The sender of calls that name none. No transaction comes from it."""
-
-
 _LATER_RULES: Final = {
     "base_fee_doubling_s": FEE_RULES,
     "min_base_fee": FEE_RULES,
     "fixed_base_fee": FEE_RULES,
     "denied_senders": FEE_RULES,
+    "sender_roles": MEMBERS_AND_ROLES,
+    "deployer_roles": MEMBERS_AND_ROLES,
+    "role_admins": MEMBERS_AND_ROLES,
+    "members": MEMBERS_AND_ROLES,
+    "threshold": MEMBERS_AND_ROLES,
 }
 """The fields without a position, in the order of their encoding, and the revision that has brought each."""
-
-
-class _PermissionsTuple(NamedTuple):
-    code_size_limit: int = CODE_BYTES_MAX
-    senders: AllowList = frozenset()
-    deployers: AllowList = frozenset()
-
-
-class Permissions(NamedOnly, _PermissionsTuple):
-    """Who may send transactions and create contracts, and how large those may be."""
-
-    named_only = ("denied_senders",)
-    denied_senders: frozenset[Recipient] = frozenset()
-
-    @property
-    def initcode_size_limit(self) -> int:
-        """The most bytes of init code, as in EIP-3860."""
-        return 2 * self.code_size_limit
-
-    def may_send(self, account: Recipient) -> bool:
-        """Whether the lists let an account send transactions."""
-        return (not self.senders or account in self.senders) and account not in self.denied_senders
-
-    def may_create(self, origin: Recipient, creator: Recipient) -> bool:
-        """Whether `creator` may create a contract in a transaction or a call of `origin`."""
-        allowed = self.deployers
-        return not allowed or origin in allowed or creator in allowed or origin == _NOBODY
-
-
-USUAL_PERMISSIONS: Final = Permissions()
-"""Ethereum's."""
 
 
 class _RulesTuple(NamedTuple):
@@ -154,7 +119,7 @@ class _RulesTuple(NamedTuple):
 class ChainRules(NamedOnly, _RulesTuple):
     """The rules of some consecutive blocks."""
 
-    named_only = tuple(_LATER_RULES)
+    named_only = (*_LATER_RULES, "members_since", "proposals")
 
     base_fee_doubling_s: int = 0
     """The time in which a full cluster doubles the base fee (`load`). With 0, the fee moves with every block."""
@@ -168,10 +133,38 @@ class ChainRules(NamedOnly, _RulesTuple):
     denied_senders: frozenset[Recipient] = frozenset()
     """The accounts that may send nothing, even if they are among the `senders`."""
 
+    sender_roles: bool = False
+    """Whether only `senders`, `role_admins` and accounts with a role may send (`permissions.roles`)."""
+
+    deployer_roles: bool = False
+    """Whether only `deployers` and accounts with a role may create contracts."""
+
+    role_admins: frozenset[Recipient] = frozenset()
+    """The accounts that become admins of a contract of roles by calling it. The first such call creates it."""
+
+    members: Members = ()
+    """The organisations that certify the blocks, and approve all changes of the rules (`members`)."""
+
+    threshold: int = 0
+    """How many of the members must sign."""
+
+    members_since: Epoch = Epoch(0)
+    """The first block with these members and this threshold."""
+
+    proposals: int = 0
+    """How many changes the members have approved so far. So no approval can be used twice."""
+
+    @property
+    def quorum(self) -> Quorum:
+        """The members and their threshold."""
+        return Quorum(self.members, self.threshold, self.members_since)
+
     @property
     def has_lists(self) -> bool:
         """Whether they list accounts, and so can be long."""
-        return bool(self.senders or self.deployers or self.denied_senders)
+        return any(
+            (self.senders, self.deployers, self.denied_senders, self.role_admins, self.members)
+        )
 
     @property
     def later_rules(self) -> set[str]:
@@ -194,7 +187,12 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     def changed(self, change: RuleChange) -> ChainRules:
         """The rules from the block of a change on."""
-        rules = self._replace(since=change.block, appointment=b"", **change.values)
+        values = {_RULE_NAMES.get(name, name): value for name, value in change.values.items()}
+        rules = self._replace(since=change.block, appointment=b"", **values)
+        if change.approval:
+            rules = rules._replace(proposals=self.proposals + 1)
+        if rules.quorum != self.quorum:  # the members take the owner's place
+            rules = rules._replace(members_since=change.block, owner=None)
         if rules.history_since or not FEATURES[rules.fork].has_history_contract:
             return rules
         return rules._replace(history_since=change.block)
@@ -210,9 +208,14 @@ class ChainRules(NamedOnly, _RulesTuple):
         rules = self if self.since == block else self.changed(RuleChange(block))
         return rules._replace(revision=revision)
 
-    def appointed(self, block: Epoch, producer: Recipient, signature: bytes) -> ChainRules:
-        """The rules from the block on for which the owner has appointed a producer."""
-        return self.changed(RuleChange(block, producer=producer))._replace(appointment=signature)
+    def appointed(
+        self, block: Epoch, producer: Recipient, signature: bytes, quorum: Quorum | None = None
+    ) -> ChainRules:
+        """The rules from the block on for which the owner or the members have appointed a producer, and perhaps
+        other members."""
+        members, threshold, _ = quorum or self.quorum
+        change = RuleChange(block, producer=producer, members=members, threshold=threshold)
+        return self.changed(change)._replace(appointment=signature)
 
     def fault(self) -> str:
         """Why no chain can have these rules; "" if one can."""
@@ -220,6 +223,7 @@ class ChainRules(NamedOnly, _RulesTuple):
             self.fault_of_gas_limits()
             or self._fault_of_permissions()
             or self._fault_of_fee_rules()
+            or self._fault_of_members()
         )
 
     def fault_of_gas_limits(self) -> str:
@@ -241,14 +245,24 @@ class ChainRules(NamedOnly, _RulesTuple):
             return f"senders and deployers may list at most {ALLOWED_MAX} accounts each"
         if self.owner and not self.producer:
             return "a chain without a producer can't have an owner"
-        if _NOBODY in (self.producer, self.owner):
+        if NOBODY in (self.producer, self.owner):
             return "producer and owner must not be the zero address, whose key nobody has"
         return ""
 
+    def _fault_of_members(self) -> str:
+        if self.members and not self.producer:
+            return "a chain without a producer can't have members"
+        if self.members and self.owner:
+            return "a chain with members can't have an owner: they appoint its producer together"
+        if self.producer and self.quorum.member(self.producer):
+            return "the producer's key must not be a member's, or one stolen key would count twice"
+        return self.quorum.fault()
+
     def _fault_of_fee_rules(self) -> str:
-        if len(self.denied_senders) > ALLOWED_MAX:
-            return f"denied_senders may list at most {ALLOWED_MAX} accounts"
-        if self.senders and self.senders <= self.denied_senders:
+        for name in ("denied_senders", "role_admins"):
+            if len(getattr(self, name)) > ALLOWED_MAX:
+                return f"{name} may list at most {ALLOWED_MAX} accounts"
+        if self.senders and self.senders <= self.denied_senders and not self.sender_roles:
             return "all allowed senders are denied, so nobody could send"
         if max(self.min_base_fee, self.fixed_base_fee) > PRICE_MAX:
             return f"min_base_fee and fixed_base_fee must be at most {PRICE_MAX}"
@@ -265,7 +279,7 @@ class ChainRules(NamedOnly, _RulesTuple):
         Unless they are Ethereum's, the code size limit, [sender …] and [deployer …] follow. With a producer they
         always do, and so do the producer, the owner and the appointment. If shards share their gas, a 1 follows.
         Each later field that hasn't its default follows as [name, number], such as ["spread", 1] or ["revision", 1],
-        or as [name, [account …]].
+        or with another kind of value (`rule_values`).
         """
         return _encode_rules(self)
 
@@ -316,11 +330,25 @@ class _ChangeTuple(NamedTuple):
 class RuleChange(NamedOnly, _ChangeTuple):
     """New values for some rules. The others are None, and stay as they are by then."""
 
-    named_only = tuple(_LATER_RULES)
+    named_only = (*_LATER_RULES, "next_revision", "signatures", "approval")
     base_fee_doubling_s: int | None = None
     min_base_fee: int | None = None
     fixed_base_fee: int | None = None
     denied_senders: frozenset[Recipient] | None = None
+    sender_roles: bool | None = None
+    deployer_roles: bool | None = None
+    role_admins: frozenset[Recipient] | None = None
+    members: Members | None = None
+    threshold: int | None = None
+
+    next_revision: int | None = None
+    """The revision to which a chain with members switches."""
+
+    signatures: bytes | None = None
+    """The members' signatures of this change as a proposal, in a row (`members.proposals`)."""
+
+    approval: bytes | None = None
+    """The encoded change, with its signatures, that the block before has recorded."""
 
     @property
     def revision(self) -> int:
@@ -331,7 +359,9 @@ class RuleChange(NamedOnly, _ChangeTuple):
     def values(self) -> dict[str, Any]:
         """The new values, by the names of their rules."""
         named = self._asdict().items()
-        return {name: value for name, value in named if value is not None and name != "block"}
+        return {
+            name: value for name, value in named if value is not None and name not in _NO_RULES
+        }
 
     def encode(self) -> bytes:
         """rlp([block, fork, gas limit, transaction gas limit, coinbase]). What stays is an empty string.
@@ -339,9 +369,9 @@ class RuleChange(NamedOnly, _ChangeTuple):
         If one of them changes, the code size limit, [sender …] and [deployer …] follow. If the producer or
         the owner changes, all five do. Each later field that changes follows as [name, number].
         """
-        keys = _encode_keys(self.producer, self.owner)
-        rest = _encode_rest(*self[5:8]) if keys or self[5:8] != (None, None, None) else b""
-        return rlp.wrap_list(_encode_fields(*self[:5]) + rest + keys + _encode_named(self))
+        keys = encode_keys(self.producer, self.owner)
+        rest = encode_permissions(*self[5:8]) if keys or self[5:8] != (None, None, None) else b""
+        return rlp.wrap_list(encode_first_fields(*self[:5]) + rest + keys + _encode_named(self))
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> RuleChange:
@@ -362,19 +392,22 @@ class RuleChange(NamedOnly, _ChangeTuple):
             fork,
             Gas(rlp.scalar(gas_limit, bits=64)) or None,
             Gas(rlp.scalar(transaction_gas_limit, bits=64)) or None,
-            _decode_account(coinbase, "a coinbase"),
+            decode_account(coinbase, "a coinbase"),
             rlp.scalar(code_size_limit, bits=64) or None,
-            _decode_allowed(senders),
-            _decode_allowed(deployers),
-            _decode_account(producer, "a producer"),
-            _decode_account(owner, "an owner"),
+            decode_accounts(senders),
+            decode_accounts(deployers),
+            decode_account(producer, "a producer"),
+            decode_account(owner, "an owner"),
             **named,
         )
 
 
 _NAMED: Final = {
     "spread_contracts": b"spread",
-    **{name: name.encode() for name in (*_LATER_RULES, "revision")},
+    **{
+        name: name.encode()
+        for name in (*ChainRules.named_only, *RuleChange.named_only, "revision")
+    },
 }
 """The fields that are encoded with a name, in their order. No name may have 20 bytes, as an allowed account has.
 The revision is last, where every release looks for it."""
@@ -383,6 +416,14 @@ _DEFAULTS: Final[dict[type, dict[str, Any]]] = {
     kind: kind._field_defaults | {name: getattr(kind, name) for name in kind.named_only}
     for kind in (ChainRules, RuleChange)
 }
+
+_KINDS: Final = _DEFAULTS[ChainRules] | {"next_revision": 0, "signatures": b"", "approval": b""}
+"""A value of the right kind for each field that is encoded with a name."""
+
+_NO_RULES: Final = ("block", "signatures", "approval")
+
+_RULE_NAMES: Final = {"next_revision": "revision"}
+"""The fields of a change that have another name than their rule."""
 
 
 def rules_in_force(named: ChainRules | None, first: ChainRules) -> ChainRules:
@@ -393,14 +434,6 @@ def rules_in_force(named: ChainRules | None, first: ChainRules) -> ChainRules:
 def revision_of(rules: ChainRules | None) -> int:
     """The revision of a block that names these rules."""
     return 0 if rules is None else rules.revision
-
-
-def upgrade_advice(revision: int, known: int) -> str:
-    """What a node is told, or says, when the chain has a revision that it doesn't know."""
-    return (
-        f"the chain goes on with revision {revision} of the rules, and this node knows only revision {known}. "
-        "Nothing is wrong with the chain: this node must be upgraded, with all its processes"
-    )
 
 
 def data_format_of(rules: ChainRules | None) -> int:
@@ -432,7 +465,10 @@ def with_change(
     Changes for one block are joined, and values that change nothing are left out. So a change can be withdrawn by
     asking for the old values at its block. What it edits in a list is carried into the later ones (`list_edits`).
     """
-    by_block = {change.block: change for change in upcoming}
+    gone = dict.fromkeys(withdrawn_by(wanted.values))
+    by_block = {
+        it.block: it._replace(**gone) if it.block > wanted.block else it for it in upcoming
+    }
     for name in LISTS:
         if (new := getattr(wanted, name)) is not None:
             scheduled = {block: getattr(change, name) for block, change in by_block.items()}
@@ -442,7 +478,11 @@ def with_change(
     kept = []
     for block in sorted(by_block):
         values = by_block[block].values.items()
-        news = {name: value for name, value in values if value != getattr(rules, name)}
+        news = {
+            name: value
+            for name, value in values
+            if value != getattr(rules, _RULE_NAMES.get(name, name))
+        }
         if news:
             kept.append(RuleChange(block, **news))
             check_change(rules, kept[-1])
@@ -466,6 +506,8 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
             f"block {change.block} can't go back from {rules.fork} to {after.fork}: "
             "accounts and contracts may rely on the later fork by then"
         )
+    if fault := _fault_of_governance(rules, change):
+        raise Rejected(fault)
     if fault := after.fault_of_gas_limits():
         raise Rejected(
             f"{fault}, but block {change.block} would have gas_limit {after.gas_limit} "
@@ -475,40 +517,50 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
         raise Rejected(fault)
 
 
+def _fault_of_governance(rules: ChainRules, change: RuleChange) -> str:
+    if rules.members and change.members == ():
+        return "a chain that has members can't lose them all"
+    if change.owner and (change.members or rules.members):
+        return "a chain with members can't have an owner: they appoint its producer together"
+    if change.next_revision is not None and not rules.members:
+        return "a chain without members raises its revision by itself"
+    if change.next_revision is not None and change.next_revision < rules.revision:
+        return f"the revision can't fall from {rules.revision} to {change.next_revision}"
+    if (change.sender_roles or change.deployer_roles) and not rules.changed(change).role_admins:
+        return "nobody could give a role, because role_admins names no account"
+    return ""
+
+
 @lru_cache(maxsize=UPCOMING_CHANGES_MAX)
 def _permissions_of(rules: ChainRules) -> Permissions:
     """Cached, because every call needs them."""
-    lists = rules.senders, rules.deployers
-    return Permissions(rules.code_size_limit, *lists, denied_senders=rules.denied_senders)
+    further = {name: getattr(rules, name) for name in Permissions.named_only}
+    return Permissions(rules.code_size_limit, rules.senders, rules.deployers, **further)
 
 
 @lru_cache(maxsize=UPCOMING_CHANGES_MAX)
 def _encode_rules(rules: ChainRules) -> bytes:
     """Cached, because allow-lists can be long."""
-    keys = _encode_keys(rules.producer, rules.owner)
+    keys = encode_keys(rules.producer, rules.owner)
     is_usual = not keys and rules.permissions[:] == USUAL_PERMISSIONS[:]
-    rest = b"" if is_usual else _encode_rest(*rules.permissions)
+    rest = b"" if is_usual else encode_permissions(*rules.permissions)
     if keys:
         rest += keys + rlp.encode_bytes(rules.appointment)
     if rules.shares_gas:
         rest += b"\1"
     rest += _encode_named(rules)
     return rlp.wrap_list(
-        _encode_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
+        encode_first_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
     )
 
 
 def _encode_named(values: ChainRules | RuleChange) -> bytes:
     defaults = _DEFAULTS[type(values)]
     return b"".join(
-        rlp.encode([tag, _item_of(getattr(values, name))])
+        rlp.encode([tag, item_of(getattr(values, name))])
         for name, tag in _NAMED.items()
         if name in defaults and getattr(values, name) != defaults[name]
     )
-
-
-def _item_of(value: int | frozenset[Recipient]) -> rlp.Item:
-    return rlp.scalar_bytes(int(value)) if isinstance(value, int) else [*sorted(value)]
 
 
 def _split_named(item: rlp.Item, kind: type) -> tuple[rlp.Item, dict[str, Any]]:
@@ -518,56 +570,8 @@ def _split_named(item: rlp.Item, kind: type) -> tuple[rlp.Item, dict[str, Any]]:
     for name, tag in reversed(_NAMED.items()):
         match item:
             case [*earlier, [found, given]] if found == tag and name in defaults:
-                usual = _DEFAULTS[ChainRules][name]
-                is_flag, is_list = isinstance(usual, bool), isinstance(usual, frozenset)
-                value = _decode_allowed(given) if is_list else rlp.scalar(given, bits=64)
-                if value in (None, defaults[name]) or (is_flag and value not in (0, 1)):
+                value = value_of(given, _KINDS[name])
+                if value in (None, defaults[name]):
                     raise InvalidInput(f"the rules can't name {name} {value}")
-                item, values[name] = earlier, bool(value) if is_flag else value
+                item, values[name] = earlier, value
     return item, values
-
-
-def _encode_rest(
-    code_size_limit: int | None, senders: AllowList | None, deployers: AllowList | None
-) -> bytes:
-    lists: Iterable[rlp.Item] = (
-        b"" if each is None else [*sorted(each)] for each in (senders, deployers)
-    )
-    return rlp.encode_scalar(code_size_limit or 0) + b"".join(map(rlp.encode, lists))
-
-
-def _encode_keys(producer: Recipient | None, owner: Recipient | None) -> bytes:
-    if not (producer or owner):
-        return b""
-    return rlp.encode_bytes(producer or b"") + rlp.encode_bytes(owner or b"")
-
-
-def _decode_account(item: rlp.Item, name: str) -> Recipient | None:
-    if not isinstance(item, bytes) or len(item) not in (0, RECIPIENT_BYTES):
-        raise InvalidInput(f"{name} has 20 bytes")
-    return Recipient(item) or None
-
-
-def _decode_allowed(item: rlp.Item) -> AllowList | None:
-    if item == b"":
-        return None
-    accounts = [each for each in item if isinstance(each, bytes) and len(each) == RECIPIENT_BYTES]
-    if sorted(set(accounts)) != item:
-        raise InvalidInput("an allow-list has accounts of 20 bytes, in ascending order")
-    return frozenset(map(Recipient, accounts))
-
-
-def _encode_fields(
-    block: Epoch,
-    fork: Fork | None,
-    gas_limit: Gas | None,
-    transaction_gas_limit: Gas | None,
-    coinbase: Recipient | None,
-) -> bytes:
-    return (
-        rlp.encode_scalar(block)
-        + rlp.encode_bytes((fork or "").encode())
-        + rlp.encode_scalar(gas_limit or 0)
-        + rlp.encode_scalar(transaction_gas_limit or 0)
-        + rlp.encode_bytes(coinbase or b"")
-    )

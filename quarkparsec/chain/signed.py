@@ -9,6 +9,9 @@ Both kinds are messages of EIP-191, which every wallet can sign and check:
 From the second appointment on, its number follows: `… produces, appointment 2`. It orders the tenures
 (`root.following.tenures`), and the rules have it after the signature.
 
+On a chain with members, a threshold of them signs an appointment, in the owner's place. It may also name other
+members: `…, and 2 of these members sign: 0x… Bank A; 0x… Bank B; …`.
+
 The chain is named by the hash of its genesis file. The demand is the only field of a root block that its hash doesn't
 cover.
 """
@@ -16,16 +19,22 @@ cover.
 from __future__ import annotations
 
 import struct
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.attestations import split_signatures
+from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
-from quarkparsec.crypto.signatures import SIGNATURE_BYTES, hash_message, recover_hash, sign_hash
-from quarkparsec.errors import InvalidInput
+from quarkparsec.crypto.signatures import SIGNATURE_BYTES, sign_text, signer_of_text
+from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import Epoch, Hash32, Recipient
+
+Key = bytes | Callable[[str], bytes]
+"""A private key, or a function that signs a text with a key that is elsewhere. That raises Unavailable."""
 
 _ENCODED: Final = struct.Struct(">Q32sB65s")
 _NUMBER_BYTES: Final = 4
@@ -40,11 +49,10 @@ class BlockSignature(NamedTuple):
     signature: bytes
 
     @classmethod
-    def make(cls, genesis: Genesis, block: RootBlock, private_key: bytes) -> BlockSignature:
-        """Sign a committed block."""
+    def make(cls, genesis: Genesis, block: RootBlock, private_key: Key) -> BlockSignature:
+        """Sign a committed block. Raises Unavailable."""
         unsigned = cls(block.number, block.hash, int(block.demand), b"")
-        signed = sign_hash(hash_message(unsigned.text(genesis).encode()), private_key)
-        return unsigned._replace(signature=signed)
+        return unsigned._replace(signature=sign_with(private_key, unsigned.text(genesis)))
 
     def text(self, genesis: Genesis) -> str:
         """The message that is signed."""
@@ -53,7 +61,7 @@ class BlockSignature(NamedTuple):
 
     def signer(self, genesis: Genesis) -> Recipient:
         """Whose signature it is. Raises InvalidInput."""
-        return recover_hash(hash_message(self.text(genesis).encode()), self.signature)
+        return signer_of_text(self.text(genesis), self.signature)
 
     def is_of(self, block: RootBlock) -> bool:
         """Whether it is about this block."""
@@ -82,6 +90,11 @@ class SignedBlock(NamedTuple):
     """The producer's signature. Only the last block of a block range has one."""
 
 
+def sign_with(key: Key, text: str) -> bytes:
+    """The signature of a message. Raises Unavailable."""
+    return sign_text(text, key) if isinstance(key, bytes) else key(text)
+
+
 def rules_after(genesis: Genesis, parent: RootBlock) -> ChainRules:
     """The rules of the block after `parent`, unless the owner appoints another producer."""
     return rules_in_force(parent.next_rules, genesis.rules)
@@ -93,11 +106,17 @@ def is_appointed(block: RootBlock) -> bool:
 
 
 def is_succession(block: RootBlock) -> bool:
-    """Whether a block changes the producer or the owner. Whoever trusts only the genesis file needs all of these."""
+    """Whether a block changes the producer, the owner or the members. Whoever trusts only the genesis file needs all
+    of these."""
     rules, after = block.rules, block.next_rules
     if rules is None or after is None:
         return False
-    return is_appointed(block) or (rules.producer, rules.owner) != (after.producer, after.owner)
+    is_same = (rules.producer, rules.owner, rules.members_since) == (
+        after.producer,
+        after.owner,
+        after.members_since,
+    )
+    return is_appointed(block) or not is_same
 
 
 def is_bound(block: RootBlock) -> bool:
@@ -106,31 +125,72 @@ def is_bound(block: RootBlock) -> bool:
 
 
 def appointment_text(
-    genesis: Genesis, number: int, last: Hash32, producer: Recipient, appointment: int = 1
+    genesis: Genesis,
+    number: int,
+    last: Hash32,
+    producer: Recipient,
+    appointment: int = 1,
+    quorum: Quorum | None = None,
 ) -> str:
-    """What the owner signs to let `producer` go on from the block with this number and the hash `last`."""
+    """What is signed to let `producer` go on from the block with this number and the hash `last`. `quorum`: the
+    members from then on, if they are others."""
     after = f"after block {number}, {data(last)}"
     text = f"QuarkParsec chain {data(genesis.hash)}: {after}, {data(producer)} produces"
-    return text if appointment == 1 else f"{text}, appointment {appointment}"
+    if appointment != 1:
+        text += f", appointment {appointment}"
+    if quorum is not None:
+        members = "; ".join(f"{data(address)} {label}" for address, label in quorum.members)
+        text += f", and {quorum.threshold} of these members sign: {members}"
+    return text
 
 
 def numbered(signature: bytes, appointment: int) -> bytes:
-    """An appointment as the rules have it: the owner's signature, and its number unless that is 1."""
+    """An appointment as the rules have it: its signatures in a row, and its number unless that is 1."""
     return signature if appointment == 1 else signature + rlp.scalar_bytes(appointment)
 
 
 def appointment_number(rules: ChainRules) -> int:
     """The number of the appointment with which these rules begin."""
-    return int.from_bytes(rules.appointment[SIGNATURE_BYTES:][:_NUMBER_BYTES], "big") or 1
+    return int.from_bytes(rules.appointment[len(_signatures(rules)) :][:_NUMBER_BYTES], "big") or 1
 
 
 def appointer(genesis: Genesis, rules: ChainRules, parent_hash: Hash32) -> Recipient | None:
-    """Who has signed the appointment with which these rules begin; None if it is no signature."""
-    signature, number = rules.appointment[:SIGNATURE_BYTES], appointment_number(rules)
-    if rules.producer is None or numbered(signature, number) != rules.appointment:
-        return None
-    text = appointment_text(genesis, rules.since - 1, parent_hash, rules.producer, number)
+    """Who alone has signed the appointment with which these rules begin; None if it is no signature."""
     try:
-        return recover_hash(hash_message(text.encode()), signature)
+        return signer_of_text(_text_of(genesis, rules, parent_hash, None), _signatures(rules))
     except InvalidInput:
         return None
+
+
+def appointment_fault(
+    genesis: Genesis,
+    rules: ChainRules,
+    parent_hash: Hash32,
+    owner: Recipient | None,
+    quorum: Quorum,
+) -> str:
+    """Why rules don't begin with an appointment of this owner, or of these members; "" if they do."""
+    if not quorum.members:
+        is_signed = owner is not None and appointer(genesis, rules, parent_hash) == owner
+        return "" if is_signed else "the owner hasn't appointed the block's producer"
+    others = None if rules.quorum[:2] == quorum[:2] else rules.quorum
+    try:
+        text = _text_of(genesis, rules, parent_hash, others)
+        quorum.approving(text, split_signatures(_signatures(rules)))
+    except (InvalidInput, Rejected) as error:
+        return f"the members haven't appointed the block's producer: {error}"
+    return rules.fault() if rules.members else "a chain that has members can't lose them all"
+
+
+def _signatures(rules: ChainRules) -> bytes:
+    return rules.appointment[: len(rules.appointment) // SIGNATURE_BYTES * SIGNATURE_BYTES]
+
+
+def _text_of(
+    genesis: Genesis, rules: ChainRules, parent_hash: Hash32, quorum: Quorum | None
+) -> str:
+    """Raises InvalidInput."""
+    number = appointment_number(rules)
+    if rules.producer is None or numbered(_signatures(rules), number) != rules.appointment:
+        raise InvalidInput("the appointment is malformed")
+    return appointment_text(genesis, rules.since - 1, parent_hash, rules.producer, number, quorum)

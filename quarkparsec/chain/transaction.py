@@ -34,7 +34,7 @@ from msgspec import Struct
 
 from quarkparsec.chain.chain_ids import is_cluster_chain_id, split_chain_id
 from quarkparsec.chain.impersonation import impersonated_in, impersonated_key
-from quarkparsec.chain.rules import USUAL_PERMISSIONS, Permissions
+from quarkparsec.chain.permissions import USUAL_PERMISSIONS, HasRole, Permissions, assume_role
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import check_signature, recover
@@ -254,20 +254,16 @@ def decode_transaction(
     return transaction
 
 
-def check_permitted(transaction: Transaction, permissions: Permissions) -> None:
+def check_permitted(
+    transaction: Transaction, permissions: Permissions, has_role: HasRole = assume_role
+) -> None:
     """Raise Rejected if a chain with these permissions doesn't let the sender send this."""
     sender = transaction.sender
-    if permissions.senders and sender not in permissions.senders:
-        raise Rejected(
-            f"sender not authorized: 0x{sender.hex()} is not among the senders that this chain allows"
-        )
-    if sender in permissions.denied_senders:
-        raise Rejected(
-            f"sender not authorized: 0x{sender.hex()} is among the senders that this chain denies"
-        )
+    if permissions.senders or permissions.denied_senders or permissions.sender_roles:
+        _check_sender(transaction, permissions, has_role)
     if transaction.to is not None:
         return
-    if permissions.deployers and sender not in permissions.deployers:
+    if not permissions.may_create(sender, sender, has_role):
         raise Rejected(
             f"deployer not authorized: 0x{sender.hex()} is not among the deployers that this chain allows"
         )
@@ -275,6 +271,20 @@ def check_permitted(transaction: Transaction, permissions: Permissions) -> None:
         raise InitcodeTooLarge(
             f"max initcode size exceeded: code size {len(transaction.data)} limit {limit}"
         )
+
+
+def _check_sender(transaction: Transaction, permissions: Permissions, has_role: HasRole) -> None:
+    sender = transaction.sender
+    if sender in permissions.denied_senders:
+        reason = "is among the senders that this chain denies"
+    elif permissions.needs_role(sender) and transaction.origin_key != home_key(sender):
+        reason = "must be listed in the rules to send under another key than its home key, where its role is"
+    elif not permissions.may_send(sender, has_role):
+        reason = "is not among the senders that this chain allows"
+        reason += ", and has no role" * permissions.sender_roles
+    else:
+        return
+    raise Rejected(f"sender not authorized: 0x{sender.hex()} {reason}")
 
 
 def _check_usual(transaction: Transaction) -> None:

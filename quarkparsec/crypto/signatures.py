@@ -68,3 +68,19 @@ def recover_hash(message_hash: Hash32, signature: bytes) -> Recipient:
         raise InvalidInput(f"a signature has {SIGNATURE_BYTES} bytes, not {len(signature)}")
     r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")
     return recover(message_hash, signature[64] - 27, r, s)
+
+
+def sign_text(text: str, private_key: bytes) -> bytes:
+    """What a wallet gives for a message. Raises InvalidInput for a bad key."""
+    return sign_hash(hash_message(text.encode()), private_key)
+
+
+def signer_of_text(text: str, signature: bytes) -> Recipient:
+    """The account that has signed a message. Raises InvalidInput."""
+    return recover_hash(hash_message(text.encode()), signature)
+
+
+def with_usual_parity(signature: bytes) -> bytes:
+    """A wallet's signature with 27 or 28 as its last byte. Some hardware wallets give 0 or 1 there."""
+    is_bare = len(signature) == SIGNATURE_BYTES and signature[-1] < 2
+    return signature[:-1] + bytes((27 + signature[-1],)) if is_bare else signature

@@ -42,7 +42,7 @@ from quarkparsec.root.rule_changes import Outlook, outlook_of
 from quarkparsec.root.store import gap_batch
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard.candidate import Candidate, Invalid, candidates_of
-from quarkparsec.shard.txpool.rules import check_admissible, rules_of
+from quarkparsec.shard.txpool.rules import check_admissible, check_roles, rules_of
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
 from quarkparsec.state.readers.shard import StateSource
@@ -170,6 +170,7 @@ class DevChain:
         transaction, shard_id = candidate.transaction, self.pools.shard_of(candidate)
         if transaction.to_key is not None:
             self._check(candidate)
+        check_roles(transaction, self.pools.of_shard[shard_id].rules, self._source(shard_id))
         self._pending = None
         self.pools.add(
             candidate, self._account(shard_id, transaction.sender), Epoch(self.head.number + 1)

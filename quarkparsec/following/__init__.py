@@ -14,6 +14,10 @@ Beside that way:
     tenure_exchange      how clusters tell each other who produces now
     missing_signatures   what a follower still needs to pass on the blocks before an appointment
     producers            who may sign which block, for whoever doesn't have all blocks
+    attestation_exchange when clusters show each other the members' attestations
+    member_evidence      the file that proves a member's lie
+    quorums              who the members are, for whoever doesn't have all blocks
+    block_proof          all that proves one root block, also offline
     snap_sync            the state at a recent block, for a follower that doesn't begin at genesis
     urls                 the URLs of sources, and how they are shown without their secrets
 

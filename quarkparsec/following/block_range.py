@@ -26,7 +26,7 @@ from quarkparsec.chain.load import record_of
 from quarkparsec.chain.signed import (
     BlockSignature,
     SignedBlock,
-    appointer,
+    appointment_fault,
     is_appointed,
     is_succession,
     rules_after,
@@ -37,8 +37,8 @@ from quarkparsec.limits import FRAME_BYTES_MAX, RANGE_UNSIGNED_MAX, SHARDS_MAX
 from quarkparsec.root.block_rows import header_in
 from quarkparsec.types import Demand, Recipient
 
-ROOT_BYTES_MAX: Final = 2**20
-"""A root block without its outlines: 256 summaries, and 17 pairs of allow-lists."""
+ROOT_BYTES_MAX: Final = 2**21
+"""A root block without its outlines: 256 summaries, and the lists of its rules and of 17 changes."""
 
 _GAS_PER_OUTLINE_BYTE: Final = 512
 _OUTLINE_BYTES: Final = 2**21
@@ -178,14 +178,13 @@ def _check_signer(
     producer = rules.producer or trusted
     if signer == producer:
         return
-    if rules.owner is not None:
+    if rules.owner is not None or rules.members:
         block = read_root(block_range.roots[0], first)
         if block.rules and block.rules.producer == signer and is_appointed(block):
-            if appointer(genesis, block.rules, parent.hash) == rules.owner:
+            if not appointment_fault(genesis, block.rules, parent.hash, rules.owner, rules.quorum):
                 return
-            raise InvalidInput(
-                f"the owner hasn't appointed {data(signer)}, who signed block {block.number}"
-            )
+            who = "the members haven't" if rules.members else "the owner hasn't"
+            raise InvalidInput(f"{who} appointed {data(signer)}, who signed block {block.number}")
     due = (
         f"the producer is {data(producer)}"
         if producer

@@ -93,6 +93,6 @@ def common_signer(
     if signer != ours.signer(genesis):
         raise InvalidInput(
             f"it has another block {ours.number}, from another producer, {data(signer)}. "
-            "If the owner has appointed that one, this node's last blocks are lost: see `quarkparsec rewind`"
+            "If that one has been appointed, this node's last blocks are lost: see `quarkparsec rewind`"
         )
     return signer, headers[0].hash

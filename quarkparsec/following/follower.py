@@ -13,7 +13,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import upgrade_advice
+from quarkparsec.chain.rules import revision_of, upgrade_advice
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, rules_after
 from quarkparsec.following.evidence import Evidence, invalid_block
 from quarkparsec.following.missing_signatures import MissingSignatures
@@ -151,14 +151,18 @@ class Follower:
         blocks: Sequence[SignedBlock],
     ) -> list[Effect]:
         """A source has answered with these authentic blocks. This is a step of the machine."""
-        revision = max((each.root.revision for each in blocks), default=0)
+        revision = max((revision_of(each.root.next_rules) for each in blocks), default=0)
         if revision > self.revision:
             self.fail(now_ms, url, upgrade_advice(revision, self.revision))
             return []
         machine, tenures = self._machine, self._role.tenures
         is_next = bool(blocks) and blocks[0].root.header.parent_hash == self.tip.hash
         if is_next and not machine.leads_on(blocks):
-            self.fail(now_ms, url, f"its blocks are of an earlier tenure: {tenures.highest}")
+            is_allowed = self._role.certifier.allows([*self._importer.waiting, *blocks])
+            earlier = f"its blocks are of an earlier tenure: {tenures.highest}"
+            self.fail(
+                now_ms, url, earlier if is_allowed else "its history lacks a certified block"
+            )
             return []
         if tenures.ahead and answer.tenure != self.tenure:  # it may lead to a deposed producer
             answer = answer._replace(hops=None)
@@ -227,14 +231,21 @@ class Follower:
 
     @property
     def _lost_from(self) -> int:
-        return self._role.tenures.lost_from(self._machine.last_block)
+        role = self._role
+        return role.certifier.lost_from or role.tenures.lost_from(self._machine.last_block)
 
     def _tenure_trouble(self, *, is_syncing: bool) -> str:
-        """What it means for this cluster that it has seen a higher tenure than its chain has."""
+        """What it means for this cluster that it has seen a higher tenure than its chain has, or another history."""
         tenures = self._role.tenures
+        if lost := self._role.certifier.lost_from:
+            return (
+                f"the members have certified another block {lost}, so this cluster's history is lost; "
+                "stop it, run `quarkparsec rewind`, and follow a member"
+            )
         is_appointed = tenures.highest.appointment != tenures.own.appointment
+        appointers = "the members have" if tenures.own.quorum.members else "the owner has"
         news = (
-            "the owner has appointed another producer"
+            f"{appointers} appointed another producer"
             if is_appointed
             else "the chain is handed over"
         )
@@ -261,7 +272,8 @@ class Follower:
         )
         # A source that doesn't answer may be a later producer.
         is_heard = not statuses or not all(each.trouble for each in statuses)
-        may_resume = is_producer and is_heard and not self._role.tenures.ahead
+        is_behind = self._role.tenures.ahead or self._role.certifier.certificates.missed
+        may_resume = is_producer and is_heard and not is_behind
         if may_resume and is_at_the_end and all(each.hops != 0 for each in statuses):
             return f"this cluster follows, but is the producer; if no later block exists anywhere, run {RESUME}"
         if not statuses:

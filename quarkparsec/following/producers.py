@@ -3,6 +3,8 @@
 It begins with the producer and the owner of the genesis file. Each block that changes them must be signed by the
 producer before it, or bear the owner's appointment. A source can hide the latest of these blocks. So whoever has once
 been the producer can deceive those who ask nobody else for the highest tenure.
+
+Once a chain has members, only their certificates count (`quorums`).
 """
 
 from __future__ import annotations
@@ -47,6 +49,11 @@ class Producers:
         """The last block that has changed the producer or the owner."""
         return self.tenure.last
 
+    @property
+    def has_members(self) -> bool:
+        """Whether the chain has members after the last known change. `take` follows no later one."""
+        return bool(self.tenure.quorum.members)
+
     def __contains__(self, address: Recipient) -> bool:
         return any(address == producer for _, producer in self._since)
 
@@ -75,11 +82,21 @@ class Producers:
             self._since.append((block.number + 1, after.producer))
         self.tenure = self.tenure.after(block)
 
+    def add_certified(self, block: RootBlock) -> None:
+        """Take the producer of a block that the members have certified."""
+        if block.producer is not None:
+            self._since.append((block.number, block.producer))
+
     def check_are_current(self, highest: Tenure) -> None:
         """Raise InvalidInput if these producers lack the highest tenure, so that their blocks may be lost."""
         ours, theirs = ((each.appointment, each.last) for each in (self.tenure, highest))
-        if ours <= theirs and self.tenure.last_hash != highest.last_hash:
-            raise InvalidInput(f"its chain ends in tenure {self.tenure.number}, but {highest}")
+        if ours <= theirs and self.tenure.last_hash != highest.last_hash and not self.has_members:
+            later = (
+                f"the chain has members from block {highest.quorum.since} on"
+                if highest.quorum.members
+                else highest
+            )
+            raise InvalidInput(f"its chain ends in tenure {self.tenure.number}, but {later}")
 
     def first_of(self, block_range: BlockRange) -> RootBlock:
         """The first root block of a block range, if its producer vouches for it. Raises InvalidInput."""

@@ -17,6 +17,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import LATEST_REVISION, rules_in_force
 from quarkparsec.chain.signed import (
     BlockSignature,
+    Key,
     SignedBlock,
     is_appointed,
     is_succession,
@@ -91,6 +92,10 @@ class SignedChain:
         found = []
         for number in islice(self._directory.successions(after), SUCCESSIONS_AT_ONCE):
             block = self.chain.require(number)
+            if (
+                block.rules and block.rules.members
+            ):  # from there on, light clients need certificates
+                break
             if (signature := self._signature(block)) is None:
                 self._check_may_sign([block])
                 raise Unavailable(f"this node lacks the signature of block {number}")
@@ -107,7 +112,7 @@ class SignedChain:
         proof = chain(own, ahead[max(0, start - len(numbers)) :])
         return list(islice((each for each in proof if each.signature), SUCCESSIONS_AT_ONCE))
 
-    def key_of(self, block: RootBlock) -> bytes | None:
+    def key_of(self, block: RootBlock) -> Key | None:
         """The key that signs a block, if this cluster has it and may use it."""
         producer = self._producer_of(block)
         return None if producer is None or self._signing_refusal else self._keys.get(producer)

@@ -3,7 +3,7 @@ there.
 
 From the root chain it needs the landmarks, the pivot with its base, and the hashes that contracts can ask for. A
 pruned chain can't connect those to the pivot, so the producer signs them, page by page. Followers pass the request
-on.
+on. On a chain with members, the pivot is a block that they have certified.
 
 The state comes from any source, as rows of the flat tables. It is believed once each shard's rows give the state root
 that the pivot names. A store keeps its place, so an interrupted download goes on.
@@ -20,9 +20,10 @@ from msgspec import Meta
 
 from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.signed import sign_with
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.crypto.signatures import SIGNATURE_BYTES, hash_message, recover_hash, sign_hash
+from quarkparsec.crypto.signatures import SIGNATURE_BYTES, signer_of_text
 from quarkparsec.errors import (
     Corrupt,
     InvalidInput,
@@ -45,7 +46,7 @@ from quarkparsec.state.shard_state import is_created
 from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY
 from quarkparsec.store import Reader, Store, WriteBatch, write_in_pieces
 from quarkparsec.sync.adoption import adopt_state, origin_batch
-from quarkparsec.types import Epoch, Hash32, ShardId
+from quarkparsec.types import Epoch, ShardId
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK
 
 LANDMARK_SCAN_MAX: Final = 8_192
@@ -88,7 +89,7 @@ def landmarks_page(signed: SignedChain, pivot: int, first: int) -> bytes:
     blocks, stop = _landmarks(chain, block, first)
     hashes = chain.hashes(max(0, pivot - HISTORY_WINDOW), pivot - 1) if stop > pivot else []
     page = msgspec.msgpack.encode(Landmarks(pivot, first, stop, blocks, list(hashes)))
-    return zlib.compress(sign_hash(_page_hash(signed.genesis, page), key) + page, 1)
+    return zlib.compress(sign_with(key, _page_text(signed.genesis, page)) + page, 1)
 
 
 def _landmarks(chain: RootStore, pivot: RootBlock, first: int) -> tuple[list[bytes], int]:
@@ -109,10 +110,8 @@ def pack_rows(rows: Sequence[tuple[bytes, bytes]]) -> bytes:
     return zlib.compress(msgspec.msgpack.encode(rows), 1)
 
 
-def _page_hash(genesis: Genesis, page: bytes) -> Hash32:
-    return hash_message(
-        f"QuarkParsec chain {data(genesis.hash)}: landmarks {data(keccak(page))}".encode()
-    )
+def _page_text(genesis: Genesis, page: bytes) -> str:
+    return f"QuarkParsec chain {data(genesis.hash)}: landmarks {data(keccak(page))}"
 
 
 # --- the follower
@@ -136,11 +135,13 @@ class RootDownload:
         """Whether the pivot is the store's head."""
         return self._store.get(_PLACE) is None and RootStore(self._store).is_begun()
 
-    def take(self, packed: bytes, producers: Producers) -> None:
-        """Add the next page. Raises InvalidInput."""
+    def take(
+        self, packed: bytes, producers: Producers, certified: RootBlock | None = None
+    ) -> None:
+        """Add the next page. `certified`: the pivot, on a chain with members. Raises InvalidInput."""
         inflated = inflate(packed, FRAME_BYTES_MAX)
         signature, encoded = inflated[:SIGNATURE_BYTES], inflated[SIGNATURE_BYTES:]
-        signer = recover_hash(_page_hash(self._genesis, encoded), signature)
+        signer = signer_of_text(_page_text(self._genesis, encoded), signature)
         if signer not in producers:
             raise InvalidInput(f"the landmarks are signed by {data(signer)}, who is no producer")
         with malformed_as(InvalidInput, "malformed landmarks"):
@@ -149,6 +150,10 @@ class RootDownload:
         pivot, first = self.place
         if pivot not in (0, page.pivot) or not first == page.first < page.stop:
             raise InvalidInput("it sent other landmarks than were asked for")
+        if producers.has_members and not _ends_with(page, certified):
+            raise InvalidInput(
+                "its landmarks don't end with the block that the members have certified"
+            )
         batch: WriteBatch = {_PLACE: msgspec.msgpack.encode((page.pivot, page.stop))}
         for block in map(RootBlock.decode, page.blocks):
             batch |= root_rows.block_batch(block)
@@ -214,6 +219,13 @@ class ShardDownload:
         marks |= origin_batch(chain, self.shard_id, pivot.number)
         marks |= kept_batch(store, pivot.number + 1) | rules_batch(pivot.next_rules)
         adopt_state(store, chain, pivot.number, marks, sync=True)
+
+
+def _ends_with(page: Landmarks, pivot: RootBlock | None) -> bool:
+    """Whether a page belongs to this pivot, and ends with it if it is the last."""
+    if pivot is None or page.pivot != pivot.number:
+        return False
+    return page.stop <= page.pivot or page.blocks[-1:] == [pivot.encode()]
 
 
 def _clear(store: Store) -> None:

@@ -19,7 +19,7 @@ from quarkparsec.types import Hash32, Recipient
 PAGES_MAX: Final = 256
 """The answers of one exchange, so that no source can draw it out for ever."""
 
-SUCCESSION_BYTES_MAX: Final = 4 * ROOT_BYTES_MAX
+SUCCESSION_BYTES_MAX: Final = 2 * ROOT_BYTES_MAX
 """A root block with its outlines, once it is inflated."""
 
 

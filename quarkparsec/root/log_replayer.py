@@ -26,6 +26,7 @@ from quarkparsec.root.failover.master_failover import (
     Step,
     next_step,
 )
+from quarkparsec.root.members.certificates import checkpoint_rows
 from quarkparsec.root.root_log import COPYING, Position, position_batch, read_position
 from quarkparsec.root.store import (
     POSITION_ROW,
@@ -152,6 +153,5 @@ def chain_after(now: Reader, epoch: int, bytes_max: int) -> RootChain:
             signatures.append(signature.encode())
         size_bytes += len(row)
     hashes = pruned_hashes(now) if epoch <= chain.head_number() else {}
-    return RootChain(
-        blocks, state_rows(now) | hashes, now.get(POSITION_ROW) or b"", tuple(signatures)
-    )
+    rows = state_rows(now) | hashes | checkpoint_rows(now)
+    return RootChain(blocks, rows, now.get(POSITION_ROW) or b"", tuple(signatures))

@@ -26,7 +26,7 @@ the others still end their lane, because one of them may refute it.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Final, get_args
+from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
@@ -65,10 +65,13 @@ from quarkparsec.root.states import (
     Starting,
     State,
     Told,
+    Transition,
     WritingRootBlock,
+    always,
     awaiting_seals,
     is_undecided,
     latecomers,
+    once_started,
     takes_part,
     without_participant,
 )
@@ -182,6 +185,7 @@ class RootMachine:
         self._now_ms = now_ms
         self._window.begin(now_ms)
         self._tickets.reserve(len(self._members))
+        self.role.certifier.look_for_missed()
         is_new = self._term == 1 and not self._head.number
         token = self._rule_changes.begin_term(rows.term_batch(self._term), is_new_chain=is_new)
         self._state = Starting(token)
@@ -193,6 +197,7 @@ class RootMachine:
         if isinstance(event, Persisted):
             self._tickets.written(event.token)
             self._rule_changes.written(event.token)
+            self.role.attester.written(event.token)
             self._rearrangement.written(now_ms, event.token)
         transition = TRANSITIONS[type(event)].get(type(self._state))
         before, head = self._state, self._head
@@ -221,8 +226,12 @@ class RootMachine:
 
     def learn(self, now_ms: int, succession: SignedBlock) -> list[Effect]:
         """Admit a succession if it leads to a higher tenure, and drop all work for a lower one."""
+        return self.hear(now_ms, self.role.learn, succession)
+
+    def hear(self, now_ms: int, act: Callable[..., bool], *arguments: Any) -> list[Effect]:
+        """Like `request`. If it has shown a block that the chain must reach, drop all work that can't lead there."""
         self._now_ms, has_produced = now_ms, not self.role.follows
-        if self.role.learn(succession) and (has_produced or not self.leads_on(())):
+        if act(*arguments) and (has_produced or not self.leads_on(())):
             self._rule_changes.wanted = None
             self.importer.clear()
             if isinstance(self._state, InRound):
@@ -230,12 +239,8 @@ class RootMachine:
         return self._end_step()
 
     def leads_on(self, blocks: Sequence[SignedBlock]) -> bool:
-        """Whether the blocks that wait to be imported, and then these, can lead to the highest tenure."""
-        if not self.role.tenures.ahead:
-            return True
-        last = self.last_block
-        waiting = [each for each in self.importer.waiting if each.root.number > last.number]
-        return self.role.tenures.leads_on(last, [*waiting, *blocks])
+        """Whether the blocks that wait to be imported, and then these, can lead where the chain must go."""
+        return self.role.leads_on(self.last_block, [*self.importer.waiting, *blocks])
 
     def reshard(self, now_ms: int, shard_count: int) -> list[Effect]:
         """Split every shard in two with the next root block. Raises Rejected."""
@@ -250,8 +255,8 @@ class RootMachine:
 
     def change_rules(self, now_ms: int, change: RuleChange) -> list[Effect]:
         """Record a change of rules in the next root block that is built. Raises Rejected."""
-        change = change._replace(block=self.check_change(change).block)
-        return self.request(now_ms, self._rule_changes.want, change)
+        self.check_change(change)
+        return self.request(now_ms, self._rule_changes.want, self.last_block, change)
 
     def add_slave(self, now_ms: int, slave: SlavePlace) -> list[Effect]:
         """Add a slave to the cluster. Raises Rejected."""
@@ -506,8 +511,8 @@ class RootMachine:
 
     def _write(self, block: RootBlock, *, splits: bool) -> int:
         batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
-        is_whole = not self._members.away
-        batch |= self._window.batch(self._now_ms, block, is_whole=is_whole, rows=batch)
+        is_whole, last = not self._members.away, self.role.certifier.certificates.last_prunable
+        batch |= self._window.batch(self._now_ms, block, is_whole=is_whole, rows=batch, last=last)
         batch = self._rule_changes.keep_mark(batch | self.role.batch(self._head, block))
         if splits:
             return self._rearrangement.divide(batch)
@@ -520,6 +525,7 @@ class RootMachine:
         self._head = writing.block
         self._schedule.committed(self._now_ms, self._head)
         self.importer.committed(self._head)
+        self.role.certifier.committed(self._head)
         self._orders.commit(self._now_ms, self._head, writing.skipped, self.topology)
         self._members.grow(self._head.shard_count)
         self._effects.announce(EpochCommitted(self._head))
@@ -565,36 +571,24 @@ class RootMachine:
             self._effects.wake_at(at_ms)
 
 
-_Transition = Callable[[RootMachine, Any, Any], State]
-
-
-def _always(transition: _Transition) -> dict[type, _Transition]:
-    return {Starting: transition, **_once_started(transition)}
-
-
-def _once_started(transition: _Transition) -> dict[type, _Transition]:
-    started = (Between, *get_args(InRound), WritingRootBlock)
-    return dict.fromkeys(started, transition)
-
-
-TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
-    Join: _once_started(RootMachine._join),
-    HasWork: _once_started(RootMachine._hear_of_work),
-    Committed: _once_started(RootMachine._hear_of_commit),
-    Working: _once_started(RootMachine._hear_of_progress),
+TRANSITIONS: Final[Mapping[type, Mapping[type, Transition]]] = {
+    Join: once_started(RootMachine._join),
+    HasWork: once_started(RootMachine._hear_of_work),
+    Committed: once_started(RootMachine._hear_of_commit),
+    Working: once_started(RootMachine._hear_of_progress),
     LaneEnded: {AwaitingLane: RootMachine._count_lane},
     wire.Enlist: {AwaitingLane: RootMachine._enlist},
-    Hurry: _always(RootMachine._hurry),
+    Hurry: always(RootMachine._hurry),
     Sealed: {AwaitingSeals: RootMachine._hear_of_sealed},
-    LinkUp: _once_started(RootMachine._link_up),
-    LinkDown: _once_started(RootMachine._link_down),
-    Down: _once_started(RootMachine._shard_down),
-    RoomRead: _always(RootMachine._read_room),
-    AllUpgraded: _always(RootMachine._upgrade),
-    ClockRead: _always(RootMachine._read_clock),
+    LinkUp: once_started(RootMachine._link_up),
+    LinkDown: once_started(RootMachine._link_down),
+    Down: once_started(RootMachine._shard_down),
+    RoomRead: always(RootMachine._read_room),
+    AllUpgraded: always(RootMachine._upgrade),
+    ClockRead: always(RootMachine._read_clock),
     Persisted: {
         Starting: RootMachine._begin,
         WritingRootBlock: RootMachine._commit,
     },
-    Tick: _once_started(RootMachine._tick),
+    Tick: once_started(RootMachine._tick),
 }

@@ -6,6 +6,8 @@ new. The next epoch that opens has the latest rules. Until then, the chain keeps
 
 *A change* that an operator asks for is recorded by the next root block, and holds from a later one. Until that block
 is durable, the request lives in memory, so a restarted master has forgotten it. There is one request at a time.
+
+On a chain with members, a change needs their signatures (`chain.members.proposals`), and so does a new revision.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.proposals import Proposal, recorded
 from quarkparsec.chain.rules import (
     LATEST_REVISION,
     ChainRules,
@@ -39,6 +42,8 @@ class Outlook(NamedTuple):
     after: ChainRules
     recorded_by: Epoch
     """The root block that records the change."""
+    proposal: str = ""
+    """What the members sign to approve it; "" if the chain has none."""
 
 
 class RuleChanges:
@@ -101,7 +106,10 @@ class RuleChanges:
         number, rules = Epoch(parent.number + 1), self._role.appointed or parent.next_rules
         if self.is_upgraded or self._allows_true_blocks:
             rules = rules or self._genesis.rules.made_true(number)
-        return rules.revised(number) if rules and self.is_upgraded else rules
+        needs_approval = parent.next_rules is not None and parent.next_rules.members
+        return (
+            rules.revised(number) if rules and self.is_upgraded and not needs_approval else rules
+        )
 
     # --- changes
 
@@ -116,11 +124,26 @@ class RuleChanges:
             raise Rejected("the chain is switching to true blocks; try again after its next block")
         if self.wanted is not None:
             raise Rejected("another change is being recorded; try again in a moment")
-        return outlook_of(last, rules, wanted)
+        if (wanted.next_revision or 0) > (known := self.revision_max(last)):
+            raise Rejected(
+                f"this cluster's processes know only revision {known}; upgrade them all first"
+            )
+        outlook = outlook_of(last, rules, wanted)
+        if wanted.signatures:
+            self._check_approval(last, wanted)
+        text = str(Proposal.after(self._genesis.hash, rules, wanted)) if rules.members else ""
+        return outlook._replace(proposal=text)
 
-    def want(self, change: RuleChange) -> None:
-        """Let the next root block record a change that has been checked."""
+    def want(self, last: RootBlock, change: RuleChange) -> None:
+        """Let the block after `last` record a change that has been checked. Raises Rejected unless it is approved."""
+        self._check_approval(last, change)
         self.wanted = change
+
+    def _check_approval(self, last: RootBlock, wanted: RuleChange) -> None:
+        if (rules := self.rules_after(last)) is not None:
+            recorded(
+                self._genesis.hash, Epoch(last.number + 1), rules, still_upcoming(last), wanted
+            )
 
     def record(self, parent: RootBlock, rules: ChainRules | None) -> tuple[RuleChange, ...]:
         """The upcoming changes of the block after `parent`, which has these rules.
@@ -130,7 +153,9 @@ class RuleChanges:
         if self._role.appointed is not None:
             return ()
         upcoming, wanted, self.wanted = still_upcoming(parent), self.wanted, None
-        return with_change(rules, upcoming, wanted) if rules and wanted else upcoming
+        if not (rules and wanted):
+            return upcoming
+        return recorded(self._genesis.hash, Epoch(parent.number + 1), rules, upcoming, wanted)
 
 
 def outlook_of(last: RootBlock, rules: ChainRules, wanted: RuleChange) -> Outlook:

@@ -16,8 +16,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import NamedTuple, TypeGuard, Union
+from collections.abc import Callable, Collection
+from typing import Any, NamedTuple, TypeGuard, Union, get_args
 
 from quarkparsec import effects as effect
 from quarkparsec.chain.block import RootBlock, ShardSummary
@@ -27,6 +27,8 @@ from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.effects import Persisted, Tick
 from quarkparsec.root.blocks import block_load, build_root_block, coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, paid_shard
+from quarkparsec.root.members.attester import MaySign
+from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Demand, Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
@@ -116,6 +118,20 @@ class WritingRootBlock(NamedTuple):
 
 InRound = AwaitingLane | AwaitingSeals
 State = Starting | Between | AwaitingLane | AwaitingSeals | WritingRootBlock
+
+
+Transition = Callable[[Any, Any, Any], State]
+"""(the machine, its state, an event) → the next state."""
+
+
+def always(transition: Transition) -> dict[type, Transition]:
+    """A transition in every state."""
+    return {Starting: transition, **once_started(transition)}
+
+
+def once_started(transition: Transition) -> dict[type, Transition]:
+    """A transition in every state but the first."""
+    return dict.fromkeys((Between, *get_args(InRound), WritingRootBlock), transition)
 
 
 def awaiting_seals(head: RootBlock, now: AwaitingLane) -> AwaitingSeals:
@@ -262,5 +278,15 @@ class Refuted(NamedTuple):
     """False if whoever has passed the block on may have changed it."""
 
 
-Told = Union[EpochCommitted, Excluded, Joined, Held, Rearranged, Refuted, wire.HeadAdvanced]
+Told = Union[
+    EpochCommitted,
+    Excluded,
+    Joined,
+    Held,
+    Rearranged,
+    Refuted,
+    MaySign,
+    Equivocated,
+    wire.HeadAdvanced,
+]
 Effect = Union[effect.Send[wire.FromMaster], effect.Persist, effect.WakeAt, Told]

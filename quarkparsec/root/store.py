@@ -8,6 +8,10 @@
     ROLE           → whether the cluster produces or follows (following/role.py)
     CLOCK          → a jump of the wall clock that is in doubt, and the chain's lead (clock/chain_clock.py)
     TENURE         → the proof of a higher tenure than the chain's (following/tenures.py)
+    CERTIFIED      → the last certificate, and one whose block the chain lacks (members/certificates.py)
+    HANDOFFS       → the certificates of the last blocks before other members
+    CHECKPOINT epoch → the certificate of a block whose number is round
+    ATTESTED       → the last block that each of this cluster's members' keys has signed (members/attester.py)
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
@@ -61,6 +65,10 @@ POSITION_ROW: Final = b"rl"
 DEVELOPMENT_ROW: Final = b"rd"
 AMENDMENT: Final = b"ra"
 _GAP: Final = b"rg"
+CERTIFIED_ROW: Final = b"rq"
+HANDOFFS_ROW: Final = b"ru"
+CHECKPOINT: Final = b"rx"
+ATTESTED_ROW: Final = b"rm"
 
 _PORTABLE: Final = (
     DEVELOPMENT_ROW,
@@ -70,6 +78,8 @@ _PORTABLE: Final = (
     ROLE_ROW,
     TENURE_ROW,
     _LAST_SIGNED,
+    CERTIFIED_ROW,
+    HANDOFFS_ROW,
 )
 
 _NUMBER_BYTES: Final = 8
@@ -376,7 +386,10 @@ def topology_batch(topology: Topology) -> WriteBatch:
 
 def state_rows(reader: Reader) -> dict[bytes, bytes]:
     """The rows that, with the older root blocks, are the whole root chain. The head among them refers to no other."""
-    found = {key: reader.get(key) for key in (*_PORTABLE, TOPOLOGY_ROW, CLOCK_ROW, HEAD_ROW)}
+    found = {
+        key: reader.get(key)
+        for key in (*_PORTABLE, TOPOLOGY_ROW, CLOCK_ROW, ATTESTED_ROW, HEAD_ROW)
+    }
     if (head := found[HEAD_ROW]) is not None:
         found[_BLOCK + head] = RootStore(reader).head().encode()
     return {key: value for key, value in found.items() if value is not None}
@@ -421,7 +434,7 @@ def portable_rows(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
     yield from (row for row in state_rows(reader).items() if row[0] in _PORTABLE)
     yield from pruned_hashes(reader).items()
     yield from reader.scan(_SIGNED, _SIGNED + _encode(RootStore(reader).head_number() + 1))
-    for table in (AMENDMENT, _GAP):
+    for table in (AMENDMENT, _GAP, CHECKPOINT):
         yield from reader.scan(table, prefix_stop(table))
 
 
@@ -434,7 +447,7 @@ def portable_batch(reader: Reader, rows: Sequence[tuple[bytes, bytes]]) -> Write
     others = {
         key: value
         for key, value in rows
-        if key in _PORTABLE or key.startswith((_HASH, _SIGNED, AMENDMENT, _GAP))
+        if key in _PORTABLE or key.startswith((_HASH, _SIGNED, AMENDMENT, _GAP, CHECKPOINT))
     }
     blocks = {key: value for key, value in rows if key not in others}
     head = chain.head_number() if chain.is_begun() else -1

@@ -93,10 +93,6 @@ class BlockContext(NamedTuple):
         """Whether a transaction's sender decides when its credits arrive, and not the shard that runs it."""
         return self.checks_places and not self.is_development
 
-    def may_delegate(self, account: Recipient) -> bool:
-        """Whether an account's authorizations and its delegation count (EIP-7702). Both let it spend."""
-        return self.permissions.may_send(account) or self.revision < CHECKED_PLACES
-
     @property
     def runs_anywhere(self) -> bool:
         """Whether a call may run under another key than its contract's (shard/lanes/routes.py)."""

@@ -10,6 +10,7 @@ from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import SUCCESS, Done
+from quarkparsec.runners.permits import names_admin
 from quarkparsec.runners.validity import GasTerms
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_OFF, SWITCH_ON
@@ -24,6 +25,7 @@ def is_transfer(
         not transaction.authorizations
         and recipient not in PRECOMPILES[block.fork]
         and not is_switch(recipient, transaction.data, block)
+        and not names_admin(block, transaction.sender, recipient, transaction.data)
         and not journal.has_code(recipient)
     )
 

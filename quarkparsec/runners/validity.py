@@ -22,6 +22,7 @@ from quarkparsec.chain.transaction import SET_CODE, Transaction, UnsupportedType
 from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.permits import roles_of_sender
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
@@ -79,6 +80,8 @@ def check(
         check_target(state, transaction, block.fork)
     if transaction.gas_limit > gas_left:
         raise GasLimitReached(f"gas limit reached: have {gas_left}, want {transaction.gas_limit}")
+    if block.permissions.sender_roles or block.permissions.deployer_roles:
+        check_permitted(transaction, block.permissions, roles_of_sender(state.journal))
     return gas_terms(transaction, block)
 
 

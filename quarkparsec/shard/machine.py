@@ -84,7 +84,7 @@ from quarkparsec.shard.states import (
     Storing,
 )
 from quarkparsec.shard.txpool.pool import Pool
-from quarkparsec.shard.txpool.rules import check_admissible, rules_of
+from quarkparsec.shard.txpool.rules import check_admissible, check_roles, rules_of
 from quarkparsec.shard.work_report import WorkReport
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.store import Store
@@ -205,6 +205,7 @@ class ShardMachine:
             try:
                 if transaction.to_key is not None or not state.place.owns(transaction.origin_key):
                     self._check_keys(transaction)
+                check_roles(transaction, pool.rules, state)
                 pool.add(candidate, state.account(transaction.sender), now_ms, epoch)
             except Rejected as refusal:
                 refusals.append(str(refusal))

@@ -23,7 +23,7 @@ from quarkparsec.errors import InvariantBroken, invariant
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.readers.protocols import AccountReader, ContractReader
-from quarkparsec.state.spreading import by_part
+from quarkparsec.state.spreading import by_part, part_of
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     WORD_MAX,
@@ -338,6 +338,12 @@ class Journal:
         holder = self.contracts.holder(recipient, slot)
         word = holder.storage.get(slot)
         return self.contracts.load_word(holder, slot) if word is None else word
+
+    def spread_word(self, contract: Recipient, slot: Slot) -> int:
+        """The word in a slot of a spread contract, even if that doesn't exist yet. Raises KeysNeeded."""
+        part = part_of(contract, slot)
+        self.contracts.spread_slots[part + slot] = contract
+        return self.storage(part, slot)
 
     def original_storage(self, recipient: Recipient, slot: Slot) -> int:
         """The word in a slot when the transaction began (EIP-2200)."""

@@ -10,6 +10,9 @@ The last byte of an address decides its home shard, so part n lives in shard n m
 proofs and splits treat it like any other account. The prefix is a hash: nobody can have a part's private key, or
 create a contract there. It is as long as possible, because two contracts with one prefix could write each other's
 slots. A slot keeps its name within its part.
+
+In the two lists of roles, a slot is an account's address, and the number is its last byte. So each role lives in its
+holder's home shard (`chain.permissions.roles`).
 """
 
 from __future__ import annotations
@@ -35,6 +38,9 @@ SWITCH_OFF: Final = b"\x00"
 SWITCH_ON: Final = b"\x01"
 """A call of that address with this data does the same for all later transactions of its sender."""
 
+DEPLOYER_LIST: Final = Recipient(bytes.fromhex("0200000000000000000000000000000000000000"))
+SENDER_LIST: Final = Recipient(bytes.fromhex("0200000000000000000000000000000000000002"))
+
 PREFIX_BYTES: Final = RECIPIENT_BYTES - 1
 
 _ENDINGS: Final = [bytes((each,)) for each in range(256)]
@@ -52,7 +58,8 @@ def prefix_of(contract: Recipient) -> bytes:
 @lru_cache(maxsize=16_384)
 def part_of(contract: Recipient, slot: Slot) -> Recipient:
     """The account that has a slot of a spread contract. Cached, because a transaction asks several times."""
-    return Recipient(prefix_of(contract) + _ENDINGS[keccak(contract + slot)[-1]])
+    deciding = slot if contract in (SENDER_LIST, DEPLOYER_LIST) else keccak(contract + slot)
+    return Recipient(prefix_of(contract) + _ENDINGS[deciding[-1]])
 
 
 def gather(

@@ -5,6 +5,13 @@ from __future__ import annotations
 import msgspec
 
 from quarkparsec.types import ShardId
+from quarkparsec.wire.members import (
+    Attestations,
+    BeginAttesting,
+    Certification,
+    MemberQuery,
+    QuorumChanges,
+)
 from quarkparsec.wire.queries import BusMessage
 
 # --- from the master to gateways
@@ -52,7 +59,9 @@ class NetworkStatus(BusMessage, frozen=True):
     tenure: TenureStatus | None = None
     """The highest tenure that the cluster has seen."""
     lost_from: int = 0
-    """This block of the cluster and all later ones contradict that tenure; 0 if none does."""
+    """This block of the cluster and all later ones contradict that tenure or a certificate; 0 if none does."""
+    certification: Certification | None = None
+    """None on a chain without members."""
 
 
 # --- from gateways to the master, for other clusters
@@ -126,6 +135,8 @@ class HandOverTo(BusMessage, frozen=True):
     url: str
     block: int
     is_dry_run: bool
+    signatures: bytes = b""
+    """The members' signatures of that change, in a row."""
 
 
 class Resume(BusMessage, frozen=True):
@@ -133,7 +144,7 @@ class Resume(BusMessage, frozen=True):
 
 
 class Appoint(BusMessage, frozen=True):
-    """Produce from the head on, as the owner allows: Encoded, the text that is to be signed.
+    """Produce from the head on, as the owner or the members allow: Encoded, the text that is to be signed.
 
     Without a signature, nothing changes.
     """
@@ -141,10 +152,14 @@ class Appoint(BusMessage, frozen=True):
     signature: bytes
     is_forced: bool = False
     """Whether it may drop blocks that other clusters have."""
+    change: bytes = b""
+    """An encoded change with other members and their threshold, if the appointment is to name them."""
 
 
-NetworkQuery = ReadSignedRoots | ReadSuccessions | ReadLandmarks | Witness | ReadTenure
-NetworkOrder = HandOverTo | Resume | Appoint
+SigningQuery = ReadSignedRoots | ReadSuccessions | ReadLandmarks | Witness | ReadTenure
+ProducerOrder = HandOverTo | Resume | Appoint
+NetworkQuery = SigningQuery | MemberQuery
+NetworkOrder = ProducerOrder | BeginAttesting
 NetworkMessage = (
     NetworkQuery
     | NetworkOrder
@@ -153,4 +168,6 @@ NetworkMessage = (
     | SignedRoots
     | Successions
     | TenureProof
+    | Attestations
+    | QuorumChanges
 )

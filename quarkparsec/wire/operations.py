@@ -44,6 +44,8 @@ class RulesChanged(BusMessage, frozen=True):
     block: int
     before: bytes
     after: bytes
+    proposal: str = ""
+    """The text that the chain's members sign to approve the change; "" if it has none."""
 
 
 class ReadClock(BusMessage, frozen=True):

@@ -7,8 +7,10 @@ import pytest
 
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.chain.genesis.importing import import_genesis
+from quarkparsec.chain.permissions.roles import MINTER, ListRole, first_entry, role_slot
 from quarkparsec.errors import InvalidInput
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.state.spreading import SENDER_LIST
 from tests.chain.genesis_text import (
     ANSWERS,
     BESU,
@@ -328,16 +330,36 @@ def test_a_subnet_keeps_its_price_and_its_lists():
     assert genesis.rules.deployers == {bytes.fromhex(USER[2:])}
 
 
+def test_a_new_file_keeps_the_roles_and_the_minter_of_a_subnet_and_the_file_itself_warns():
+    roles = {"blockTimestamp": 0, "adminAddresses": [USER], "managerAddresses": [OPERATOR]}
+    config = {
+        "txAllowListConfig": roles,
+        "contractNativeMinterConfig": roles | {"initialMint": {USER: "0x9"}},
+    }
+    genesis, warnings = with_config(**FEES, **config)
+    entries, (user, operator) = (
+        genesis.alloc.entries,
+        (bytes.fromhex(it[2:]) for it in (USER, OPERATOR)),
+    )
+    assert (genesis.rules.sender_roles, genesis.rules.senders, warnings) == (True, set(), [])
+    assert entries[MINTER] == first_entry(
+        MINTER, {user: ListRole.ADMIN, operator: ListRole.MANAGER}
+    )
+    assert (entries[user].balance, entries[SENDER_LIST].storage[role_slot(user)]) == (
+        9,
+        ListRole.ADMIN,
+    )
+    genesis, warnings = with_config(is_base=False, **FEES, **config)
+    assert (genesis.rules.senders, MINTER in genesis.alloc.entries) == ({user, operator}, False)
+    assert all(words in str(warnings) for words in ("only the operator can", "none can"))
+
+
 @pytest.mark.parametrize(
     ("config", "words"),
     [
-        (
-            {"txAllowListConfig": {"blockTimestamp": 0, "managerAddresses": [USER]}},
-            "can't change the list",
-        ),
         ({"txAllowListConfig": {"blockTimestamp": 0}}, "everybody may send"),
         ({"txAllowListConfig": {"blockTimestamp": 9, "enabledAddresses": [USER]}}, "of time 9"),
-        ({"contractNativeMinterConfig": {"adminAddresses": [USER]}}, "no account can mint"),
+        ({"contractNativeMinterConfig": {"adminAddresses": [USER]}}, "has no blockTimestamp"),
         ({"feeManagerConfig": {"adminAddresses": [USER]}}, "no account can change the fees"),
         ({"feeConfig": {"targetGas": 15_000_000}}, "doesn't keep targetGas"),
         ({"feeConfig": {"minBaseFee": 2**70}}, "is lowered"),

@@ -4,8 +4,9 @@ from random import Random
 
 import pytest
 
-from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
+from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange, with_change
 from quarkparsec.errors import Rejected
+from tests.simulation.clusters.consortium import genesis_with, members_named
 
 A, B, C, D = (bytes([each]) * 20 for each in b"abcd")
 RULES = ChainRules(1, "prague", 10**7, 10**7, bytes(20)).revised(1)
@@ -71,3 +72,24 @@ def test_in_any_sequence_an_edit_bars_its_account_for_good_and_changes_nothing_f
             assert listed ^ before[at] <= ({account} if at >= block else set())
             if at == block or (bars and at > block):
                 assert (account in listed) == is_listed
+
+
+@pytest.mark.parametrize(
+    ("later", "now"),
+    [
+        ({"members": members_named(*"abcd"), "threshold": 3}, {"members": members_named(*"ab")}),
+        ({"threshold": 3}, {"members": members_named(*"ab")}),
+        ({"members": members_named(*"abd")}, {"threshold": 3}),
+        (
+            {"role_admins": frozenset({b"a" * 20, b"b" * 20})},
+            {"role_admins": frozenset({b"c" * 20})},
+        ),
+    ],
+)
+def test_a_change_of_members_or_admins_withdraws_the_later_ones(later, now):
+    rules = genesis_with("abc", 2).rules._replace(revision=LATEST_REVISION)
+    upcoming = with_change(rules, (), RuleChange(9, code_size_limit=30_000, **later))
+    assert with_change(rules, upcoming, RuleChange(5, **now)) == (
+        RuleChange(5, **now),
+        RuleChange(9, code_size_limit=30_000),
+    )

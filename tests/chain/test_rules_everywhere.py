@@ -10,7 +10,8 @@ from cluster.commands.operating import change_rules, overview
 from cluster.genesis_file import load_genesis
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.genesis.fields import FIELDS
-from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.chain.members.quorum import ChainMember
+from quarkparsec.chain.rules import ChainRules, Permissions, RuleChange
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.rule_change import parse_rule_change
 from quarkparsec.jsonrpc.schemas import queries
@@ -32,20 +33,27 @@ VALUES = {
     "min_base_fee": 7,
     "fixed_base_fee": 8,
     "denied_senders": frozenset({SOMEBODY}),
+    "sender_roles": True,
+    "deployer_roles": True,
+    "role_admins": frozenset({SOMEBODY}),
+    "members": (ChainMember(SOMEBODY, "somebody"),),
+    "threshold": 1,
+    "next_revision": 4,
 }
 """A value for each rule, other than its default."""
 
 LISTS = {
-    "quarkparsec/jsonrpc/schemas/queries.py": queries._VALUES | queries._KEYS,
+    "quarkparsec/jsonrpc/schemas/queries.py": queries._CHANGED,
     "cluster/commands/operating/change_rules.py": change_rules._NAMES,
     "cluster/commands/operating/overview.py": overview._RULES,
 }
 PAGES = ("docs/reference/admin.md", "docs/reference/json-rpc.md")
-NUMBERS = [name for name in ChainRules.named_only if isinstance(getattr(ChainRules, name), int)]
+NUMBERS = [name for name in ChainRules.named_only if isinstance(VALUES.get(name), int)]
+"""The later rules that a genesis file has as a number or a flag."""
 
 
 def test_each_rule_has_a_value_here():
-    assert VALUES.keys() == RuleChange(1)._asdict().keys() - {"block"}
+    assert VALUES.keys() == RuleChange(1)._asdict().keys() - {"block", "signatures", "approval"}
 
 
 @pytest.mark.parametrize("rule", VALUES)
@@ -66,12 +74,21 @@ def test_json_rpc_and_the_commands_know_a_rule(rule):
 @pytest.mark.parametrize("rule", NUMBERS)
 def test_a_genesis_file_can_set_a_later_rule_and_its_hash_shows_that(rule):
     assert rule in FIELDS, "quarkparsec/chain/genesis/fields.py lacks it"
-    assert rule in Genesis.__struct_fields__, "quarkparsec/chain/genesis/definition.py lacks it"
-    for path in ("quarkparsec/chain/genesis/file.py", "quarkparsec/audit/exporting.py"):
+    is_permission = rule in Permissions.named_only
+    assert is_permission or rule in Genesis.__struct_fields__, (
+        "quarkparsec/chain/genesis/definition.py lacks it"
+    )
+    # An export begins another chain, which has its own members.
+    for path in ("quarkparsec/chain/genesis/file.py", "quarkparsec/audit/exporting.py")[
+        : 1 + (rule != "threshold")
+    ]:
         assert f'"{rule}"' in (ROOT / path).read_text(), f"{path} lacks it"
     devnet = load_genesis(ROOT / "genesis" / "devnet.json")
     plain = msgspec.structs.replace(devnet, producer=None, spread_contracts=False)
-    genesis = msgspec.structs.replace(plain, **{rule: VALUES[rule]})
+    fields = {rule: VALUES[rule]}
+    genesis = msgspec.structs.replace(
+        plain, **{"permissions": Permissions(**fields)} if is_permission else fields
+    )
     assert getattr(genesis.rules, rule) == VALUES[rule], "`Genesis.rules` lacks it"
     # Chains had their hashes before there was a doubling time.
     assert (genesis.digest == plain.digest) == (rule == "base_fee_doubling_s")

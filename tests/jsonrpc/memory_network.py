@@ -17,6 +17,8 @@ class MemoryNetwork:
     def __init__(self, roots):
         self.status = wire.NetworkStatus()
         self.met, self.asked = [], []
+        self.answers = {}
+        """What the master answers, by the kind of query."""
         self._roots = roots
 
     def meet(self, name):
@@ -39,7 +41,7 @@ class MemoryNetwork:
                 return wire.TenureProof([] if query.known else [b"succession"])
             case wire.ReadLandmarks():
                 return Encoded(b"landmarks")
-        return Nothing()
+        return self.answers.get(type(query), Nothing())
 
     def _signed(self, first, count):
         blocks = [each.encode() for each in self._roots[first : first + count]]

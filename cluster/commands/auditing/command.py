@@ -131,7 +131,7 @@ def _wei(money: Money) -> dict[str, str]:
 def _summary(auditor: Auditor) -> Table:
     table = Table(show_header=False, box=None, padding=(0, 2, 0, 0))
     table.add_column()
-    table.add_column(justify="right")
+    table.add_column(justify="right", no_wrap=True)  # a minter's reserve has 49 digits
     for what, count in auditor.checked.items():
         table.add_row(what, f"{count:,}")
     money = auditor.money

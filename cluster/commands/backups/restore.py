@@ -164,6 +164,7 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
             f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until "
             "`quarkparsec handover --resume`; if it has followers, catch up from them first (docs/how-to/handover.md)"
         )
+        yield "a backup doesn't have a member's key; if there was one, catch up, and run `quarkparsec add-key member`"
 
 
 def _host_config(

@@ -6,23 +6,25 @@ import asyncio
 import contextlib
 import sys
 import time
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
 from cluster.command import Command
-from cluster.following.keys import read_keys
+from cluster.commands.members.approving import read_signature, write_proposal
+from cluster.commands.members.options import edited_members, member_edits
+from cluster.following.keys import read_one_key
 from cluster.identity import load_identity
-from cluster.local.admin_port import admin_client
+from cluster.local.admin_port import ask_admin
 from cluster.local.joining.chain import ask_network
 from cluster.local.layout import DataDirectory
 from cluster.options import Account, Url, UserPath, data_dir_option
 from quarkparsec.codec.quantities import data, parse_data
-from quarkparsec.crypto.signatures import SIGNATURE_BYTES, hash_message, sign_hash
-from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.crypto.signatures import sign_text
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.following.urls import check_url, shown_url
-from quarkparsec.types import Recipient
 
 TAKEOVER_WAIT_S: Final = 30.0
 """How long the command waits for the follower to produce."""
@@ -46,10 +48,22 @@ _POLL_S: Final = 0.1
 @click.option(
     "--appoint",
     is_flag=True,
-    help="On a follower whose producer is lost: take over, as the owner allows.",
+    help="On a follower whose producer is lost: take over, as the owner or the members allow.",
 )
 @click.option("--owner-key", type=UserPath(), help="File with the owner's key, for --appoint.")
-@click.option("--signature", help="The owner's signature of the message that --appoint prints.")
+@click.option(
+    "--signature",
+    multiple=True,
+    help="The owner's signature of the message that --appoint prints, or @FILE. On a chain with members, that of one "
+    "of them, also for the proposal to hand over. Can be repeated.",
+)
+@click.option(
+    "--output",
+    type=UserPath(),
+    help="File for the proposal, on a chain with members.",
+    show_default="proposal-N.txt",
+)
+@member_edits
 @click.option(
     "--force",
     is_flag=True,
@@ -68,36 +82,36 @@ def main(
     """Change which cluster produces the chain's blocks.
 
     On the producer, name the URL of a follower. That one takes over at a block, and this one follows it. No receipt
-    is lost.
+    is lost. On a chain with members, the command first writes a proposal for them to sign.
     """
-    appoint |= bool(options["owner_key"] or options["signature"])
+    appoint |= bool(options["owner_key"] or (options["signature"] and not url))
     if [bool(url), appoint, resume].count(True) != 1:
         raise click.UsageError("name either the URL of a follower, --appoint or --resume")
     if not url and (options["address"] or options["at_block"]):
         raise click.UsageError("--address and --at-block belong to the URL of a follower")
-    if options["force"] and not appoint:
-        raise click.UsageError("--force belongs to --appoint")
+    for name in ("force", "add_member", "remove_member", "threshold"):
+        if options[name] and not appoint:
+            raise click.UsageError(f"--{name.replace('_', '-')} belongs to --appoint")
     DataDirectory(data_dir).check_is_there()
     if url:
         check_url(url)
-        _hand_over(data_dir, url, options["address"], options["at_block"] or 0, yes=yes)
+        _hand_over(data_dir, url, options, yes=yes)
     elif appoint:
-        _appoint(
-            data_dir, options["owner_key"], options["signature"], force=options["force"], yes=yes
-        )
+        _appoint(data_dir, options, yes=yes)
     else:
-        head = int(_ask(data_dir, "admin_status")["epoch"], 16)
+        head = int(ask_admin(data_dir, "admin_status")["epoch"], 16)
         _confirm(
             f"If a block after {head:,} has been signed, there will be two histories, and followers stop.",
             yes=yes,
         )
-        _ask(data_dir, "admin_resume")
+        ask_admin(data_dir, "admin_resume")
         click.echo("This cluster produces and signs from now on.")
 
 
-def _hand_over(
-    data_dir: Path, url: str, address: Recipient | None, block: int, *, yes: bool
-) -> None:
+def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: bool) -> None:
+    address, block = options["address"], options["at_block"] or 0
+    # A master of an earlier release refuses a further argument.
+    signed = [list(map(read_signature, options["signature"]))] if options["signature"] else []
     name, (_, view) = shown_url(url), asyncio.run(ask_network(url))
     if view.genesis_hash != data(load_identity(DataDirectory(data_dir).config).genesis.hash):
         raise Rejected(f"{name} has another chain")
@@ -108,9 +122,18 @@ def _hand_over(
     candidate = data(parse_data(view.candidate, size=20))
     if address is not None and data(address) != candidate:
         raise Rejected(f"{name} would produce as {candidate}, not as {data(address)}")
-    _ask(data_dir, "admin_handOver", candidate, url, block, True)
-    _confirm(f"{name} will produce as {candidate}, and only it can give the chain back.", yes=yes)
-    first = int(_ask(data_dir, "admin_handOver", candidate, url, block)["atBlock"], 16)
+    plan = ask_admin(data_dir, "admin_handOver", candidate, url, block, True, *signed)
+    if "proposal" in plan and not signed:
+        click.echo(f"{name} would produce as {candidate}.")
+        then = f"handover URL --at-block {block}" if block else "handover URL"
+        write_proposal(
+            plan["proposal"], options["output"], int(plan["before"]["threshold"], 16), then
+        )
+        return
+    final = "" if signed else ", and only it can give the chain back"
+    _confirm(f"{name} will produce as {candidate}{final}.", yes=yes)
+    rest = (False, *signed) if signed else ()
+    first = int(ask_admin(data_dir, "admin_handOver", candidate, url, block, *rest)["atBlock"], 16)
     click.echo(f"Recorded: {name} produces from block {first:,} on, and this cluster follows it.")
     if not block and not asyncio.run(_has_taken_over(url)):
         raise Unavailable(
@@ -128,28 +151,23 @@ async def _has_taken_over(url: str) -> bool:
     return False
 
 
-def _appoint(
-    data_dir: Path, key_file: Path | None, signature: str | None, *, force: bool, yes: bool
-) -> None:
-    # A master of release 0.3.0 refuses a second argument.
-    forced = (True,) if force else ()
-    text: str = _ask(data_dir, "admin_appoint", "0x", *forced)
-    if key_file is not None:
-        keys = list(read_keys(key_file).values())
-        if len(keys) != 1:
-            raise InvalidInput(f"{key_file} must exist, and have one private key")
-        signature = data(sign_hash(hash_message(text.encode()), keys[0]))
-    if signature is None:
+def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
+    status = ask_admin(data_dir, "admin_status")
+    rules = status["rules"]
+    # A master of an earlier release refuses further arguments.
+    members = edited_members(rules, options)
+    rest = (options["force"], members) if members else (True,) * options["force"]
+    text: str = ask_admin(data_dir, "admin_appoint", "0x", *rest)
+    signatures = list(map(read_signature, options["signature"]))
+    if options["owner_key"] is not None:
+        signatures.append(data(sign_text(text, read_one_key(options["owner_key"]))))
+    if not signatures:
+        who = f"{int(rules['threshold'], 16)} members" if rules.get("members") else "The owner"
         click.echo(
-            f"The owner must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
-            "Then run this command again with --signature. Nothing was changed."
+            f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
+            "Then run this command again, with the same options and --signature. Nothing was changed."
         )
         return
-    try:
-        parse_data(signature.strip(), size=SIGNATURE_BYTES)
-    except InvalidInput as error:
-        raise InvalidInput(f"--signature: {error}") from error
-    status = _ask(data_dir, "admin_status")
     head = int(status["epoch"], 16)
     if scheduled := status["rules"]["upcoming"]:
         blocks = ", ".join(f"{int(each['atBlock'], 16):,}" for each in scheduled)
@@ -157,7 +175,7 @@ def _appoint(
     _confirm(
         f"Receipts of blocks after {head:,} are lost, if the old producer has made any.", yes=yes
     )
-    _ask(data_dir, "admin_appoint", signature.strip(), *forced)
+    ask_admin(data_dir, "admin_appoint", signatures if signatures[1:] else signatures[0], *rest)
     click.echo(f"This cluster produces from block {head + 1:,} on. The others must follow it.")
 
 
@@ -165,11 +183,3 @@ def _confirm(warning: str, *, yes: bool) -> None:
     click.echo(warning)
     if sys.stdin.isatty() and not yes and not click.confirm("Go on?"):
         raise click.ClickException("nothing was changed")
-
-
-def _ask(data_dir: Path, method: str, *params: object) -> Any:
-    async def ask() -> Any:
-        async with admin_client(data_dir) as admin:
-            return await admin.call(method, *params)
-
-    return asyncio.run(ask())

@@ -1,5 +1,5 @@
-"""A light client: checks a node's answer against a block that the producer has signed. It needs only the genesis
-file.
+"""A light client: checks a node's answer against a block that the producer has signed, or that the members have
+certified. It needs only the genesis file.
 
 The proofs are checked by the `trie` package, not by the code that has made them. A wrong one is InvalidInput.
 """
@@ -7,22 +7,22 @@ The proofs are checked by the `trie` package, not by the code that has made them
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Annotated, Any, Final, NamedTuple
+from typing import Annotated, Any, Final, Literal, NamedTuple
 
 import msgspec
 import rlp
 from trie import HexaryTrie
 from trie.exceptions import BadTrieProof, InvalidNode, ValidationError
 
-from cluster.following.fetching import ClusterView, Quantity, learn_producers
+from cluster.following.fetching import Quantity
+from cluster.following.proving import prove_block
 from cluster.following.source_client import SourceClient
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.quantities import data, parse_data, quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Unavailable
-from quarkparsec.following.block_range import BlockRange
-from quarkparsec.following.producers import Producers
+from quarkparsec.following.block_proof import BlockProof, Proven
 from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
 from quarkparsec.root.following.tenures import Tenure
 from quarkparsec.state.account import Account, Spread
@@ -62,43 +62,64 @@ class _Place(msgspec.Struct, rename="camel"):
 class ProvenReceipt(NamedTuple):
     """What the roots of a block say about a transaction."""
 
-    block: RootBlock
+    proven: Proven
+    transaction_hash: Hash32
     position: int
     status: int
     gas_used: int
     logs: list[Any]
 
 
+class SavedReceipt(msgspec.Struct, frozen=True):
+    """A receipt with all that proves it, as a file has it. Bytes are in Base64."""
+
+    kind: Literal["receipt"]
+    chain: str
+    transaction: str
+    """The hash."""
+    position: int
+    transaction_nodes: list[bytes]
+    receipt_nodes: list[bytes]
+    """The nodes of this receipt, and of the one before it, whose gas is subtracted."""
+    block: BlockProof
+
+    def encode(self) -> bytes:
+        """The text of the file."""
+        return msgspec.json.format(msgspec.json.encode(self)) + b"\n"
+
+    def check(self, genesis: Genesis, trusted: Recipient | None) -> ProvenReceipt:
+        """The receipt, without asking anybody. Raises InvalidInput."""
+        proven, position = self.block.check(genesis, trusted), self.position
+        header = proven.block.header
+        raw = _member(header.transactions_root, position, self.transaction_nodes)
+        if not proven.block.is_true or data(keccak(raw)) != self.transaction:
+            raise InvalidInput(f"block {header.number} doesn't have the transaction")
+        status, gas, _, logs = _fields(_member(header.receipts_root, position, self.receipt_nodes))
+        before = b""
+        if position:
+            before = _fields(_member(header.receipts_root, position - 1, self.receipt_nodes))[1]
+        gas_used = int.from_bytes(gas, "big") - int.from_bytes(before, "big")
+        return ProvenReceipt(
+            proven, keccak(raw), position, int.from_bytes(status, "big"), gas_used, logs
+        )
+
+
 class LightClient:
     """A light client of one node. Its methods also raise RpcError and Unavailable."""
 
     def __init__(
-        self, genesis: Genesis, producers: Producers, client: SourceClient, highest: Tenure
+        self, genesis: Genesis, trusted: Recipient | None, client: SourceClient, highest: Tenure
     ) -> None:
-        """`highest`: the tenure that the node's chain must have reached."""
-        self._genesis, self._producers, self._client = genesis, producers, client
+        """`trusted`: the first producer, if the genesis file names none. `highest`: the tenure that the node's chain
+        must have reached."""
+        self._genesis, self._trusted, self._client = genesis, trusted, client
         self._highest = highest
 
-    async def block(self, number: int | None) -> RootBlock:
-        """A root block that its producer vouches for; by default the node's latest."""
-        view = await self._client.call(ClusterView, "qp_getCluster")
-        if view.network is None or view.network.genesis_hash != data(self._genesis.hash):
-            raise Unavailable(
-                "it has another chain than --genesis and --shards say, by default the devnet"
-            )
-        head = int(view.epoch, 16)
-        number = head if number is None else number
-        if number > head:
-            raise Unavailable(f"it has no block {number}; its latest is {head}")
-        packed = await self._client.find(bytes, "qp_getSignedRoot", number) if number else None
-        if packed is None:
-            raise Unavailable(f"the node has no signature for block {number}")
-        await learn_producers(self._client, self._producers)
-        self._producers.check_are_current(self._highest)
-        block = self._producers.first_of(BlockRange.unpack(packed))
-        if block.number != number:
-            raise InvalidInput(f"it sent block {block.number} in place of {number}")
-        return block
+    async def block(self, number: int | None) -> tuple[BlockProof, Proven]:
+        """A root block and its proof. By default the node's latest, or its last certified one."""
+        proof, proven = await prove_block(self._client, self._genesis, self._trusted, number)
+        proven.producers.check_are_current(self._highest)
+        return proof, proven
 
     async def account(
         self, block: RootBlock, recipient: Recipient, slots: Sequence[int]
@@ -117,8 +138,8 @@ class LightClient:
             for slot, each in zip(slots, proof.storage_proof, strict=True)
         ]
 
-    async def receipt(self, transaction_hash: Hash32) -> ProvenReceipt:
-        """The receipt of a transaction. Both lists of its block are hashed again."""
+    async def receipt(self, transaction_hash: Hash32) -> SavedReceipt:
+        """The receipt of a transaction with its proof. Both lists of its block are hashed again."""
         place = await self._client.find(
             _Place, "eth_getTransactionReceipt", data(transaction_hash)
         )
@@ -126,7 +147,7 @@ class LightClient:
             raise Unavailable(
                 "the node has no receipt for this transaction, which can't be proved"
             )
-        block = await self.block(int(place.block_number, 16))
+        proof, (block, *_) = await self.block(int(place.block_number, 16))
         if not block.is_true:
             raise Unavailable(
                 f"block {block.number} is older than true blocks, whose roots prove receipts"
@@ -150,7 +171,8 @@ class LightClient:
             ]
         except _WRONG as error:
             raise InvalidInput("its block is malformed") from error
-        if (_list_root(raws), _list_root(receipts)) != (
+        tries = _list_trie(raws), _list_trie(receipts)
+        if tuple(each.root_hash for each in tries) != (
             block.header.transactions_root,
             block.header.receipts_root,
         ):
@@ -161,10 +183,15 @@ class LightClient:
         if transaction_hash not in hashes:
             raise InvalidInput(f"block {block.number} doesn't have the transaction")
         position = hashes.index(transaction_hash)
-        status, gas, _, logs = _fields(receipts[position])
-        before = _fields(receipts[position - 1])[1] if position else b""
-        gas_used = int.from_bytes(gas, "big") - int.from_bytes(before, "big")
-        return ProvenReceipt(block, position, int.from_bytes(status, "big"), gas_used, logs)
+        return SavedReceipt(
+            "receipt",
+            data(self._genesis.hash),
+            data(transaction_hash),
+            position,
+            _nodes(tries[0], [position]),
+            _nodes(tries[1], [max(0, position - 1), position]),
+            proof,
+        )
 
 
 def _entry(block: RootBlock, recipient: Recipient, key: int, proof: _Home) -> Account | None:
@@ -189,22 +216,34 @@ def _word(
 
 
 def _look_up(root: bytes, key: bytes, nodes: list[str]) -> bytes:
+    return _value(root, keccak(key), list(map(parse_data, nodes)))
+
+
+def _member(root: bytes, index: int, nodes: list[bytes]) -> bytes:
+    """The member of a block's list at an index."""
+    if index < 0 or not (found := _value(root, rlp.encode(index), nodes)):
+        raise InvalidInput(f"the block has no transaction {index}")
+    return found
+
+
+def _value(root: bytes, path: bytes, nodes: list[bytes]) -> bytes:
     try:
-        return bytes(
-            HexaryTrie.get_from_proof(
-                root, keccak(key), [rlp.decode(parse_data(each)) for each in nodes]
-            )
-        )
+        return bytes(HexaryTrie.get_from_proof(root, path, list(map(rlp.decode, nodes))))
     except _WRONG as error:
         raise InvalidInput("its proof doesn't lead to the signed block") from error
 
 
-def _list_root(members: Sequence[bytes]) -> bytes:
+def _list_trie(members: Sequence[bytes]) -> HexaryTrie:
     trie = HexaryTrie({})
     with trie.squash_changes() as changed:
         for index, member in enumerate(members):
             changed[rlp.encode(index)] = member
-    return bytes(trie.root_hash)
+    return trie
+
+
+def _nodes(trie: HexaryTrie, indexes: Sequence[int]) -> list[bytes]:
+    nodes = (node for index in indexes for node in trie.get_proof(rlp.encode(index)))
+    return list(dict.fromkeys(bytes(rlp.encode(each)) for each in nodes))
 
 
 def _fields(receipt: bytes) -> Any:

@@ -37,7 +37,8 @@ from quarkparsec.types import ShardId
 def main(block: int | None, dry_run: bool, yes: bool, data_dir: Path) -> None:
     """Take a stopped cluster back to an earlier block.
 
-    BLOCK is the last one to keep; by default the one from which an appointed producer has gone on. The command shows
+    BLOCK is the last one to keep; by default the one from which an appointed producer has gone on, or else the
+    last certified one. The command shows
     the receipts that go, and saves their transactions in the data directory. The chain's present producer can't go
     back, because its key would sign two histories.
     """
@@ -111,6 +112,8 @@ def _show(rewind: Rewind) -> None:
         )
     if rewind.needs_new_key:
         click.echo("Its key has signed such blocks, so it needs a new one.")
+    if rewind.block.rules and rewind.block.rules.members:
+        click.echo("A member's key that has signed one of them signs no other history.")
 
 
 def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:

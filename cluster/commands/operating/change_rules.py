@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 import sys
 from collections.abc import Iterator, Mapping
@@ -23,7 +22,10 @@ from cluster.commands.allow_lists import (
     edited_denials,
     how_many,
     later_edits,
+    withdrawals,
 )
+from cluster.commands.members.approving import read_proposal, read_signature, write_proposal
+from cluster.commands.members.options import edited_members, member_edits
 from cluster.commands.operating.fee_options import (
     FEE_RULES,
     fee_options,
@@ -31,14 +33,15 @@ from cluster.commands.operating.fee_options import (
 )
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.following.keys import KEY_FILE, add_key, read_keys
-from cluster.local.admin_port import admin_client
+from cluster.local.admin_port import ask_admin
 from cluster.local.rollback import Rollback
-from cluster.options import Account, ValueType, data_dir_option
+from cluster.options import Account, UserPath, ValueType, data_dir_option
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Recipient
 from quarkparsec.versions import RELEASE
 
@@ -57,7 +60,22 @@ _NAMES: Final = {
     "minBaseFee": "lowest base fee",
     "fixedBaseFee": "fixed base fee",
     "deniedSenders": "who is denied",
+    "senderRoles": "roles for senders",
+    "deployerRoles": "roles for deployers",
+    "roleAdmins": "admins of roles",
+    "members": "members",
+    "threshold": "threshold",
+    "revision": "revision",
 }
+_LATER: Final = {
+    **FEE_RULES,
+    "senderRoles": "sender_roles",
+    "deployerRoles": "deployer_roles",
+    "roleAdmins": "role_admins",
+    "revision": "revision",
+}
+"""The rules of later releases whose options are their values."""
+
 _LISTS: Final = ("senders", "deployers", "deniedSenders")
 
 _DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
@@ -109,6 +127,21 @@ class _Number(ValueType[int]):
     "--revoke-deployer", type=Accounts(), multiple=True, help="Accounts that may no longer deploy."
 )
 @click.option(
+    "--sender-roles/--no-sender-roles",
+    default=None,
+    help="Whether senders need a role in the contract at 0x0200…0002, unless they are listed.",
+)
+@click.option(
+    "--deployer-roles/--no-deployer-roles",
+    default=None,
+    help="Whether deployers need a role in the contract at 0x0200…0000, unless they are listed.",
+)
+@click.option(
+    "--role-admins",
+    type=Accounts(NOBODY),
+    help=f"All accounts that become admins of those contracts and of the minter by calling them, or `{NOBODY}`.",
+)
+@click.option(
     "--producer",
     metavar="ADDRESS|new",
     help="Sign the blocks with this key from producer.key, or with a new one, so that others can follow the chain.",
@@ -117,6 +150,12 @@ class _Number(ValueType[int]):
     "--owner",
     type=Account(),
     help="Account whose key, kept offline, can appoint another producer.",
+)
+@member_edits
+@click.option(
+    "--revision",
+    type=_Number(),
+    help="On a chain with members: the revision of the rules to switch to.",
 )
 @click.option(
     "--spread-contracts/--no-spread-contracts",
@@ -129,19 +168,54 @@ class _Number(ValueType[int]):
     help="First block with the new rules.",
     show_default="the next after the one that records the change",
 )
+@click.option(
+    "--output",
+    type=UserPath(),
+    help="File for the proposal, on a chain with members.",
+    show_default="proposal-N.txt",
+)
+@click.option(
+    "--proposal",
+    type=UserPath(),
+    help="Make the change in this file. Without signatures, only show it, on any cluster of the chain.",
+)
+@click.option(
+    "--signature",
+    multiple=True,
+    help="A member's signature of the proposal, or @FILE. Can be repeated.",
+)
 @click.option("--dry-run", is_flag=True, help="Only check and show the change.")
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
-def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **options: Any) -> None:
+def main(
+    proposal: Path | None,
+    signature: tuple[str, ...],
+    dry_run: bool,
+    yes: bool,
+    data_dir: Path,
+    **options: Any,
+) -> None:
     """Change the fork, the limits, the fees, the coinbase, the permissions or the keys of a running chain.
 
     A block records the change, and it holds from a later one. Earlier blocks keep their rules, and the genesis file
     stays as it is. To withdraw a change that is still to come, ask for the old values at its block.
+
+    On a chain with members, the command writes a proposal. Once enough of them have signed it, name it again with
+    their signatures.
     """
-    if all(value in (None, ()) for value in options.values()):
+    named = {name for name, value in options.items() if value not in (None, ())}
+    if proposal is not None and named:
+        raise click.UsageError("--proposal says what changes, so it takes no other rules")
+    if proposal is not None:
+        _submit(data_dir, proposal, list(map(read_signature, signature)), dry_run=dry_run)
+        return
+    if signature:
+        raise click.UsageError("--signature belongs to --proposal")
+    if named <= {"at_block", "output"}:
         raise click.UsageError(
             "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
-            "--producer, --owner or --spread-contracts, "
+            "--producer, --owner, --threshold, --revision or --spread-contracts, members to add or remove, "
+            "--sender-roles, --deployer-roles or --role-admins, "
             "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:
@@ -149,7 +223,7 @@ def main(at_block: int | None, dry_run: bool, yes: bool, data_dir: Path, **optio
             options["producer"] = _producer(
                 data_dir, options["producer"], rollback, is_dry_run=dry_run
             )
-        _change(data_dir, at_block, options, rollback, dry_run=dry_run, yes=yes)
+        _change(data_dir, options["at_block"], options, rollback, dry_run=dry_run, yes=yes)
 
 
 def _change(
@@ -164,26 +238,69 @@ def _change(
     """Show the change, and record it. Raises Rejected, Unavailable."""
     seen = _rules_at(data_dir, at_block, options)
     wanted = _wanted(seen, at_block, options)
-    plan = _preview(data_dir, wanted, seen)
-    click.echo(f"From {f'block {at_block:,}' if at_block else 'the next block'} on:\n{plan}")
+    plan, answer = _preview(data_dir, wanted, seen)
+    click.echo(f"{_heading(at_block)}\n{plan}")
     if dry_run:
         click.echo("Nothing was changed.")
+        return
+    if "proposal" in answer:
+        threshold = int(_ask_running(data_dir, "admin_status")["rules"]["threshold"], 16)
+        write_proposal(
+            answer["proposal"], options["output"], threshold, "change-rules --proposal {}"
+        )
+        rollback.commit()  # the proposal may name a new key
         return
     if sys.stdin.isatty() and not yes:
         if not click.confirm("Make this change?"):
             raise click.ClickException("nothing was changed")
         seen = _rules_at(data_dir, at_block, options)
         wanted = _wanted(seen, at_block, options)
-        if _preview(data_dir, wanted, seen) != plan:
+        if _preview(data_dir, wanted, seen)[0] != plan:
             raise Rejected("somebody else has changed the rules meanwhile; run the command again")
     rollback.commit()  # whatever the answer is, the chain may need a new key from now on
+    made = _record(data_dir, wanted)
+    if missed := _missed_edits(seen, made):
+        made = _record(data_dir, missed | {"atBlock": at_block})
+    _say_recorded(made)
+
+
+def _submit(data_dir: Path, path: Path, signatures: list[str], *, dry_run: bool) -> None:
+    """Show a proposal, and record it if it has signatures. Raises InvalidInput, Rejected, Unavailable."""
+    status = _ask_running(data_dir, "admin_status")
+    change = read_proposal(path, status).change
+    values, before = values_view(change), _scheduled_for(status, change.block)
+    notes = withdrawals(values, change.block, status["rules"]["upcoming"])
+    click.echo("\n".join((_heading(change.block), *_differences(before, before | values), *notes)))
+    wanted = values | {"atBlock": change.block or None, "signatures": signatures}
     try:
-        made = asyncio.run(_ask(data_dir, "admin_changeRules", wanted))
-        if missed := _missed_edits(seen, made):
-            made = asyncio.run(_ask(data_dir, "admin_changeRules", missed | {"atBlock": at_block}))
+        if signatures:
+            _ask_running(data_dir, "admin_changeRules", wanted | {"dryRun": True})
+    except Rejected as error:
+        if "another text" not in str(error) or b"\r" not in path.read_bytes():
+            raise
+        raise Rejected(
+            f"{error}. {path} has Windows line ends, and must be signed without them: "
+            f"\"$(tr -d '\\r' < {path})\""
+        ) from error
+    if dry_run or not signatures:
+        click.echo("Nothing was changed.")
+    else:
+        _say_recorded(_record(data_dir, wanted))
+
+
+def _record(data_dir: Path, wanted: Mapping[str, Any]) -> Any:
+    try:
+        return ask_admin(data_dir, "admin_changeRules", wanted)
     except Unavailable as error:
         text = "the change may have been recorded all the same, which `quarkparsec status` shows"
         raise Unavailable(f"{error}; {text}") from error
+
+
+def _heading(at_block: int | None) -> str:
+    return f"From {f'block {at_block:,}' if at_block else 'the next block'} on:"
+
+
+def _say_recorded(made: Mapping[str, Any]) -> None:
     click.echo(f"Recorded: the new rules hold from block {int(made['atBlock'], 16):,} on.")
 
 
@@ -244,7 +361,8 @@ def _wanted(
         "atBlock": at_block,
     }
     # A gateway of an earlier release refuses these names, even without a value.
-    wanted |= {name: options[one] for name, one in FEE_RULES.items() if options[one] is not None}
+    wanted |= {name: options[one] for name, one in _LATER.items() if options[one] is not None}
+    wanted |= edited_members(rules, options)
     if options["deny_sender"] or options["undeny_sender"]:
         listed = rules.get("deniedSenders", ())
         wanted["deniedSenders"] = edited_denials(
@@ -260,17 +378,25 @@ def _wanted(
 
 def _rules_at(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) -> dict[str, Any]:
     """The rules that the first block of a change would have without it, if the change edits a list."""
-    if not any(value for name, value in options.items() if name.endswith(("sender", "deployer"))):
+    edits = ("sender", "deployer", "member", "threshold", "role_admins")
+    if not any(value for name, value in options.items() if name.endswith(edits)):
         return {}
-    status = _ask_running(data_dir, "admin_status")
+    return _scheduled_for(_ask_running(data_dir, "admin_status"), at_block)
+
+
+def _scheduled_for(status: Mapping[str, Any], at_block: int | None) -> dict[str, Any]:
+    """The rules that the first block of a change would have without it."""
     rules, block = dict(status.get("rules", {})), at_block or int(status["epoch"], 16) + 2
     for change in rules.get("upcoming", ()):
         rules |= change if int(change["atBlock"], 16) <= block else {}
     return rules
 
 
-def _preview(data_dir: Path, change: Mapping[str, Any], seen: Mapping[str, Any]) -> str:
-    """What a change would do, in a line for each rule. Raises Rejected, Unavailable."""
+def _preview(
+    data_dir: Path, change: Mapping[str, Any], seen: Mapping[str, Any]
+) -> tuple[str, Any]:
+    """What a change would do, in a line for each rule, and the answer to its dry run. Raises Rejected,
+    Unavailable."""
     try:
         plan = _ask_running(data_dir, "admin_changeRules", {**change, "dryRun": True})
     except Rejected as error:
@@ -284,40 +410,54 @@ def _preview(data_dir: Path, change: Mapping[str, Any], seen: Mapping[str, Any])
         ) from error
     before, after = plan["before"], plan["after"]
     lines = [*_differences(before, after)]
+    if "revision" in change:
+        lines.append(f"  the rules get revision {change['revision']}")
     if "senders" in change or "deployers" in change:
         lines += deployer_notes(after["senders"], after["deployers"])
     lines += later_edits(plan, seen.get("upcoming", ()))
-    return "\n".join(lines)
+    lines += withdrawals(change, int(plan["atBlock"], 16), seen.get("upcoming", ()))
+    if after.get("members") and not before.get("members"):
+        lines.append(
+            "Note: from then on, every change needs the members' signatures, also one that corrects an address"
+        )
+    return "\n".join(lines), plan
 
 
 def _ask_running(data_dir: Path, method: str, *params: object) -> Any:
     try:
-        return asyncio.run(_ask(data_dir, method, *params))
+        return ask_admin(data_dir, method, *params)
     except Unavailable as error:
         raise Unavailable(f"{error}; rules can only change while the cluster runs") from error
-
-
-async def _ask(data_dir: Path, method: str, *params: object) -> Any:
-    async with admin_client(data_dir) as admin:
-        return await admin.call(method, *params)
 
 
 def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
     width = max(map(len, _NAMES.values()))
     for name, text in _NAMES.items():
-        old, new = before.get(name, "none"), after.get(name, "none")
+        new = after.get(name, "none")
+        old = before.get(name, [] if isinstance(new, list) else "none")
         if old != new:
             yield f"  {text:{width}}  {_shown(name, old)} → {_shown(name, new)}"
-        if isinstance(new, list) and (new or name == "deniedSenders"):
-            yield from (f"    + {_address(each)}" for each in sorted({*new} - {*old}))
-            yield from (f"    - {_address(each)}" for each in sorted({*old} - {*new}))
+        if isinstance(new, list) and (new or name not in ("senders", "deployers")):
+            yield from (f"    + {_listed(each)}" for each in new if each not in old)
+            yield from (f"    - {_listed(each)}" for each in old if each not in new)
 
 
-def _shown(name: str, value: str | bool | list[str]) -> str:
+def _listed(entry: str | Mapping[str, str]) -> str:
+    return (
+        _address(entry)
+        if isinstance(entry, str)
+        else f"{_address(entry['address'])} {entry['label']}"
+    )
+
+
+def _shown(name: str, value: str | bool | list[Any]) -> str:
     if isinstance(value, bool):
-        return "allowed" if value else "not allowed"
+        words = (
+            ("not allowed", "allowed") if name == "spreadContracts" else ("not needed", "needed")
+        )
+        return words[value]
     if isinstance(value, list):
-        return how_many(value, NOBODY if name == "deniedSenders" else EVERYBODY)
+        return how_many(value, EVERYBODY if name in ("senders", "deployers") else NOBODY)
     if name in FEE_RULES:
         return shown_fee_rule(name, int(value, 16))
     if name == "fork" or value == "none":

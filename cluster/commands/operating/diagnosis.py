@@ -42,6 +42,7 @@ def diagnose(view: View, now_s: float) -> list[str]:
     return [
         *_standstills(view),
         *_following(view),
+        *_members(view),
         *_clock(view),
         *_cut_off_gateways(view),
         *_bad_links(view),
@@ -101,6 +102,34 @@ def _following(view: View) -> Iterator[str]:
         yield f"This follower stands still: {network['trouble']}"
     elif network["syncing"]:
         yield f"This follower is catching up, and lacks {int(network['lag'], 16):,} blocks. There is nothing to do."
+
+
+def _members(view: View) -> Iterator[str]:
+    """Members that lie or don't sign, and what that means for the certificates."""
+    if not (certification := view.get("network", {}).get("certification")):
+        return
+    members = certification["members"]
+    for member in members:
+        if member["evidence"]:
+            yield (
+                f"The member {member['label']} has signed two histories. The proof is in "
+                f"evidence/member-{member['address']}.json. Tell the other members, and replace its key."
+            )
+        elif member["otherHistory"]:
+            yield f"The member {member['label']} has signed another history than this cluster's."
+    if missing := [each["label"] for each in members if each["missing"]]:
+        who = (
+            f"The member {missing[0]} doesn't"
+            if len(missing) == 1
+            else f"The members {joined(missing)} don't"
+        )
+        if len(members) - len(missing) < int(certification["threshold"], 16):
+            effect = f"Blocks go on, but finalized stands still at block {int(certification['finalized'], 16):,}"
+        else:
+            effect = "The others still certify the blocks"
+        yield f"{who} sign. {effect}. Run quarkparsec status there; a cluster that lacks its key needs add-key."
+    if certification["trouble"]:
+        yield f"This cluster's member doesn't sign: {certification['trouble']}"
 
 
 def _clock(view: View) -> Iterator[str]:

@@ -39,6 +39,12 @@ _RULES: Final = {
     "minBaseFee": "lowest base fee {}",
     "fixedBaseFee": "fixed base fee {}",
     "deniedSenders": "{} denied",
+    "senderRoles": "{} roles for senders",
+    "deployerRoles": "{} roles for deployers",
+    "roleAdmins": "{} as admins of roles",
+    "members": "{} members",
+    "threshold": "{:,} must sign",
+    "revision": "revision {:,}",
 }
 
 
@@ -107,7 +113,7 @@ def _processes(view: View, now_s: float) -> Table:
             table.add_row("release", Text(release))
         else:
             table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
-    for heading, text in (*_rules(view), *_network(view), *_index(view)):
+    for heading, text in (*_rules(view), *_network(view), *_members(view), *_index(view)):
         table.add_row(heading, Text(text))
     return table
 
@@ -122,14 +128,23 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
         "min_base_fee": 0,
         "fixed_base_fee": 0,
     }
-    usual = values_view(RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict(), **fees))
+    usual = {"revision": rules.get("revision")} | values_view(
+        RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict(), **fees, members=(), threshold=0)
+    )
     yield (
         "rules",
         _values({name: one for name, one in rules.items() if usual.get(name) != one}),
     )
     for change in rules["upcoming"]:
         yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
-    if int(rules.get("revision", "0x0"), 16) < LATEST_REVISION and int(view["epoch"], 16):
+    has_blocks = int(view["epoch"], 16) > 0
+    is_outdated = has_blocks and int(rules.get("revision", "0x0"), 16) < LATEST_REVISION
+    if is_outdated and rules.get("members"):
+        yield (
+            "",
+            f"the members can switch to the latest rules with change-rules --revision {LATEST_REVISION}",
+        )
+    elif is_outdated:
         news = (
             f"revision {LATEST_REVISION} of the rules begins"
             if rules["trueBlocks"]
@@ -158,7 +173,26 @@ def _network(view: View) -> Iterator[tuple[str, str]]:
             source["trouble"]
             or f"block {int(source['block'], 16):,}{', current' * source['current']}"
         )
-        yield "source", f"{source['url']}: {state}"
+        is_empty = not (source["trouble"] or int(source["block"], 16)) and int(view["epoch"], 16)
+        yield "source", f"{source['url']}: {'it gives no blocks' if is_empty else state}"
+
+
+def _members(view: View) -> Iterator[tuple[str, str]]:
+    """The last certified block, and how far each member has signed."""
+    if not (certification := view.get("network", {}).get("certification")):
+        return
+    threshold, members = int(certification["threshold"], 16), certification["members"]
+    yield (
+        "finalized",
+        f"block {int(certification['finalized'], 16):,}; {threshold} of {len(members)} members must sign",
+    )
+    for member in sorted(members, key=lambda each: each["label"]):
+        signed = int(member["signed"], 16)
+        state = f"has signed block {signed:,}" if signed else "no signature yet"
+        yield (
+            "member",
+            f"{member['label']} {member['address']}: {'missing, ' if member['missing'] else ''}{state}",
+        )
 
 
 def _index(view: View) -> Iterator[tuple[str, str]]:
@@ -185,8 +219,10 @@ def _values(rules: Mapping[str, Any]) -> str:
 def _value(name: str, value: str | bool | list[str]) -> str | int:
     if isinstance(value, bool):
         return "with" if value else "without"
+    if name == "members":
+        return str(len(value))
     if isinstance(value, list):
-        return how_many(value, NOBODY if name == "deniedSenders" else EVERYBODY)
+        return how_many(value, EVERYBODY if name in ("senders", "deployers") else NOBODY)
     if name in FEE_RULES:
         return shown_fee_rule(name, int(value, 16))
     return int(value, 16) if "{:,}" in _RULES[name] else value

@@ -27,6 +27,16 @@ TOKEN_S: Final = 10 * 365 * 86_400
 """A follower gets a new token at each start, and that must last until the next."""
 
 
+def check_can_have_followers(options: Options, count: int, members: int) -> None:
+    """Raise InvalidInput if the options forbid so many followers, of which some are to be members."""
+    if count and options.dev:
+        raise InvalidInput(
+            "a development chain can go back, so it can't be followed; leave out --dev"
+        )
+    if members and options.joining.urls:
+        raise InvalidInput("only a chain's producer can give it members; leave out --follow")
+
+
 def check_followers(first: Plan, options: Options, count: int, ports: PortReservations) -> None:
     """Reserve their ports for clients, before the first cluster is written. Raises InvalidInput, Rejected."""
     if count:

@@ -23,6 +23,7 @@ from cluster.disk.own_files import delete_all, process_paths
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import ROOT_FOLDER, leave_room
 from cluster.following.fetching import highest_tenure, learn_producers
+from cluster.following.proving import prove_block
 from cluster.following.source_client import SourceClient
 from cluster.identity import Identity
 from cluster.local.distribution import distribute
@@ -120,13 +121,18 @@ class _Download:
         highest, _ = await highest_tenure(self._sources, self._genesis, self._trusted)
 
         async def fetch_page(source: SourceClient) -> None:
-            packed = await source.call(bytes, "qp_getLandmarks", *download.place)
+            (pivot, first), certified = download.place, None
             producers = Producers(self._genesis, self._trusted)
             changes = await learn_producers(source, producers)
+            if producers.has_members:  # the producer's word isn't enough
+                _, proven = await prove_block(source, self._genesis, self._trusted, pivot or None)
+                certified, producers, pivot = proven.block, proven.producers, proven.block.number
+            packed = await source.call(bytes, "qp_getLandmarks", pivot, first)
+            changes += await learn_producers(source, producers)  # the pivot may be after a new one
             producers.check_are_current(highest)
             signatures = (each.encode() for _, _, each in changes if each)
             store.write(copied_signatures(signatures), sync=False)
-            download.take(packed, producers)
+            download.take(packed, producers, certified)
 
         if download.is_done:
             self._console.print(

@@ -258,3 +258,8 @@ def write_account(entry: GenesisEntry) -> dict[str, object]:
         "storage": storage,
     }
     return {name: value for name, value in fields.items() if value}
+
+
+def write_contract(entry: GenesisEntry) -> dict[str, object]:
+    """The fields of an account at its home in a file of ours."""
+    return write_account(entry) | ({"spread": True} if entry.spread is Spread.STORAGE else {})

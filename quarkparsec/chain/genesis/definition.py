@@ -19,6 +19,7 @@ import msgspec
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.genesis.accounts import Alloc, digest_of
+from quarkparsec.chain.members.quorum import Members
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
@@ -121,6 +122,10 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """The base fee of every block; 0 if it moves."""
     confirmations: int = USUAL_CONFIRMATIONS
     """Blocks that follow the last transaction quickly, whatever the heartbeat is."""
+    members: Members = ()
+    """The organisations that certify the first blocks, and approve changes of the rules."""
+    threshold: int = 0
+    """How many of the members must sign."""
 
     @property
     def empty_until(self) -> int:
@@ -150,7 +155,9 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             base_fee_doubling_s=0 if self.development else self.base_fee_doubling_s,
             min_base_fee=self.min_base_fee,
             fixed_base_fee=self.fixed_base_fee,
-            denied_senders=self.permissions.denied_senders,
+            members=self.members,
+            threshold=self.threshold,
+            **{name: getattr(self.permissions, name) for name in Permissions.named_only},
         )
 
     @property
@@ -262,6 +269,6 @@ def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
     return InvalidInput(
         f"the genesis file isn't the one with which this chain began: {reason}. "
         "Undo the change; only min_epoch_ms, heartbeat_ms, confirmations, the history and archive may change "
-        "there. `quarkparsec change-rules` changes the fork, the limits, the fees, the coinbase, the permissions "
-        "and the producer of a running chain"
+        "there. `quarkparsec change-rules` changes the fork, the limits, the fees, the coinbase, the permissions, "
+        "the producer and the members of a running chain"
     )

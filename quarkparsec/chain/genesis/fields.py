@@ -52,8 +52,18 @@ FIELDS: Final[Mapping[str, str]] = {
     "senders": "The addresses that may send transactions. If it is empty or left out, everybody may.",
     "deployers": "The addresses that may create contracts. If it is empty or left out, everybody may.",
     "denied_senders": "The addresses that may send nothing, even if they are among `senders`. May be left out.",
+    "sender_roles": """`true` lets only `senders`, `role_admins` and the accounts with a role in the contract at
+        `0x0200…0002` send transactions. May be left out.""",
+    "deployer_roles": """`true` lets only `deployers` and the accounts with a role in the contract at `0x0200…0000`
+        create contracts. May be left out.""",
+    "role_admins": """The addresses that become admins of those two contracts and of the minter by calling them, and
+        that may send whatever their role is. May be left out.""",
     "producer": "The address whose key signs the blocks. If it is left out, nobody can follow the chain.",
     "owner": "The address whose key can appoint another producer. May be left out.",
+    "members": """The organisations that certify the blocks and approve changes of the rules, at most 64: each an
+        object with an `address` and a `label`. Such a chain has no owner. May be left out.""",
+    "threshold": """How many members must sign: more than half of them. If it is left out, the smallest such
+        number.""",
     "alloc": """Recipient → `balance`, `nonce`, `code`, `storage` (slot → word), `spread` (for a contract) and
         `shard_key` (default: the home key), all optional. A user's further accounts under other keys have their
         24-byte addresses; a shard holds one account of a recipient.""",

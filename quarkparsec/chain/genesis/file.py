@@ -45,6 +45,7 @@ from quarkparsec.chain.genesis.values import (
     read_number,
     read_text,
 )
+from quarkparsec.chain.members.quorum import ChainMember, Members, usual_threshold
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, AllowList, Permissions
 from quarkparsec.codec.json_parts import PART_BYTES
 from quarkparsec.codec.json_text import genesis_limits, read_typed_json
@@ -81,6 +82,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
     for name in ("alloc", "well_known"):
         file.get(name, bool)  # they may be empty, but not missing
     well_known, everywhere = _read_well_known(file.inner("well_known"))
+    members: Members = file.get("members", _read_members, ())
     genesis = Genesis(
         chain_id=file.get("chain_id", read_number),
         fork=file.get("fork", one_of(FORKS)),
@@ -103,13 +105,10 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
         everywhere=everywhere,
         development=file.get("development", read_flag, False),
         migration=_read_migration(file.inner("migrated")),
-        permissions=Permissions(
-            file.get("code_size_limit", _read_count, USUAL_PERMISSIONS.code_size_limit),
-            file.get("senders", _read_allowed, USUAL_PERMISSIONS.senders),
-            file.get("deployers", _read_allowed, USUAL_PERMISSIONS.deployers),
-            denied_senders=file.get(
-                "denied_senders", _read_allowed, USUAL_PERMISSIONS.denied_senders
-            ),
+        permissions=_read_permissions(file),
+        members=members,
+        threshold=file.get(
+            "threshold", _read_count, usual_threshold(len(members)) if members else 0
         ),
         producer=file.get("producer", read_address, None),
         owner=file.get("owner", read_address, None),
@@ -166,9 +165,10 @@ def with_fields(text: bytes, changes: Mapping[str, object]) -> bytes:
 
 
 def without_producer(text: bytes) -> bytes:
-    """A file that names neither a producer nor an owner. Raises InvalidInput."""
+    """A file that names no producer, owner or members. Raises InvalidInput."""
     fields = raw_fields(text)
-    kept = {name: value for name, value in fields.items() if name not in ("producer", "owner")}
+    keys = ("producer", "owner", "members", "threshold")
+    kept = {name: value for name, value in fields.items() if name not in keys}
     return text if len(kept) == len(fields) else encode_file(kept)
 
 
@@ -230,6 +230,29 @@ def is_large_json(text: bytes) -> bool:
 
 def _read_alloc(file: Fields, track: Track, wanted: Wanted | None = None) -> Entries:
     return read_named_accounts(file.names_in("alloc", READING, track), track, wanted)
+
+
+def _read_permissions(file: Fields) -> Permissions:
+    usual = USUAL_PERMISSIONS
+    return Permissions(
+        file.get("code_size_limit", _read_count, usual.code_size_limit),
+        file.get("senders", _read_allowed, usual.senders),
+        file.get("deployers", _read_allowed, usual.deployers),
+        denied_senders=file.get("denied_senders", _read_allowed, usual.denied_senders),
+        sender_roles=file.get("sender_roles", read_flag, False),
+        deployer_roles=file.get("deployer_roles", read_flag, False),
+        role_admins=file.get("role_admins", _read_allowed, usual.role_admins),
+    )
+
+
+def _read_members(value: object) -> Members:
+    listed = (Fields(each).only(("address", "label")) for each in read_list(value))
+    return tuple(
+        sorted(
+            ChainMember(each.get("address", read_address), each.get("label", read_text))
+            for each in listed
+        )
+    )
 
 
 def _read_allowed(value: object) -> AllowList:
@@ -308,6 +331,13 @@ def _check(genesis: Genesis) -> None:
         (
             genesis.base_fee or not genesis.rules.least_base_fee,
             "a base_fee of 0 makes gas free, so there can be no min_base_fee or fixed_base_fee",
+        ),
+        (
+            genesis.permissions.role_admins
+            or all(
+                genesis.key_of_contract(it) is not None for it in genesis.permissions.role_lists
+            ),
+            "sender_roles and deployer_roles need their contracts in alloc, or role_admins",
         ),
         (genesis.history_ms >= 1, "history_ms must be at least 1"),
         (len(genesis.extra_data) <= 32, "extra_data must have at most 32 bytes"),

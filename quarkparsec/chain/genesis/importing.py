@@ -76,7 +76,7 @@ def import_genesis(
         source = "a configuration of pyquarkchain"
         quarkchain.translate_config(file, draft, read_file)
     elif names & _OF_ETHEREUM:
-        source = "a genesis file of geth or Besu"
+        source = "a genesis file of geth, Besu or subnet-evm"
         ethereum.translate_genesis(file, draft)
     elif "blockchain" in names:
         source = "a network configuration of Besu"

@@ -1,6 +1,7 @@
-"""Translates the prices and allow-lists in a genesis file of Avalanche's subnet-evm.
+"""Translates the prices, the allow-lists and the minter in a genesis file of Avalanche's subnet-evm.
 
-Its contracts for managing them don't exist here, so the lists stay as they begin. All functions raise InvalidInput.
+For a new file, the lists and the minter become contracts (`chain.permissions.roles`). A file that is run as it is
+must keep the hash that earlier releases gave it, so its lists go into the rules. All functions raise InvalidInput.
 """
 
 from __future__ import annotations
@@ -10,21 +11,29 @@ from typing import Final
 
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
 from quarkparsec.chain.genesis.values import Fields, read_address, read_list, read_number
+from quarkparsec.chain.permissions.roles import MINTER, ListRole, first_entry
 from quarkparsec.chain.rules import ALLOWED_MAX
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
+from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
+from quarkparsec.types import Recipient
 
 _LISTS: Final = (
-    ("txAllowListConfig", "senders", "send"),
-    ("contractDeployerAllowListConfig", "deployers", "deploy"),
+    ("txAllowListConfig", "sender", "send"),
+    ("contractDeployerAllowListConfig", "deployer", "deploy"),
 )
 
-_ROLES: Final = ("adminaddresses", "manageraddresses", "enabledaddresses")
-"""Accounts in each of these roles are allowed."""
+_MINTER: Final = "contractNativeMinterConfig"
+
+_ROLES: Final = {
+    "enabledaddresses": ListRole.ENABLED,
+    "manageraddresses": ListRole.MANAGER,
+    "adminaddresses": ListRole.ADMIN,
+}
+"""The members that list the accounts in each role. An account that is listed twice gets the later role."""
 
 _LOST: Final = {
     "feeManagerConfig": "no account can change the fees; the operator does, with `change-rules`",
-    "contractNativeMinterConfig": "no account can mint ether, and an initialMint isn't paid",
     "rewardManagerConfig": "no account can direct the fees; base fees are burned, and tips go to the coinbase",
     "allowFeeRecipients": "base fees are burned, and tips go to the coinbase",
 }
@@ -49,7 +58,7 @@ _MARKS: Final = frozenset(
             f"{upgrade}timestamp"
             for upgrade in ("subnetevm", "durango", "etna", "fortuna", "granite")
         ),
-        *map(str.lower, _LOST),
+        *map(str.lower, (*_LOST, _MINTER)),
         *(name.lower() for name, _, _ in _LISTS),
     }
 )
@@ -110,10 +119,12 @@ def take_subnet(config: Fields, draft: Translation) -> set[str]:
     for name, field, verb in _LISTS:
         if config.members.get(name.lower()) is not None:
             _take_list(in_lower_case(config.inner(name.lower())), name, field, verb, draft)
+    if config.members.get(_MINTER.lower()):
+        _take_minter(config, draft)
     for name, instead in _LOST.items():
         if config.members.get(name.lower()):
             draft.warn(f"{name} isn't carried over: {instead}")
-    return {"feeconfig", *map(str.lower, _LOST), *(name.lower() for name, _, _ in _LISTS)}
+    return {"feeconfig", *map(str.lower, (*_LOST, _MINTER, *(name for name, _, _ in _LISTS)))}
 
 
 def _take_fees(fees: Fields, draft: Translation) -> None:
@@ -127,24 +138,59 @@ def _take_fees(fees: Fields, draft: Translation) -> None:
 def _take_list(listed: Fields, name: str, field: str, verb: str, draft: Translation) -> None:
     if listed.members.get("disable") is True:
         return
-    roles = [listed.get(role, _read_accounts, list[str]()) for role in _ROLES]
-    accounts = sorted(set[str]().union(*roles))
-    if len(accounts) > ALLOWED_MAX:
-        raise InvalidInput(f"genesis: {name} lists more than {ALLOWED_MAX:,} accounts")
-    if not accounts:
+    roles = _read_roles(listed)
+    if len(roles) > ALLOWED_MAX and not draft.is_base:
+        raise InvalidInput(
+            f"genesis: {name} lists more than {ALLOWED_MAX:,} accounts; `new-genesis --base FILE` takes them"
+        )
+    if not roles:
         draft.warn(f"{name} lists nobody, which isn't carried over: everybody may {verb}")
         return
     if _is_left_off(listed, name, draft):
         return
-    draft.take(field, accounts, f"accounts that may {verb}: {len(accounts):,}")
-    if roles[0] or roles[1]:
-        draft.warn(
-            f"the admins and managers of {name} may {verb}, but can't change the list; "
-            "the operator does, with `change-rules`"
+    words = f"accounts that may {verb}: {len(roles):,}"
+    is_managed = any(role is not ListRole.ENABLED for role in roles.values())
+    if is_managed:
+        draft.may_correct(
+            f"the admins and managers of {name} can change it", "here only the operator can"
         )
-    if (time := listed.get("blocktimestamp", read_number, 0)) > int(draft.fields["timestamp"], 16):
+    if draft.is_base:
+        contract = SENDER_LIST if field == "sender" else DEPLOYER_LIST
+        draft.contracts[contract] = first_entry(contract, roles)
+    if draft.is_base and (is_managed or len(roles) > ALLOWED_MAX):
+        draft.take(f"{field}_roles", True, f"{words}, with their roles")
+    else:  # in the rules, the operator can still change a list that has no admin
+        draft.take(f"{field}s", sorted(map(data, roles)), words)
+    _note_time(listed, name, draft)
+
+
+def _take_minter(config: Fields, draft: Translation) -> None:
+    if not draft.may_correct(f"with {_MINTER}, accounts can mint ether", "here none can"):
+        return
+    minter = in_lower_case(config.inner(_MINTER.lower()))
+    if minter.members.get("disable") is True or _is_left_off(minter, _MINTER, draft):
+        return
+    roles, gifts = _read_roles(minter), minter.inner("initialmint")
+    draft.contracts[MINTER] = first_entry(MINTER, roles)
+    for text in gifts.members:
+        draft.minted[gifts.key(text, read_address)] = gifts.get(text, read_number)
+    draft.taken.append(f"accounts that may mint: {len(roles):,}")
+    _note_time(minter, _MINTER, draft)
+
+
+def _note_time(precompile: Fields, name: str, draft: Translation) -> None:
+    time = precompile.get("blocktimestamp", read_number, 0)
+    if time > int(draft.fields["timestamp"], 16):
         draft.warn(f"{name} holds from block 0, instead of time {time}")
 
 
-def _read_accounts(value: object) -> list[str]:
-    return [data(read_address(each)) for each in read_list(value)]
+def _read_roles(listed: Fields) -> dict[Recipient, ListRole]:
+    return {
+        account: role
+        for name, role in _ROLES.items()
+        for account in listed.get(name, _read_accounts, list[Recipient]())
+    }
+
+
+def _read_accounts(value: object) -> list[Recipient]:
+    return list(map(read_address, read_list(value)))

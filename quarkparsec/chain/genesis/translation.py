@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from quarkparsec.chain.fork import FEATURES, Fork
-from quarkparsec.chain.genesis.accounts import Entries, read_account, write_account
+from quarkparsec.chain.genesis.accounts import Entries, read_account, write_account, write_contract
 from quarkparsec.chain.genesis.file import write_well_known
 from quarkparsec.chain.genesis.system_contracts import HISTORY, SYSTEM_CONTRACTS
 from quarkparsec.chain.genesis.values import (
@@ -47,7 +47,7 @@ class Translation:
         as_before_0_7: bool = False,
         is_base: bool = False,
     ) -> None:
-        self._is_base: Final = is_base
+        self.is_base: Final = is_base
         """Whether the result becomes a file of its own. Otherwise the other file names a chain, whose hash must be
         the same in all releases."""
         self.as_before_0_4: Final = as_before_0_4
@@ -55,6 +55,10 @@ class Translation:
         self.as_before_0_7: Final = as_before_0_4 or as_before_0_7
         """Whether to leave out fixed and lowest base fees and allow-lists, for the same reason."""
         self.fields: Final[dict[str, Any]] = {**template, "extra_data": "0x"}
+        self.contracts: Final[dict[Recipient, GenesisEntry]] = {}
+        """Contracts that take the place of what the other node has built in."""
+        self.minted: Final[dict[Recipient, int]] = {}
+        """What the other node adds to balances when the chain begins."""
         self.taken: Final[list[str]] = []
         self.chosen: Final[list[str]] = []
         self.changed: Final[list[str]] = []
@@ -81,9 +85,9 @@ class Translation:
 
     def may_correct(self, theirs: str, ours: str) -> bool:
         """Whether to read something as the other node does, although it changes the hash. If not, warn."""
-        if not self._is_base:
+        if not self.is_base:
             self.warn(f"{theirs}, but {ours}; `new-genesis --base FILE` carries that over")
-        return self._is_base
+        return self.is_base
 
     def take_price(self, name: str, wei: int, words: str) -> None:
         """Take a lowest or a fixed base fee."""
@@ -142,6 +146,7 @@ class Translation:
         """Take the accounts. At the address of a well-known contract, the file's code and state win."""
         contracts = sum(bool(entry.code) for entry in entries.values())
         self.taken.append(f"accounts: {len(entries):,}, of which {contracts:,} with code")
+        self._add_built_in(entries)
         self._lower_balances(entries)
         self._take_system_contracts(entries)
         well_known = {}
@@ -158,8 +163,17 @@ class Translation:
                 }
         self.fields["well_known"] = well_known
         self.fields["alloc"] = {
-            data(name): write_account(entry) for name, entry in entries.items()
+            data(name): (write_contract if name in self.contracts else write_account)(entry)
+            for name, entry in entries.items()
         }
+
+    def _add_built_in(self, entries: dict[Recipient, GenesisEntry]) -> None:
+        for recipient, wei in self.minted.items():
+            entry = entries.get(recipient) or GenesisEntry(ShardKey(0), 0, 0, b"", {})
+            entries[recipient] = entry._replace(balance=entry.balance + wei)
+        for recipient, entry in self.contracts.items():
+            had = entries[recipient].balance if recipient in entries else 0
+            entries[recipient] = entry._replace(balance=entry.balance + had)
 
     def _lower_balances(self, entries: dict[Recipient, GenesisEntry]) -> None:
         """Cut the highest balances to one power of two if all add up to more than a word, which geth allows."""

@@ -1,8 +1,9 @@
 """References to blocks: a tag, a number, a hash, or an object with a number or a hash (EIP-1898).
 
-Every committed block is final, so `latest`, `safe` and `finalized` are the same block. `earliest` is the genesis
-block. `pending` is the next block (`next_block`). On a development chain, it has the transactions that wait. On
-others it is empty, so its state is that of the latest one; only the next nonce of a sender comes from the pool.
+On a chain with members, `safe` and `finalized` are the last certified block. On others, they are `latest`. `earliest`
+is the genesis block. `pending` is the next block (`next_block`). On a development chain, it has the transactions that
+wait. On others it is empty, so its state is that of the latest one; only the next nonce of a sender comes from the
+pool.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from enum import Enum
 from typing import Final, TypeVar, Union
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.errors import InvalidInput, PrunedHistory, QuarkparsecError
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_hash, parse_uint64
@@ -27,6 +29,7 @@ class Tag(Enum):
 
     LATEST = "latest"
     PENDING = "pending"
+    FINALIZED = "finalized"
 
 
 Height = Union[int, Tag]
@@ -37,8 +40,8 @@ BlockReference = Union[int, Tag, bytes]
 
 _TAGS: Final[dict[str, Height]] = {
     "latest": Tag.LATEST,
-    "safe": Tag.LATEST,
-    "finalized": Tag.LATEST,
+    "safe": Tag.FINALIZED,
+    "finalized": Tag.FINALIZED,
     "pending": Tag.PENDING,
     "earliest": 0,
 }
@@ -74,6 +77,23 @@ BLOCK: Final = Argument("block", parse_block, Tag.LATEST)
 """The block whose state a method reads."""
 
 
+def number_at(node: Node, height: Height) -> int:
+    """The number of a block. `pending` counts as the latest one."""
+    if not isinstance(height, Tag):
+        return height
+    head = node.head().number
+    certified = certified_block(node) if height is Tag.FINALIZED else None
+    return head if certified is None else certified
+
+
+def certified_block(node: Node) -> int | None:
+    """The last block that the members have certified; None if the chain has no members."""
+    head, certification = node.last_seen_head(), node.network.status.certification
+    if not rules_in_force(head.rules, node.first_rules).members:
+        return None
+    return min(head.number, certification.certified if certification else 0)
+
+
 async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
     """The committed epoch with a block's state. Raises RpcError with geth's message if there is no such block."""
     if type(block) is int:
@@ -82,7 +102,7 @@ async def resolve_epoch(node: Node, block: BlockReference) -> Epoch:
         check_kept(node, block + 1)  # the first kept block begins with the state of its parent
         return Epoch(block)
     if isinstance(block, Tag):
-        return node.head().number
+        return Epoch(number_at(node, block))
     found = await find_block(node, block)
     if found is None:
         raise RpcError(SERVER_ERROR, "header for hash not found")
@@ -124,7 +144,9 @@ async def find_block(node: Node, block: BlockReference) -> RootBlock | None:
     if block is Tag.PENDING:
         return await node.pending_block() or empty_block(node.head(), await node.next_plan())
     if isinstance(block, Tag):
-        return node.head()
+        head, block = node.head(), number_at(node, block)
+        if block == head.number:
+            return head
     if isinstance(block, bytes):
         found = await node.root_block_by_hash(Hash32(block))
         if found is None or not is_committed(node, found.number):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.log import TOPICS_MAX, LogFilter, TopicAlternatives
@@ -16,6 +17,16 @@ from quarkparsec.types import Hash32, Recipient
 _MEMBERS: Final = Members("blockHash fromBlock toBlock address topics")
 
 
+class _Unbounded(Enum):
+    """The tags that a stored query can have."""
+
+    LATEST = "latest"
+    PENDING = "pending"
+
+
+_Bound = int | _Unbounded
+
+
 class LogQuery(NamedTuple):
     """A search for logs."""
 
@@ -25,15 +36,43 @@ class LogQuery(NamedTuple):
     last: Height
     wanted: LogFilter
 
+    def followed(self, finalized: int | None) -> FollowedQuery:
+        """The query of a filter or a subscription. Raises RpcError if no log can ever match.
+
+        `finalized`: the last certified block, on a chain with members. Logs are reported when their block is
+        committed, so there, as in geth, it can't be the last one.
+        """
+        if finalized is not None and self.last is Tag.FINALIZED:
+            raise invalid_params(
+                "invalid block range params: new logs are reported before their block is finalized; "
+                "ask eth_getLogs for finalized ones"
+            )
+        is_certified = finalized is not None and self.first is Tag.FINALIZED
+        first = finalized if is_certified else self.first
+        if isinstance(first, int) and isinstance(self.last, int) and first > self.last:
+            raise invalid_params("invalid block range params")
+        return FollowedQuery(self.block_hash, _bound(first), _bound(self.last), self.wanted)
+
+
+class FollowedQuery(NamedTuple):
+    """A query that is applied to new blocks. Gateways of all releases store it."""
+
+    block_hash: Hash32 | None
+    first: _Bound
+    last: _Bound
+    wanted: LogFilter
+
     def within(self, first: int, last: int) -> range:
         """The blocks among first … last that a filter follows. A tag sets it no limit."""
         begin = max(first, self.first) if isinstance(self.first, int) else first
         return range(begin, 1 + (min(last, self.last) if isinstance(self.last, int) else last))
 
-    def check_order(self) -> None:
-        """Raise RpcError if the last block is before the first, so that no log can ever match."""
-        if isinstance(self.first, int) and isinstance(self.last, int) and self.first > self.last:
-            raise invalid_params("invalid block range params")
+    def for_search(self) -> LogQuery:
+        """The query as eth_getLogs takes it."""
+        first, last = (
+            it if isinstance(it, int) else Tag(it.value) for it in (self.first, self.last)
+        )
+        return LogQuery(self.block_hash, first, last, self.wanted)
 
 
 def parse_log_query(value: object) -> LogQuery:
@@ -51,6 +90,10 @@ def parse_log_query(value: object) -> LogQuery:
         Tag.LATEST if last is None else parse_height(last),
         LogFilter(_parse_recipients(members.get("address")), _parse_topics(members.get("topics"))),
     )
+
+
+def _bound(height: Height | None) -> _Bound:
+    return height if isinstance(height, int) else _Unbounded.LATEST
 
 
 def _parse_recipients(value: object) -> frozenset[Recipient]:

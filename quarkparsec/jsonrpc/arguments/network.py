@@ -7,6 +7,7 @@ from base64 import b64decode
 from typing import Final
 
 from quarkparsec.errors import InvalidInput
+from quarkparsec.following.attestation_exchange import SHOWN_MAX
 from quarkparsec.jsonrpc.arguments.members import as_object
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_count
 from quarkparsec.limits import SHARDS_MAX
@@ -45,3 +46,10 @@ def parse_place(value: object) -> dict[str, int]:
     if len(members) > 2 * SHARDS_MAX:
         raise InvalidInput(f"expected at most {2 * SHARDS_MAX} members")
     return {name: parse_number(number) for name, number in members.items()}
+
+
+def parse_attestations(value: object) -> list[bytes]:
+    """Read a list of encoded attestations."""
+    if not isinstance(value, list) or len(value) > SHOWN_MAX:
+        raise InvalidInput(f"expected a list of at most {SHOWN_MAX} attestations")
+    return list(map(parse_short_bytes, value))

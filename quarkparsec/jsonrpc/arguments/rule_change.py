@@ -5,10 +5,18 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import FORKS, Fork
+from quarkparsec.chain.members.quorum import MEMBERS_MAX, ChainMember, Members
 from quarkparsec.chain.rules import ALLOWED_MAX, AllowList, RuleChange
+from quarkparsec.crypto.signatures import SIGNATURE_BYTES, with_usual_parity
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.members import as_object, optional
-from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_count, parse_recipient
+from quarkparsec.jsonrpc.arguments.network import parse_short_bytes
+from quarkparsec.jsonrpc.arguments.scalars import (
+    parse_bool,
+    parse_count,
+    parse_recipient,
+    parse_text,
+)
 
 _VALUES: Final = (
     "fork",
@@ -25,8 +33,14 @@ _VALUES: Final = (
     "minBaseFee",
     "fixedBaseFee",
     "deniedSenders",
+    "senderRoles",
+    "deployerRoles",
+    "roleAdmins",
+    "members",
+    "threshold",
+    "revision",
 )
-_MEMBERS: Final = (*_VALUES, "atBlock", "dryRun")
+_MEMBERS: Final = (*_VALUES, "atBlock", "dryRun", "signatures")
 
 
 class WantedChange(NamedTuple):
@@ -57,10 +71,50 @@ def parse_rule_change(value: object) -> WantedChange:
         min_base_fee=optional(members, "minBaseFee", _parse_number),
         fixed_base_fee=optional(members, "fixedBaseFee", _parse_number),
         denied_senders=optional(members, "deniedSenders", _parse_allowed),
+        sender_roles=optional(members, "senderRoles", parse_bool),
+        deployer_roles=optional(members, "deployerRoles", parse_bool),
+        role_admins=optional(members, "roleAdmins", _parse_allowed),
+        members=optional(members, "members", parse_members),
+        threshold=optional(members, "threshold", _parse_positive),
+        next_revision=optional(members, "revision", _parse_positive),
+        signatures=optional(members, "signatures", parse_signatures) or None,
     )
     if not change.values:
         raise InvalidInput(f"nothing to change: name at least one of {', '.join(_VALUES)}")
     return WantedChange(change, optional(members, "dryRun", parse_bool, False))
+
+
+def parse_quorum(value: object) -> RuleChange:
+    """Read an object with the `members` and the `threshold` that an appointment names."""
+    change = parse_rule_change(value).change
+    if change.values.keys() != {"members", "threshold"}:
+        raise InvalidInput("expected members and threshold, and nothing else")
+    return change
+
+
+def parse_members(value: object) -> Members:
+    """Read the members of a chain: objects with an address and a label."""
+    if not isinstance(value, list) or len(value) > MEMBERS_MAX:
+        raise InvalidInput(f"expected a list of at most {MEMBERS_MAX} members")
+    found = [
+        ChainMember(parse_recipient(each.get("address")), parse_text(each.get("label")))
+        for each in map(as_object, value)
+    ]
+    if not all(each.label.isascii() for each in found):
+        raise InvalidInput(
+            "a label has only letters and digits of ASCII, spaces, dots, dashes and underscores"
+        )
+    return tuple(sorted(found))
+
+
+def parse_signatures(value: object) -> bytes:
+    """Read a signature as wallets give it, or a list of them. Returns them in a row."""
+    if not isinstance(value, list):
+        return with_usual_parity(parse_short_bytes(value))
+    found = [with_usual_parity(parse_short_bytes(each)) for each in value[: MEMBERS_MAX + 1]]
+    if len(found) > MEMBERS_MAX or any(len(each) != SIGNATURE_BYTES for each in found):
+        raise InvalidInput(f"expected at most {MEMBERS_MAX} signatures of {SIGNATURE_BYTES} bytes")
+    return b"".join(found)
 
 
 def _parse_positive(value: object) -> int:

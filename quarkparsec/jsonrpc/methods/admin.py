@@ -6,13 +6,18 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final
 
-from quarkparsec.chain.rules import ChainRules
+from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.errors import answer_of
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.network import parse_number, parse_short_bytes
-from quarkparsec.jsonrpc.arguments.rule_change import WantedChange, parse_rule_change
+from quarkparsec.jsonrpc.arguments.network import parse_number
+from quarkparsec.jsonrpc.arguments.rule_change import (
+    WantedChange,
+    parse_quorum,
+    parse_rule_change,
+    parse_signatures,
+)
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bool,
     parse_count,
@@ -28,6 +33,7 @@ from quarkparsec.jsonrpc.views.cluster import clock_view, cluster_view, moves_vi
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Epoch, Recipient, ShardId
+from quarkparsec.wire.members import BeginAttesting
 from quarkparsec.wire.network import Appoint, HandOverTo, Resume
 from quarkparsec.wire.operations import (
     AddSlave,
@@ -65,12 +71,17 @@ async def change_rules(operator: Operator, wanted: WantedChange) -> dict[str, An
 
 
 async def hand_over(
-    operator: Operator, producer: Recipient, url: str, block: int, is_dry_run: bool
+    operator: Operator,
+    producer: Recipient,
+    url: str,
+    block: int,
+    is_dry_run: bool,
+    signatures: bytes,
 ) -> dict[str, Any]:
     """Make the follower with this address and URL the producer from a block on, and follow it. 0 is the earliest."""
     done = answer_of(
         "the master",
-        await operator.change_producer(HandOverTo(producer, url, block, is_dry_run)),
+        await operator.change_producer(HandOverTo(producer, url, block, is_dry_run, signatures)),
         RulesChanged,
     )
     return _changed_view(done)
@@ -82,12 +93,19 @@ async def resume(operator: Operator) -> bool:
     return True
 
 
-async def appoint(operator: Operator, signature: bytes, is_forced: bool) -> str:
-    """Let a follower produce, with the owner's signature. Returns the message to sign; without one, that is all."""
-    text = answer_of(
-        "the master", await operator.change_producer(Appoint(signature, is_forced)), Encoded
-    )
-    return text.value.decode()
+async def appoint(
+    operator: Operator, signatures: bytes, is_forced: bool, members: RuleChange | None
+) -> str:
+    """Let a follower produce, as the owner or the members have signed. Returns the message to sign; without
+    signatures, that is all."""
+    order = Appoint(signatures, is_forced, members.encode() if members else b"")
+    return answer_of("the master", await operator.change_producer(order), Encoded).value.decode()
+
+
+async def begin_attesting(operator: Operator, address: Recipient) -> bool:
+    """Let a member's key sign: this cluster's chain has every block that it has signed before."""
+    await operator.change_producer(BeginAttesting(address))
+    return True
 
 
 async def get_clock(operator: Operator) -> dict[str, Any]:
@@ -106,6 +124,7 @@ def _changed_view(done: RulesChanged) -> dict[str, Any]:
         "atBlock": quantity(done.block),
         "before": values_view(before),
         "after": values_view(after),
+        **({"proposal": done.proposal} if done.proposal else {}),
     }
 
 
@@ -186,6 +205,7 @@ _METHODS: Final = (
             Argument("url", parse_text),
             Argument("block number", parse_number, 0),
             Argument("dry run", parse_bool, False),
+            Argument("signatures", parse_signatures, b""),
         ),
         Cost.MEMORY,
     ),
@@ -193,7 +213,17 @@ _METHODS: Final = (
     Method(
         "admin_appoint",
         appoint,
-        (Argument("signature", parse_short_bytes, b""), Argument("force", parse_bool, False)),
+        (
+            Argument("signature", parse_signatures, b""),
+            Argument("force", parse_bool, False),
+            Argument("members", parse_quorum, None),
+        ),
+        Cost.MEMORY,
+    ),
+    Method(
+        "admin_beginAttesting",
+        begin_attesting,
+        (Argument("address", parse_recipient),),
         Cost.MEMORY,
     ),
     Method("admin_getClock", get_clock, (), Cost.MEMORY),

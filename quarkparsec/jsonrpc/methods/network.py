@@ -42,7 +42,13 @@ from quarkparsec.wire.queries import Encoded
 _WITHOUT_BLOCKS: Final = (
     *("admin_", "net_", "rpc", "web3_"),
     *("eth_blockNumber", "eth_chainId", "eth_syncing", "eth_unsubscribe"),
-    *("qp_getCluster", "qp_getSignedBlocks", "qp_getTenure", "qp_showSuccession"),
+    *(
+        "qp_exchangeAttestations",
+        "qp_getCluster",
+        "qp_getSignedBlocks",
+        "qp_getTenure",
+        "qp_showSuccession",
+    ),
 )
 """How the names of the methods begin that a cluster with lost blocks still answers."""
 

@@ -122,7 +122,7 @@ async def choose_key(
     if choice == "random":
         key = random_key(node.entropy())
     elif choice == "network":
-        key = network_key(client.network_address)
+        key = network_key(client.ip_address or client.network_address)
     elif recipient is None:
         raise invalid_params(
             'missing value for required argument 1: "recipient" needs a recipient'

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
+from quarkparsec.jsonrpc.arguments.block import certified_block
 from quarkparsec.jsonrpc.arguments.scalars import parse_json, parse_text
 from quarkparsec.jsonrpc.method import Client, Cost, Method, Subscriber
 from quarkparsec.jsonrpc.node import Node
@@ -34,7 +35,7 @@ async def _subscribe(
     namespace: Namespace, node: Node, client: Client, name: str, option: object
 ) -> str:
     subscriber = _subscriber(client)
-    kind = read_kind(namespace, name, option)
+    kind = read_kind(namespace, name, option, certified_block(node) if name == "logs" else None)
     subscription_id = new_id(node.entropy())
     await subscriber.subscribe(subscription_id, kind)
     return subscription_id

@@ -12,6 +12,7 @@ from typing import Final
 from quarkparsec.jsonrpc.method import Method
 from quarkparsec.jsonrpc.methods import (
     debug,
+    members,
     net,
     network,
     ots,
@@ -55,6 +56,7 @@ _NAMESPACES: Final = (
     qp,
     qp_transactions,
     network,
+    members,
     raw,
     debug,
     trace,

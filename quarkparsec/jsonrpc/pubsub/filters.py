@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 
 from quarkparsec.errors import Corrupt, malformed_as
-from quarkparsec.jsonrpc.arguments.log_query import LogQuery
+from quarkparsec.jsonrpc.arguments.log_query import FollowedQuery
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
 
 
@@ -29,7 +29,7 @@ class LogsFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):
 
     position: FilterPosition
     """The last block that was searched."""
-    query: LogQuery
+    query: FollowedQuery
 
 
 class IncomingFilter(msgspec.Struct, frozen=True, tag=True, array_like=True):

@@ -109,10 +109,15 @@ def new_id(entropy: bytes) -> str:
     return quantity(int.from_bytes(entropy[:_ID_BYTES], "big"))
 
 
-def read_kind(namespace: Namespace, name: str, option: object) -> SubscriptionKind:
-    """Read the arguments of a subscription; `option` is None if it is missing. Raises RpcError."""
+def read_kind(
+    namespace: Namespace, name: str, option: object, finalized: int | None = None
+) -> SubscriptionKind:
+    """Read the arguments of a subscription; `option` is None if it is missing. Raises RpcError.
+
+    `finalized`: the last certified block, on a chain with members.
+    """
     try:
-        kind = _read_eth(name, option) if namespace == "eth" else _read_qp(name, option)
+        kind = _read_eth(name, option, finalized) if namespace == "eth" else _read_qp(name, option)
     except InvalidInput as error:
         raise invalid_params(f"invalid argument 1: {error}") from None
     if kind is None:
@@ -123,12 +128,11 @@ def read_kind(namespace: Namespace, name: str, option: object) -> SubscriptionKi
     return kind
 
 
-def _read_eth(name: str, option: object) -> SubscriptionKind | None:
+def _read_eth(name: str, option: object, finalized: int | None) -> SubscriptionKind | None:
     if name == "newHeads":
         return Heads()
     if name == "logs":
-        query = parse_log_query({} if option is None else option)
-        query.check_order()
+        query = parse_log_query({} if option is None else option).followed(finalized)
         first = query.first if isinstance(query.first, int) else 0
         return Logs(query.wanted, first, query.last if isinstance(query.last, int) else None)
     if name == "newPendingTransactions":

@@ -17,6 +17,7 @@ from quarkparsec.jsonrpc.arguments.lists import (
 )
 from quarkparsec.jsonrpc.arguments.log_query import parse_log_query
 from quarkparsec.jsonrpc.arguments.network import (
+    parse_attestations,
     parse_base64,
     parse_number,
     parse_place,
@@ -184,6 +185,7 @@ ARGUMENTS: Final[Mapping[Callable[[object], Any], Schema]] = MappingProxyType(
         parse_number: _COUNT,
         parse_place: map_of(INTEGER),
         parse_short_bytes: DATA,
+        parse_attestations: list_of(DATA),
         parse_base64: TEXT,
         parse_bytes: DATA,
         parse_recipient: RECIPIENT,

@@ -10,6 +10,7 @@ from quarkparsec.jsonrpc.schemas.chain import HEADER, LOG
 from quarkparsec.jsonrpc.schemas.notation import (
     ADDRESS,
     BOOLEAN,
+    DATA,
     HASH,
     QUANTITY,
     RECIPIENT,
@@ -68,6 +69,36 @@ _PROCESS: Final = record(
     }
 )
 
+_MEMBER: Final = record(
+    {
+        "address": RECIPIENT,
+        "label": TEXT,
+        "signed": QUANTITY,
+        "missing": or_null(BOOLEAN),
+        **dict.fromkeys(("otherHistory", "evidence"), BOOLEAN),
+    }
+)
+
+_CERTIFICATION: Final = record(
+    {
+        "finalized": QUANTITY,
+        "threshold": QUANTITY,
+        "members": list_of(_MEMBER),
+        "trouble": or_null(TEXT),
+    }
+)
+
+CERTIFICATE: Final = record(
+    {
+        "number": QUANTITY,
+        "hash": HASH,
+        "membersSince": QUANTITY,
+        "message": TEXT,
+        "signers": list_of(RECIPIENT),
+        "signatures": list_of(DATA),
+    }
+)
+
 _NETWORK: Final = record(
     {
         "genesisHash": HASH,
@@ -87,6 +118,7 @@ _NETWORK: Final = record(
             record({"number": TEXT, "producer": or_null(RECIPIENT), "since": QUANTITY})
         ),
         "lostFrom": or_null(QUANTITY),
+        "certification": or_null(_CERTIFICATION),
     }
 )
 

@@ -65,9 +65,16 @@ _VALUES: Final = {
     "minBaseFee": QUANTITY,
     "fixedBaseFee": QUANTITY,
     "deniedSenders": list_of(RECIPIENT),
+    "senderRoles": BOOLEAN,
+    "deployerRoles": BOOLEAN,
+    "roleAdmins": list_of(RECIPIENT),
+    "members": list_of(record({"address": RECIPIENT, "label": TEXT})),
+    "threshold": QUANTITY,
 }
 
 _KEYS: Final = {"producer": RECIPIENT, "owner": RECIPIENT}
+
+_CHANGED: Final = {**_VALUES, **_KEYS, "revision": QUANTITY}
 
 RULES: Final = record(
     {
@@ -75,7 +82,8 @@ RULES: Final = record(
         "trueBlocks": BOOLEAN,
         "revision": QUANTITY,
         **_VALUES,
-        "upcoming": list_of(record({"atBlock": QUANTITY}, {**_VALUES, **_KEYS})),
+        "nextProposal": QUANTITY,
+        "upcoming": list_of(record({"atBlock": QUANTITY}, _CHANGED)),
     },
     _KEYS,
 )

@@ -20,6 +20,7 @@ from quarkparsec.jsonrpc.schemas.chain import (
 )
 from quarkparsec.jsonrpc.schemas.cluster import (
     ACKNOWLEDGEMENT,
+    CERTIFICATE,
     CLUSTER,
     EXECUTION,
     PLACE,
@@ -247,6 +248,12 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         "qp_getProducers": list_of(TEXT),
         "qp_getTenure": list_of(TEXT),
         "qp_showSuccession": BOOLEAN,
+        "qp_getCertificate": or_null(CERTIFICATE),
+        "qp_getMemberChanges": list_of(
+            record({"block": TEXT, "certificate": or_null(CERTIFICATE)})
+        ),
+        "qp_getRootBlock": or_null(TEXT),
+        "qp_exchangeAttestations": record({"after": QUANTITY, "attestations": list_of(DATA)}),
         "qp_getLandmarks": TEXT,
         "qp_getState": record({"rows": TEXT, "next": DATA}),
         "qp_getArrivals": record({"transactions": list_of(TEXT), "place": map_of(INTEGER)}),

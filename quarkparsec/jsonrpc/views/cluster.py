@@ -16,6 +16,7 @@ from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
 from quarkparsec.wire.member_status import ProcessView, ReplicaView, Starving
+from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import TenureStatus
 from quarkparsec.wire.operations import ClockStatus, DrainView, Moves, MoveView
 
@@ -197,6 +198,26 @@ def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules)
         "evidence": status.has_evidence,
         "tenure": status.tenure and _tenure_view(status.tenure),
         "lostFrom": quantity(status.lost_from) if status.lost_from else None,
+        "certification": status.certification and _certification_view(status.certification, head),
+    }
+
+
+def _certification_view(certification: Certification, head: RootBlock) -> dict[str, Any]:
+    return {
+        "finalized": quantity(min(certification.certified, head.number)),
+        "threshold": quantity(certification.threshold),
+        "members": [
+            {
+                "address": data(each.address),
+                "label": each.label,
+                "signed": quantity(each.signed),
+                "missing": each.is_missing,
+                "otherHistory": each.is_astray,
+                "evidence": each.is_accused,
+            }
+            for each in certification.members
+        ],
+        "trouble": certification.trouble or None,
     }
 
 

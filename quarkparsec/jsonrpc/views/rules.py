@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.members.quorum import ChainMember
 from quarkparsec.chain.rules import AllowList, ChainRules, RuleChange, rules_in_force
 from quarkparsec.codec.quantities import data, quantity
 
@@ -17,8 +18,11 @@ def rules_view(block: RootBlock, first_rules: ChainRules) -> dict[str, Any]:
         "trueBlocks": block.is_true,
         "revision": quantity(rules.revision),
         **values_view(rules),
+        "nextProposal": quantity((block.next_rules or rules).proposals + 1),
         "upcoming": [
-            {"atBlock": quantity(one.block), **values_view(one)} for one in block.upcoming
+            {"atBlock": quantity(one.block), **values_view(one)}
+            for one in block.upcoming
+            if one.values
         ],
     }
 
@@ -41,8 +45,19 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
         "minBaseFee": _number_view(rules.min_base_fee),
         "fixedBaseFee": _number_view(rules.fixed_base_fee),
         "deniedSenders": _allowed_view(rules.denied_senders),
+        "senderRoles": rules.sender_roles,
+        "deployerRoles": rules.deployer_roles,
+        "roleAdmins": _allowed_view(rules.role_admins),
+        "members": None if rules.members is None else list(map(member_view, rules.members)),
+        "threshold": _number_view(rules.threshold),
+        "revision": _number_view(rules.next_revision) if isinstance(rules, RuleChange) else None,
     }
     return {name: value for name, value in view.items() if value is not None}
+
+
+def member_view(member: ChainMember) -> dict[str, str]:
+    """One of a chain's members."""
+    return {"address": data(member.address), "label": member.label}
 
 
 def _number_view(number: int | None) -> str | None:

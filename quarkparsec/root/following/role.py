@@ -4,7 +4,7 @@
     follower ── a block names a producer whose key it has, the owner appoints it, or its operator resumes ──> producer
 
 The role is a row of the root chain, written with the block that changes it. A producer that is shown a higher tenure
-follows from that moment on (`tenures`).
+follows from that moment on (`tenures`), and so does one that is shown the certificate of a block that it lacks.
 
 A key must never sign two histories. So a follower takes over by itself only if it was already following when the
 handover was made, and knows of no later block. Otherwise it may be reading its own past. For the same reason, a
@@ -16,7 +16,7 @@ A producer without the key still makes blocks, which nobody can follow. One late
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 import msgspec
@@ -24,11 +24,14 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.attestations import Attestation
+from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.signed import (
     BlockSignature,
+    Key,
     SignedBlock,
-    appointer,
+    appointment_fault,
     appointment_text,
     is_appointed,
     is_succession,
@@ -42,13 +45,15 @@ from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.limits import RANGE_UNSIGNED_MAX
 from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.following.tenures import Tenures
+from quarkparsec.root.members.attester import Attester
+from quarkparsec.root.members.certifier import Certifier
 from quarkparsec.root.store import ROLE_ROW, RootStore
 from quarkparsec.store import MemoryStore, Reader, WriteBatch
 from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.network import SourceStatus
 
-Keys = Mapping[Recipient, bytes]
-"""Private keys by their addresses."""
+Keys = Mapping[Recipient, Key]
+"""The keys of a cluster, by their addresses."""
 
 RESUME: Final = "`quarkparsec handover --resume`"
 
@@ -128,8 +133,10 @@ class Role:
     ) -> None:
         self.keys = settings.keys
         self.appointed: ChainRules | None = None
-        """The rules of the next block, if the owner has just appointed this cluster."""
+        """The rules of the next block, if this cluster has just been appointed."""
         self.tenures: Final = Tenures(genesis, reader)
+        self.certifier: Final = Certifier(genesis, reader, effects)
+        self.attester: Final = Attester(reader, self.certifier, effects)
         self._genesis: Final = genesis
         self._chain: Final = RootStore(reader)
         self._configured: Final = settings.sources
@@ -178,7 +185,7 @@ class Role:
             is_live_handover = (
                 0 < old.since_s <= block.header.timestamp
                 and self._importer.is_last(block)
-                and not (old.signing_refusal or self.tenures.ahead)
+                and not (old.signing_refusal or self.tenures.ahead or self._lacks_certified(block))
             )
             self._stored = replace(old, follows=not (is_handed and is_live_handover))
         elif is_appointed(block):
@@ -193,11 +200,38 @@ class Role:
 
     def learn(self, succession: SignedBlock) -> bool:
         """Admit a succession if it leads to a higher tenure, and follow from now on. Returns whether it does."""
-        is_higher = self.tenures.learn([succession])
+        is_higher = not self.certifier.is_dropped_by(succession.root) and self.tenures.learn(
+            [succession]
+        )
         if is_higher:
             self.appointed, self._stored = None, replace(self._stored, follows=True)
             self._effects.persist(self.tenures.batch() | self._stored.batch(), sync=True)
         return is_higher
+
+    def hear(
+        self, attestations: Iterable[tuple[Attestation, Recipient]], is_for_sources: bool
+    ) -> bool:
+        """Count attestations, each with its signer. Returns whether they certify a block that this chain lacks."""
+        certifier, tenures = self.certifier, self.tenures
+        before = certifier.certificates.missed
+        certifier.take(attestations, is_for_sources=is_for_sources)
+        kept = [each for each in tenures.ahead if not certifier.is_dropped_by(each.root)]
+        if len(kept) < len(tenures.ahead):
+            tenures.replace_ahead(kept)
+            self._effects.persist(tenures.batch(), sync=True)
+        if certifier.certificates.missed in (None, before):
+            return False
+        if not self.follows:
+            self.appointed = None
+            self._store(follows=True)
+        return True
+
+    def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
+        """Whether the blocks after `head` can lead to the highest tenure, and to all that is certified."""
+        if not (self.tenures.ahead or self.certifier.certificates.missed):
+            return True
+        later = [each for each in blocks if each.root.number > head.number]
+        return self.tenures.leads_on(head, later) and self.certifier.allows(later)
 
     def witness(self, head: RootBlock, shown: BlockSignature) -> None:
         """A follower has shown a signature on a block that this chain lacks. Raises InvalidInput."""
@@ -249,6 +283,7 @@ class Role:
             raise Rejected("this chain has no producer")
         if self.tenures.ahead:
             raise Rejected(f"the chain has gone on without this cluster: {self.tenures.highest}")
+        self._check_has_certified(head)
         if producer not in self.keys:
             raise Rejected(f"this cluster lacks the key of the producer, {data(producer)}")
         if not (self.follows or self.signing_refusal):
@@ -257,12 +292,15 @@ class Role:
         self._store(follows=False, signing_refusal="", left=self._configured)
         self._has_resumed = True
 
-    def appointment(self, head: RootBlock) -> str:
-        """What the owner must sign to appoint this cluster. Raises Rejected."""
+    def appointment(self, head: RootBlock, quorum: Quorum | None = None) -> str:
+        """What the owner or the members must sign to appoint this cluster. `quorum`: the members from then on, if
+        they are to change. Raises Rejected."""
         if not self.follows:
             raise Rejected("this cluster produces already")
-        if rules_after(self._genesis, head).owner is None:
-            raise Rejected("this chain has no owner who could appoint a producer")
+        rules = rules_after(self._genesis, head)
+        if rules.owner is None and not rules.members:
+            raise Rejected("this chain has no owner or members who could appoint a producer")
+        self._check_has_certified(head)
         if self.candidate is None:
             raise Rejected("this cluster has no key to produce with")
         if self._importer.early is None:  # blocks from the future may wait for years
@@ -273,8 +311,15 @@ class Role:
             raise Rejected(
                 "this cluster's key has been deposed; `quarkparsec rewind` gives it a new one"
             )
+        if quorum is not None and not (rules.members and quorum.members):
+            raise Rejected("only a chain with members can get others by an appointment")
+        after = rules.appointed(Epoch(head.number + 1), self.candidate, b"", quorum)
+        if rules.members and (fault := after.fault()):
+            raise Rejected(fault)
+        others = None if after.quorum[:2] == rules.quorum[:2] else after.quorum
+        number = self._next_appointment
         return appointment_text(
-            self._genesis, head.number, head.hash, self.candidate, self._next_appointment
+            self._genesis, head.number, head.hash, self.candidate, number, others
         )
 
     def check_loses_nothing(self, head: RootBlock, sources: Sequence[SourceStatus]) -> None:
@@ -300,16 +345,20 @@ class Role:
                 f"and its URL, appoint that cluster instead, {advice}"
             )
 
-    def appoint(self, head: RootBlock, signature: bytes) -> None:
-        """Produce the next block, as the owner's signature allows. Raises Rejected."""
-        text, number = self.appointment(head), Epoch(head.number + 1)
-        rules = head.next_rules or self._genesis.rules.made_true(number)
+    def appoint(self, head: RootBlock, signature: bytes, quorum: Quorum | None = None) -> None:
+        """Produce the next block, as the owner's signature allows, or the members' in a row. Raises Rejected."""
+        text, number = self.appointment(head, quorum), Epoch(head.number + 1)
+        before = head.next_rules or self._genesis.rules.made_true(number)
         producer = self.candidate or Recipient(b"")
-        rules = rules.appointed(number, producer, numbered(signature, self._next_appointment))
-        if appointer(self._genesis, rules, head.hash) != rules.owner:
-            raise Rejected(
-                f"that is not the signature of the owner, {data(rules.owner or b'')}, of {text!r}"
+        appointment = numbered(signature, self._next_appointment)
+        rules = before.appointed(number, producer, appointment, quorum)
+        if fault := appointment_fault(
+            self._genesis, rules, head.hash, before.owner, before.quorum
+        ):
+            owners = (
+                f"that is not the signature of the owner, {data(before.owner or b'')}, of {text!r}"
             )
+            raise Rejected(fault if before.members else owners)
         self.appointed = rules
         self._importer.clear()
 
@@ -321,6 +370,19 @@ class Role:
     @property
     def _next_appointment(self) -> int:
         return self.tenures.highest.appointment.number + 1
+
+    def _lacks_certified(self, head: RootBlock) -> bool:
+        """Whether a chain that ends with this block lacks one that is certified."""
+        missed = self.certifier.certificates.missed
+        return missed is not None and missed.statement.block_hash != head.hash
+
+    def _check_has_certified(self, head: RootBlock) -> None:
+        missed = self.certifier.certificates.missed
+        if missed is not None and self._lacks_certified(head):
+            raise Rejected(
+                f"the members have certified a block {missed.number} that this cluster lacks, and nothing may drop "
+                "it. Follow a cluster that has it, or let that one produce"
+            )
 
     def _check_is_idle(self) -> None:
         if self._importer.range_count:

@@ -19,8 +19,9 @@ from quarkparsec.chain.commitments import ListRoots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
 from quarkparsec.chain.load import record_of
-from quarkparsec.chain.rules import ChainRules, check_change
-from quarkparsec.chain.signed import appointer, is_appointed
+from quarkparsec.chain.members.proposals import approved_in, recorded
+from quarkparsec.chain.rules import MEMBERS_AND_ROLES, ChainRules, check_change
+from quarkparsec.chain.signed import appointment_fault, is_appointed
 from quarkparsec.errors import InvalidInput, Rejected, ReportFinding
 from quarkparsec.root.blocks import (
     block_load,
@@ -28,6 +29,7 @@ from quarkparsec.root.blocks import (
     check_summary,
     divide,
     root_header,
+    still_upcoming,
     undivided,
 )
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
@@ -120,18 +122,46 @@ def _check_rules(
     if due and rules and is_first_true:  # the hash of the genesis file doesn't cover it
         due = due._replace(base_fee_doubling_s=rules.base_fee_doubling_s)
     if due and rules and rules.producer and is_appointed(block):
-        if due.owner is None or appointer(genesis, rules, parent.hash) != due.owner:
-            report("the owner hasn't appointed the block's producer")
-        due = due.appointed(block.number, rules.producer, rules.appointment)
+        if fault := appointment_fault(genesis, rules, parent.hash, due.owner, due.quorum):
+            report(fault)
+        quorum = rules.quorum if due.members else None
+        due = due.appointed(block.number, rules.producer, rules.appointment, quorum)
     if due and rules:
-        if rules.revision < due.revision:
-            report(f"the revision of the rules falls from {due.revision} to {rules.revision}")
-        due = due.revised(block.number, rules.revision)
+        _check_revision(rules, due, report)
+        if is_first_true or not due.members:
+            due = due.revised(block.number, rules.revision)
     is_chosen = genesis.development and block.begins_rules
     if rules != due and not is_chosen:
         report("the block's rules aren't those that the blocks before it have recorded")
     if rules is not None:
         _check_upcoming(block, rules, report)
+        if fault := _approval_fault(block, parent, rules, genesis):
+            report(fault)
+
+
+def _check_revision(rules: ChainRules, due: ChainRules, report: ReportFinding) -> None:
+    if rules.revision < due.revision:
+        report(f"the revision of the rules falls from {due.revision} to {rules.revision}")
+    if (rules.members or rules.permissions.role_lists) and rules.revision < MEMBERS_AND_ROLES:
+        report(f"members and roles need revision {MEMBERS_AND_ROLES} of the rules")
+
+
+def _approval_fault(
+    block: RootBlock, parent: RootBlock, rules: ChainRules, genesis: Genesis
+) -> str:
+    """Why the members haven't approved a block's upcoming changes; "" if they have, or needn't."""
+    if not rules.members:
+        is_signed = any(each.approval or each.signatures for each in block.upcoming)
+        return "a chain without members records an approval" if is_signed else ""
+    due = () if is_appointed(block) else still_upcoming(parent)
+    try:
+        if (wanted := approved_in(block.upcoming)) is not None:
+            due = recorded(genesis.hash, block.number, rules, due, wanted)
+    except (InvalidInput, Rejected) as error:
+        return f"the members haven't approved the change of rules that the block records: {error}"
+    if block.upcoming != due:
+        return "the block changes the rules without the members' approval"
+    return ""
 
 
 def _check_upcoming(block: RootBlock, rules: ChainRules, report: ReportFinding) -> None:

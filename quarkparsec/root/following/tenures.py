@@ -8,6 +8,9 @@ admits one only from the producer or the owner of the highest tenure that it kno
 and the tenure never falls. Its own chain has most of the proof. The successions that it has only been shown are
 *ahead*, and have a row of their own until the chain reaches them.
 
+On a chain with members, the producer's signature alone proves no succession, or a stolen key could depose it. There,
+only the members' appointment can be ahead.
+
 A chain that contradicts one of those has *lost* blocks: they are in no history that goes on.
 """
 
@@ -21,10 +24,11 @@ import msgspec
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.signed import (
     BlockSignature,
     SignedBlock,
-    appointer,
+    appointment_fault,
     appointment_number,
     is_appointed,
     is_succession,
@@ -68,11 +72,14 @@ class Tenure(NamedTuple):
     """The producer's first block."""
     appointment: Appointment = Appointment()
     handovers: int = 0
+    quorum: Quorum = Quorum()
 
     @classmethod
     def first(cls, genesis: Genesis, trusted: Recipient | None = None) -> Tenure:
         """The tenure with which a chain begins. `trusted` produces if the genesis file names nobody."""
-        return cls(genesis.producer or trusted, genesis.owner, genesis.hash)
+        return cls(
+            genesis.producer or trusted, genesis.owner, genesis.hash, quorum=genesis.rules.quorum
+        )
 
     @property
     def number(self) -> str:
@@ -88,11 +95,12 @@ class Tenure(NamedTuple):
         if signature is None or block.rules is None or not is_succession(block):
             return False
         if not is_appointed(block):
-            return block.number > self.last and signature.signer(genesis) == self.producer
+            is_later = block.number > self.last and not self.quorum.members
+            return is_later and signature.signer(genesis) == self.producer
+        parent_hash = block.header.parent_hash
         return (
             Appointment.of(block) > self.appointment
-            and self.owner is not None
-            and appointer(genesis, block.rules, block.header.parent_hash) == self.owner
+            and not appointment_fault(genesis, block.rules, parent_hash, self.owner, self.quorum)
             and signature.signer(genesis) == block.rules.producer
         )
 
@@ -112,6 +120,7 @@ class Tenure(NamedTuple):
             owner=following.owner,
             last_hash=block.hash,
             last=block.number,
+            quorum=following.quorum,
         )
 
 
@@ -122,7 +131,7 @@ class Tenures:
         """`last`: pretend that the chain ends with this block. Raises Corrupt."""
         self._genesis: Final = genesis
         own = (
-            each for each in _successions(genesis, reader) if last is None or each.number <= last
+            each for each in successions_of(genesis, reader) if last is None or each.number <= last
         )
         self.own = self.highest = reduce(Tenure.after, own, Tenure.first(genesis))
         self.ahead: tuple[SignedBlock, ...] = ()
@@ -181,7 +190,8 @@ def _contradicted(succession: RootBlock, head: RootBlock) -> int:
     return head.number if head.number == succession.number - 1 and is_other_parent else 0
 
 
-def _successions(genesis: Genesis, reader: Reader) -> Iterator[RootBlock]:
+def successions_of(genesis: Genesis, reader: Reader) -> Iterator[RootBlock]:
+    """The blocks of a root chain that change the producer, the owner or the members. Raises Corrupt."""
     chain, directory = RootStore(reader), Directory(reader, genesis)
     yield from map(chain.require, directory.successions(Epoch(0)))
     yield from filter(is_succession, directory.missing(chain))

@@ -164,12 +164,19 @@ class Window:
             self._leaps = Leaps(self._retention.seconds, self._heartbeat_ms, chain, now_ms)
 
     def batch(
-        self, now_ms: int, head: RootBlock, *, is_whole: bool, rows: WriteBatch | None = None
+        self,
+        now_ms: int,
+        head: RootBlock,
+        *,
+        is_whole: bool,
+        rows: WriteBatch | None = None,
+        last: int | None = None,
     ) -> WriteBatch:
         """What to write with a new head. `rows` has the blocks before it, if they aren't stored yet.
 
         `is_whole`: no shard is away. One that is may have to be repaired from a backup and all blocks since, so the
-        window waits for it. It also waits for true blocks: older releases know nothing of pruning.
+        window waits for it. It also waits for true blocks: older releases know nothing of pruning. `last`: the
+        last block that may be pruned, if there is such a limit.
         """
         retention = self._retention
         if retention is None:
@@ -181,6 +188,7 @@ class Window:
         if not (head.is_true and is_whole):
             return {}
         first = retention.first_kept(chain, head)
+        first = first if last is None else Epoch(min(first, last + 1))
         has_moved = first > max(chain.first_kept(), self._first_block + 1)
         return kept_batch(first) if has_moved else {}
 

@@ -16,6 +16,7 @@ from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.transaction import Authorization
 from quarkparsec.limits import ACCOUNT_NONCE_MAX
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.permits import may_delegate
 from quarkparsec.state.account import DELEGATION_PREFIX, delegate_of
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
@@ -42,7 +43,7 @@ def _apply(world: World, authorization: Authorization) -> None:
     if authorization.nonce >= ACCOUNT_NONCE_MAX:
         return
     authority = authorization.authority()
-    if authority is None or not world.block.may_delegate(authority):
+    if authority is None or not may_delegate(journal, world.block, authority):
         return
     journal.make_warm(authority)
     entry = journal.entry(authority)

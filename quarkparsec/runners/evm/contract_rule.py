@@ -9,7 +9,8 @@ Contracts with the same key always share a shard, and contracts with different k
 keys and not shards, so a program runs the same before and after a split. A delegation (EIP-7702) is a pointer and not
 code, so it can be followed from anywhere; the rule applies to the code that it leads to.
 
-Contracts without state can be listed in the genesis file; they run under any key. So does the history contract.
+Contracts without state can be listed in the genesis file; they run under any key. So do the history contract,
+and the lists of roles.
 
 By default (`any_key`), there is no such rule: any contract may call any other.
 """
@@ -40,6 +41,8 @@ def visible_code_hash(world: World, recipient: Recipient) -> Hash32:
 def _is_barred(world: World, recipient: Recipient) -> bool:
     journal, block = world.journal, world.block
     if recipient in block.everywhere or (recipient == HISTORY_ADDRESS and block.history_since):
+        return False
+    if recipient in block.permissions.role_lists:
         return False
     if not journal.has_code(recipient) or journal.key_of_code(recipient) == journal.frame_key:
         return False

@@ -12,6 +12,7 @@ from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.permits import make_admin, may_delegate, names_admin
 from quarkparsec.runners.transfer import is_switch
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
@@ -50,11 +51,13 @@ def run_outermost(
         return _create(world, value, data, gas)
     if is_switch(to, data, world.block):
         world.journal.spread_creations(world.origin, is_on=data == SWITCH_ON)
+    if names_admin(world.block, world.origin, to, data):
+        make_admin(world.journal, to, world.origin)
     rules = world.rules
     precompile = rules.precompiles.get(to)
     code = b"" if precompile else visible_code(world, to)
     delegate = delegate_of(code) if rules.delegates else None
-    if delegate is not None and not world.block.may_delegate(to):
+    if delegate is not None and not may_delegate(world.journal, world.block, to):
         code = b""
     elif delegate is not None:
         world.journal.make_warm(delegate)

@@ -22,6 +22,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import invariant
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
+from quarkparsec.runners.permits import role_needs
 from quarkparsec.state.sweeping import Piece
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Hash32, LockType, Recipient, ShardId, ShardKey
@@ -136,7 +137,8 @@ class BlockDraft:
         # Precompiled contracts are always warm, too. Nobody has read the balance of one that isn't loaded.
         loaded = [each for each in PRECOMPILES[context.fork] if each in journal.entries]
         always = WHOLE_SHARD_KEY, context.coinbase, *sorted(loaded)
-        return journal.touches((*always, *transaction.warm_from_start))
+        roles = [need.key for need in role_needs(transaction, context.permissions)]
+        return journal.touches((*always, *roles, *transaction.warm_from_start))
 
     def release_kept_gas(self) -> None:
         """Let transactions use the gas that the block has kept for the turn."""

@@ -16,6 +16,8 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.permissions import USUAL_PERMISSIONS, Permissions
+from quarkparsec.runners.permits import role_needs
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.types import LockType, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.borrowing import Need
@@ -29,6 +31,7 @@ class LaneRouter(NamedTuple):
     present: frozenset[ShardId]
     asks_homes: bool = False
     """Whether money under an explicit key needs the word of its payee's home (`runners.named_targets`)."""
+    permissions: Permissions = USUAL_PERMISSIONS
 
     def shard_of_key(self, key: ShardKey) -> ShardId:
         """The shard that holds a shard key."""
@@ -117,6 +120,9 @@ class LaneRouter(NamedTuple):
         origin, needs = transaction.origin_key, tuple[Need, ...]()
         if self.shard_of_key(origin) != destination:
             needs += (Need(transaction.sender, origin, LockType.WRITE),)
+        for need in role_needs(transaction, self.permissions):
+            if self.shard_of_key(need.shard_key) != destination:
+                needs += (need,)
         if transaction.to is None:
             contract = create_address(transaction.sender, transaction.nonce)
             home = home_key(contract)

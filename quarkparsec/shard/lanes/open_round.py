@@ -129,7 +129,11 @@ def begin_round(
         opening,
         Worklist(draft, has_turn=event.has_turn),
         LaneRouter(
-            state.shard_id, event.shard_count, frozenset(event.present), context.asks_homes
+            state.shard_id,
+            event.shard_count,
+            frozenset(event.present),
+            context.asks_homes,
+            context.permissions,
         ),
         CandidateOrder(candidates, opening.order_seed, context.gas_limit * is_crowded),
         event.tickets,

@@ -1,8 +1,8 @@
 """The rules for admission to the pool. Errors use geth's words.
 
 These are the rules of geth's `ValidateTransaction` that a decoded transaction can still break. Rules that need more
-of the state than nonce and balance are checked by the runner; if a transaction breaks one, it is dropped from the
-pool.
+of the state than nonce, balance and role are checked by the runner; if a transaction breaks one, it is dropped from
+the pool.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.fees import intrinsic_and_floor_gas, lowest_base_fee
 from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.permissions.roles import role_place
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions, rules_in_force
 from quarkparsec.chain.transaction import (
     NATIVE,
@@ -25,8 +26,9 @@ from quarkparsec.errors import Rejected
 from quarkparsec.limits import FREE_REPLACEMENTS_MAX
 from quarkparsec.operator_limits import Limits
 from quarkparsec.state.account import Account
+from quarkparsec.state.readers.shard import StateSource
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_OFF, SWITCH_ON
-from quarkparsec.types import Gas, Hash32, Recipient, Wei
+from quarkparsec.types import Gas, Hash32, Recipient, Wei, home_key
 
 _UNDERPRICED: Final = "replacement transaction underpriced"
 
@@ -128,6 +130,18 @@ def check_admissible(transaction: Transaction, rules: AdmissionRules) -> None:
             "insufficient gas for floor data gas cost: "
             f"gas {transaction.gas_limit}, minimum needed {floor}"
         )
+
+
+def check_roles(transaction: Transaction, rules: AdmissionRules, state: StateSource) -> None:
+    """Raise Rejected if the sender lacks a role in its shard's committed state."""
+
+    def has_role(contract: Recipient, account: Recipient) -> bool:
+        is_here = transaction.origin_key == home_key(account)  # otherwise, the block will find out
+        return not is_here or bool(state.storage(*role_place(contract, account)))
+
+    if rules.permissions.role_lists:
+        check_admissible(transaction, rules)  # under a wrong chain id, the sender is wrong, too
+        check_permitted(transaction, rules.permissions, has_role)
 
 
 def _check_other_id(transaction: Transaction, rules: AdmissionRules) -> None:

@@ -59,7 +59,7 @@ class ContractReader(Protocol):
     """Finds codes and words."""
 
     @property
-    def spread_slots(self) -> Mapping[bytes, Recipient]:
+    def spread_slots(self) -> dict[bytes, Recipient]:
         """part ‖ slot → contract, for the slots of spread contracts that the running transaction has used."""
 
     def begin(self) -> None:

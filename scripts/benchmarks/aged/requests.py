@@ -35,11 +35,12 @@ _WITHOUT_PARAMETERS: Final = """
     eth_chainId eth_blockNumber eth_syncing eth_accounts eth_coinbase eth_config eth_capabilities eth_newBlockFilter
     eth_newPendingTransactionFilter eth_gasPrice eth_maxPriorityFeePerGas eth_baseFee eth_blobBaseFee net_version
     net_listening net_peerCount web3_clientVersion qp_getCluster qp_getProducers qp_getTenure ots_getApiLevel
-    txpool_status txpool_content txpool_inspect rpc_modules rpc.discover qp_getIndexStatus page_getHistory"""
+    txpool_status txpool_content txpool_inspect rpc_modules rpc.discover qp_getIndexStatus page_getHistory
+    qp_getCertificate qp_getMemberChanges"""
 _BY_NUMBER: Final = """
     eth_getBlockReceipts eth_getBlockTransactionCountByNumber eth_getUncleCountByBlockNumber qp_getRules
     qp_getSignedRoot debug_getRawHeader debug_getRawBlock debug_getRawReceipts trace_block ots_getBlockDetails
-    erigon_getHeaderByNumber"""
+    erigon_getHeaderByNumber qp_getRootBlock qp_exchangeAttestations"""
 _BY_BLOCK_HASH: Final = """
     eth_getBlockTransactionCountByHash eth_getUncleCountByBlockHash ots_getBlockDetailsByHash"""
 _BY_TRANSACTION: Final = """

@@ -56,7 +56,7 @@ class Safes(Workload):
 
     async def set_up(self, stage: Stage) -> Workload:
         funder = next(iter(stage.funders.values()))
-        codes = _code("Safe.sol/Safe"), _code("proxies/SafeProxyFactory.sol/SafeProxyFactory")
+        codes = code_of("Safe.sol/Safe"), code_of("proxies/SafeProxyFactory.sol/SafeProxyFactory")
         singleton, factory = await create(stage, [(funder, code) for code in codes])
         owners = [each.recipient for each in stage.senders]
         receipts = await stage.carry_out(
@@ -99,7 +99,8 @@ def _sized(content: bytes) -> bytes:
     return words(len(content)) + content + bytes(-len(content) % 32)
 
 
-def _code(name: str) -> bytes:
+def code_of(name: str) -> bytes:
+    """The creation code of one of Safe's contracts."""
     archive = packed(
         PACKAGE, without_npm="Safe's contracts come from npm; install Node.js with npm"
     )

@@ -15,7 +15,7 @@ HASH = "0x" + "ab" * 32
 
 @pytest.mark.parametrize("text", ["latest", "safe", "finalized", "pending"])
 def test_tags_move_with_the_head(text: str) -> None:
-    assert parse_height(text) is (Tag.PENDING if text == "pending" else Tag.LATEST)
+    assert parse_height(text) is (Tag.FINALIZED if text == "safe" else Tag(text))
 
 
 def test_earliest_is_genesis() -> None:

@@ -10,6 +10,7 @@ from quarkparsec.chain.rules import RuleChange
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.types import ShardId
+from quarkparsec.wire.members import BeginAttesting
 from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.network import Appoint, HandOverTo, Resume
 from quarkparsec.wire.operations import (
@@ -101,6 +102,11 @@ def test_the_producer_is_changed_by_three_orders(door, cluster) -> None:
     assert door.request("admin_appoint", "0x01") == "the message"
     assert door.request("admin_resume") is True
     assert cluster.asked == [HandOverTo(successor, url, 9, False), Appoint(b"\1"), Resume()]
+
+
+def test_a_members_key_begins_to_sign_by_an_order(door, cluster) -> None:
+    assert door.request("admin_beginAttesting", "0x" + "07" * 20) is True
+    assert cluster.asked == [BeginAttesting(b"\7" * 20)]
 
 
 def test_the_clock_is_read_and_confirmed_in_seconds(door, cluster) -> None:

@@ -187,6 +187,12 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
         "minBaseFee": "0x0",
         "fixedBaseFee": "0x0",
         "deniedSenders": [],
+        "senderRoles": False,
+        "deployerRoles": False,
+        "roleAdmins": [],
+        "members": [],
+        "threshold": "0x0",
+        "nextProposal": "0x1",
         "upcoming": [],
     }
     assert door.request("qp_getRules", "0x2") == old

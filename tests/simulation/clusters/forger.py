@@ -166,6 +166,9 @@ def _states_after(world, number):
 class Script:
     """A source that has these signed blocks, from block 1 on. `tamper` changes each batch."""
 
+    machine = None
+    """A script has no master that could exchange attestations."""
+
     def __init__(self, stage, name, blocks, tamper=lambda batch: batch):
         self.blocks, self._tamper = list(blocks), tamper
         self.fetches = 0

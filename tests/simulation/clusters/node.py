@@ -19,9 +19,12 @@ from quarkparsec.queries.shard import Shard
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.members.attester import MaySign
+from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.states import ClockRead, EpochCommitted, Refuted
 from quarkparsec.root.store import RootStore
 from tests.serializability.violation import require
+from tests.simulation.clusters.attesting import Attesting
 
 LOOK_MS = 100
 TIMEOUT_MS = 4_000
@@ -80,7 +83,8 @@ class Node:
         self.evidence = None
         self.complaints = []
         """Why sources were left alone."""
-        self.follower = None
+        self.member_keys = {}
+        self.follower = self.attesting = None
         self._stage, self._trusted = stage, trusted
         self._genesis = stage.genesis
         self._asked = {}
@@ -96,7 +100,7 @@ class Node:
         self.follower = Follower(
             stage.now_ms, self._genesis, machine, machine.role, machine.importer, disk
         )
-        self._asked = {}
+        self.attesting, self._asked = Attesting(stage, self, machine), {}
         self.follower.accusation = str(self.evidence or "")
         stage.at(stage.now_ms, partial(self._read_clock, self.follower))
         stage.watch(stage.now_ms + 1, partial(self._look, self.follower))
@@ -123,6 +127,10 @@ class Node:
         elif isinstance(effect, Refuted):
             self.complaints.append(effect.reason)
             self._accuse(self.follower.refuted(self._stage.now_ms, effect))
+        elif isinstance(effect, MaySign):
+            self.attesting.sign(effect)
+        elif isinstance(effect, Equivocated):
+            self._stage.accuse(self, effect)
 
     # --- as a source
 
@@ -193,15 +201,17 @@ class Node:
         if follower.update(stage.now_ms):
             self._asked = {}
         follower.tick(stage.now_ms, stage.now_ms)
+        if self.machine.role.certifier.certificates.has_members:
+            self.attesting.look(follower.urls)
         for url in follower.urls:
             if url not in self._asked and follower.due_ms(url) <= stage.now_ms:
                 asked = self._asked[url] = (follower, url, follower.request(url), follower.tip)
-                self._carry(self.name, url, partial(self._serve, asked))
+                self.carry(self.name, url, partial(self._serve, asked))
                 stage.watch(
                     stage.now_ms + TIMEOUT_MS, partial(self._hear, asked, Unavailable("no answer"))
                 )
 
-    def _carry(self, sender, receiver, act):
+    def carry(self, sender, receiver, act):
         stage = self._stage
         if not stage.network.is_lost(sender, receiver):
             for _ in range(2 if stage.random.random() < stage.faults.repetition else 1):
@@ -213,7 +223,7 @@ class Node:
             answer = self._stage.nodes[url].answer(request)
         except Unavailable as error:
             answer = error
-        self._carry(url, self.name, partial(self._hear, asked, answer))
+        self.carry(url, self.name, partial(self._hear, asked, answer))
 
     def _hear(self, asked, answer):
         follower, url, request, tip = asked

@@ -190,6 +190,9 @@ def _cluster(scene: Scene) -> list[Example]:
         *_all("qp_getProducers", (), ("0x1",)),
         *_all("qp_getTenure", (), ("0x" + "11" * 32,)),
         *_all("qp_showSuccession", (_handover_of_another_chain(),)),
+        *_all("qp_getRootBlock", (), ("0x1",)),
+        *_all("qp_getMemberChanges", ()),
+        *_all("qp_exchangeAttestations", ("0x0", [])),
         *_all("qp_getLandmarks", ("0x0", "0x0")),
         *_all("qp_getState", (scene.last["blockNumber"], scene.shard_id)),
         *_all("qp_getArrivals", ({},)),
@@ -237,6 +240,7 @@ def missing(scene: Scene) -> list[Example]:
     """Requests about what doesn't exist. Their result is null."""
     number, block_hash = scene.last["blockNumber"], scene.last["blockHash"]
     return [
+        *_all("qp_getCertificate", (), ("0x1",)),
         *_all("eth_getBlockByHash", (NOTHING, False)),
         *_all("eth_getBlockByNumber", (FAR, True)),
         *_all("eth_getBlockReceipts", (FAR,), (NOTHING,)),

@@ -76,6 +76,7 @@ def test_users_commands_and_followers_get_in_and_no_token_is_logged(
     assert status == 2
     assert "Unauthorized: this node needs a token" in said
     token = command("new-token", "ann", "--permissions", "eth:*,qp:*", *here)[1].strip()
+    assert "shardKey" in ask(url, token, "qp_chooseKey", "network")["result"]
     paid = ask(url, foreign_token(), "eth_getBalance", PAYEE, "latest")["result"]
     wait_for(
         lambda: ask(second, token, "eth_getBalance", PAYEE, "latest").get("result") == paid, ""

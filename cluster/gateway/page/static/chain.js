@@ -6,6 +6,6 @@ export const chain = {
   /** The number of the latest block that the page has taken. */
   head: -1,
   shardCount: 1,
-  /** The last report of the subscription "supply". */
+  /** The last report of the subscription "supply", with the minter's `reserve` at its block. */
   supply: null,
 };

@@ -9,7 +9,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.errors import PrunedHistory
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import Height, Tag, check_kept, parse_height
+from quarkparsec.jsonrpc.arguments.block import Height, check_kept, number_at, parse_height
 from quarkparsec.jsonrpc.arguments.lists import parse_percentiles
 from quarkparsec.jsonrpc.arguments.scalars import parse_count
 from quarkparsec.jsonrpc.fees import (
@@ -55,7 +55,7 @@ async def fee_history(
 ) -> dict[str, Any]:
     """The base fees, loads and priority fees of the blocks up to the newest one."""
     head = node.head().header.number
-    last = head if isinstance(newest, Tag) else newest
+    last = number_at(node, newest)
     if last > head:
         raise invalid_params(f"request beyond head block: requested {last}, head {head}")
     if not count:

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import check_kept
-from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
+from quarkparsec.jsonrpc.arguments.block import certified_block, check_kept
+from quarkparsec.jsonrpc.arguments.log_query import FollowedQuery, LogQuery, parse_log_query
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_text
 from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX
 from quarkparsec.jsonrpc.method import Client, Cost, Method
@@ -41,9 +41,9 @@ _GONE: Final = b""
 
 async def new_filter(node: Node, client: Client, query: LogQuery) -> str:
     """Begin to collect the logs of new blocks that match a filter. Returns the filter's id."""
-    query.check_order()
+    followed = query.followed(certified_block(node))
     return await _create(
-        node, client, LogsFilter(node.filter_positions.at(node.head().number), query)
+        node, client, LogsFilter(node.filter_positions.at(node.head().number), followed)
     )
 
 
@@ -78,7 +78,7 @@ async def get_filter_logs(node: Node, client: Client, filter_id: str) -> list[An
     found = decode_filter((await _find(node, filter_id)).value)
     if not isinstance(found, LogsFilter):
         raise Rejected("filter not found")
-    return await get_logs(node, client, found.query)
+    return await get_logs(node, client, found.query.for_search())
 
 
 async def uninstall_filter(node: Node, client: Client, filter_id: str) -> bool:
@@ -138,7 +138,7 @@ async def _past_gap(node: Node, last: Epoch) -> Epoch:
 
 
 async def _new_logs(
-    node: Node, client: Client, query: LogQuery, first: Epoch, last: Epoch
+    node: Node, client: Client, query: FollowedQuery, first: Epoch, last: Epoch
 ) -> tuple[Epoch, list[Any] | Stream]:
     """The logs of as many blocks as fit in an answer, and the last of these blocks."""
     if not (numbers := query.within(first, last)):

@@ -11,7 +11,7 @@ from quarkparsec.chain.log import Log, LogFilter
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import Height, Tag, check_kept, find_block
+from quarkparsec.jsonrpc.arguments.block import Tag, check_kept, find_block, number_at
 from quarkparsec.jsonrpc.arguments.log_query import LogQuery, parse_log_query
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
@@ -54,16 +54,12 @@ async def _range(node: Node, query: LogQuery) -> tuple[int, int]:
             raise RpcError(SERVER_ERROR, "unknown block")
         return block.number, block.number
     head = node.head().header.number
-    first, last = _number(query.first, head), _number(query.last, head)
-    if first > last and not isinstance(query.last, Tag):
+    first, last = number_at(node, query.first), number_at(node, query.last)
+    if first > last and not (isinstance(query.last, Tag) and last == head):
         raise invalid_params("invalid block range params")
     if max(first, last) > head:
         raise invalid_params("block range extends beyond current head block")
     return first, last
-
-
-def _number(height: Height, head: int) -> int:
-    return head if isinstance(height, Tag) else height
 
 
 async def _views(node: Node, found: Sequence[FoundLog]) -> list[dict[str, Any]]:

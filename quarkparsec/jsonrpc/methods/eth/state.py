@@ -12,6 +12,7 @@ from quarkparsec.jsonrpc.arguments.block import (
     BLOCK,
     BlockReference,
     Tag,
+    number_at,
     read_together,
     resolve_epoch,
     resolve_state,
@@ -122,8 +123,9 @@ async def get_proof(
 ) -> dict[str, Any]:
     """Merkle proofs from the state root of a recent block to an account and some of its slots."""
     slots = tuple(key.slot for key in keys)
-    client.pay(Cost.SEARCH * len(slots) + (0 if isinstance(block, Tag) else Cost.TRACE))
-    if isinstance(block, Tag):
+    is_latest = isinstance(block, Tag) and number_at(node, block) == node.head().number
+    client.pay(Cost.SEARCH * len(slots) + (0 if is_latest else Cost.TRACE))
+    if is_latest:
         proven = await prove_latest(node, recipient, slots)
     else:
         (found,) = await node.root_blocks([await resolve_epoch(node, block)])

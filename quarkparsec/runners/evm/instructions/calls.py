@@ -17,6 +17,7 @@ from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.faults import OutOfGas, WriteProtection
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.rules import Precompile
+from quarkparsec.runners.permits import may_delegate
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Recipient
 
@@ -137,7 +138,7 @@ def follow_delegation(frame: Frame, recipient: Recipient, code: bytes) -> bytes:
     delegate = delegate_of(code) if frame.state.rules.delegates else None
     if delegate is None:
         return code
-    if not frame.state.block.may_delegate(recipient):
+    if not may_delegate(frame.state.journal, frame.state.block, recipient):
         return b""
     charge_access(frame, delegate)
     return visible_code(frame.state, delegate)

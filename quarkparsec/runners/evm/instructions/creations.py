@@ -23,6 +23,7 @@ from quarkparsec.runners.evm.instructions.calls import (
 from quarkparsec.runners.evm.interpreter import run_call
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.machines import machine_of
+from quarkparsec.runners.permits import may_create
 from quarkparsec.state.account import RESERVED_BYTE, Spread
 from quarkparsec.types import Recipient, home_key
 
@@ -96,7 +97,7 @@ def _initcode(frame: Frame, start: int, size: int, word_gas: int) -> bytes:
 def _create(frame: Frame, recipient: Recipient, value: int, initcode: bytes) -> None:
     world, message, journal = frame.state, frame.msg, frame.state.journal
     creator = message.storage_address
-    if not world.block.permissions.may_create(world.origin, creator):
+    if not may_create(journal, world.block, world.origin, creator):
         raise VMError(faults.NOT_A_DEPLOYER)
     nonce = journal.entry(creator).nonce
     frame.return_data = b""

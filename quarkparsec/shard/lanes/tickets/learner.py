@@ -13,6 +13,7 @@ from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.outcome import Done
+from quarkparsec.runners.permits import role_needs
 from quarkparsec.shard.candidate import Kind
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.frame_keys import can_route
@@ -118,7 +119,7 @@ class Learner:
     # --- the footprint
 
     def _uses(self, call: Transaction, loan: Loan) -> Iterator[Use]:
-        """What the call has used in any shard, apart from its sender's account and new contracts.
+        """What the call has used in any shard, apart from its sender's account and role, and new contracts.
 
         What it puts back as it was, such as a guard against reentrancy, it only reads: other tickets can share that.
         """
@@ -132,7 +133,10 @@ class Learner:
             *call.warm_from_start,
             *taken,
         }
-        locks = {key: LockType(key in changed) for key in sorted(keys.union(spread))}
+        roles = [need.key for need in role_needs(call, self._draft.context.permissions)]
+        locks = {
+            key: LockType(key in changed) for key in sorted(keys.difference(roles).union(spread))
+        }
         slots = dict(self._slots(locks))
         yield from (Use(key, lock_type) for key, lock_type in slots.items())
         with_slots = {key[:RECIPIENT_BYTES] for key in slots}

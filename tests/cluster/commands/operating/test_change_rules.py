@@ -22,7 +22,7 @@ def test_a_scheduled_change_that_takes_effect_meanwhile_is_not_undone(
 ):
     rules, recorded = {"senders": [], "deployers": [], "deniedSenders": [], name: meanwhile}, []
 
-    async def ask(_, method, change=None):
+    def ask(_, method, change=None):
         if method == "admin_status":
             return {"epoch": "0x7", "rules": rules | {name: read}}
         answer = {"atBlock": "0x9", "before": dict(rules), "after": rules | {name: change[name]}}
@@ -31,7 +31,7 @@ def test_a_scheduled_change_that_takes_effect_meanwhile_is_not_undone(
             rules.update(answer["after"])
         return answer
 
-    monkeypatch.setattr(change_rules, "_ask", ask)
+    monkeypatch.setattr(change_rules, "ask_admin", ask)
     result = CliRunner().invoke(change_rules.main, [option, C, "--data-dir", str(tmp_path)])
     assert result.exit_code == 0, result.output
     assert (rules[name], len(recorded)) == (due, 1 + (read != meanwhile))

@@ -4,6 +4,7 @@
 
 import { element, fill, find, write } from "../dom.js";
 import { counted, listed, sentence, timeOfDay } from "../words.js";
+import { membersVerdict, showMembers } from "./members.js";
 import { networkVerdict, roleWords, showNetwork } from "./network.js";
 
 const REMEMBERED_MS = 20_000;
@@ -26,6 +27,7 @@ export function showCluster(cluster) {
   document.body.classList.toggle("offline", false);
   say(...verdict(cluster, away));
   showNetwork(cluster.network);
+  showMembers(cluster.network.certification);
 
   const replicas = Number(cluster.replicaCount);
   const legend = replicas > 1 ? `${replicas} replicas of each shard; the filled one leads` : "the shards of each slave";
@@ -48,7 +50,7 @@ function verdict(cluster, away) {
   const who = away.length ? `${listed(away)} ${are(away)} away. ` : "";
   if (cluster.trouble) return ["bad", who + sentence(cluster.trouble)];
   if (waiting.length) return ["bad", who ? `${who}${named(waiting)} ${are(waiting)} waiting.` : troubles(cluster)[0]];
-  const ofNetwork = networkVerdict(cluster.network);
+  const ofNetwork = networkVerdict(cluster.network) ?? membersVerdict(cluster.network.certification);
   if (ofNetwork) return [ofNetwork[0], who + ofNetwork[1]];
   if (who) return ["warn", `${who}All shards go on.`];
   const back = [...absences.keys()];

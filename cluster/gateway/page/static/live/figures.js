@@ -4,7 +4,8 @@
 
 import { chain } from "../chain.js";
 import { element, find, write } from "../dom.js";
-import { counted, duration, number, sum } from "../words.js";
+import { counted, duration, ether, number, sum } from "../words.js";
+import { reserveAt } from "./reserve.js";
 
 const WINDOW_S = 60;
 const LATE_MS = 400; // a second is drawn once its last blocks have been reported
@@ -38,15 +39,22 @@ export function draw() {
   show("#head", number(chain.head), `final on ${counted(chain.shardCount, "shard")}`);
 }
 
+/** The last report, which may still wait for the reserve at its block. */
+let latestSupply = null;
+
 /** The money that a census has found beyond the supply, in wei. */
 export const surplus = ({ balances, feesPending, supply }) => BigInt(balances) + BigInt(feesPending) - BigInt(supply);
 
-export function showSupply(report) {
-  const { census, obstacle } = (chain.supply = report);
+export async function showSupply(report) {
+  const { census, obstacle } = (latestSupply = report);
+  const reserve = census ? await reserveAt(census.number) : null;
+  if (report !== latestSupply) return;
+  chain.supply = { ...report, reserve };
   dispatchEvent(new Event("supply"));
   const at = census && `at block ${number(census.number)}`;
   if (census && surplus(census)) show("#supply", "wrong", `by ${number(surplus(census))} wei ${at}`, "bad");
   else if (obstacle) show("#supply", "waiting", census ? `was exact ${at}` : "for all shards to answer", "warn");
+  else if (reserve !== null) show("#supply", "exact", `${ether(BigInt(census.supply) - reserve, 4)} circulate ${at}`, "good");
   else if (census) show("#supply", "exact", `to the wei ${at}`, "good");
   else show("#supply", "counting", "every account's balance");
 }

@@ -26,7 +26,7 @@ export function showNetwork(network) {
   write(find("#producer"), network.producer ?? "nobody yet");
   write(find("#network p"), network.evidence ? "Stopped, because the producer has lied." : trouble);
   const sources = element("ul.sources", { "aria-label": "Sources" }, network.sources.map(source));
-  if (!sources.isEqualNode(find(".sources"))) find(".sources").replaceWith(sources);
+  if (!sources.isEqualNode(find("#network .sources"))) find("#network .sources").replaceWith(sources);
 }
 
 /** The mood and the words for the line at the top, or null if all is well. */

@@ -1,0 +1,153 @@
+"""The command line of `quarkparsec add-key`."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from cluster.command import Command
+from cluster.following.keys import (
+    KEY_FILE,
+    MEMBER_KEY_FILE,
+    StoredKey,
+    add_key,
+    address_of,
+    read_one_key,
+)
+from cluster.following.remote_signer import RemoteKey, SignerSettings
+from cluster.local.admin_port import ask_admin
+from cluster.local.layout import DataDirectory
+from cluster.local.rollback import Rollback
+from cluster.options import Account, Url, UserPath, data_dir_option
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.following.urls import check_url
+from quarkparsec.types import Recipient
+
+CATCH_UP_WAIT_S: Final = 20
+"""How long the command waits for a follower that has just started."""
+
+_POLL_S: Final = 0.2
+_FILES: Final = ("root_ca", "client_cert", "client_private_key")
+
+
+def _signer_option(
+    name: str, kind: Any, words: str
+) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    return click.option(f"--external-signer.{name}", name.replace("-", "_"), type=kind, help=words)
+
+
+@click.command(cls=Command)
+@click.argument("role", type=click.Choice(("member", "producer")))
+@click.option("--file", type=UserPath(), help="File with the private key, which is copied.")
+@click.option("--new", is_flag=True, help="Make a new key.")
+@_signer_option("url", Url(), "A remote signer that has the key, and answers eth_sign.")
+@_signer_option("address", Account(), "The address of that key.")
+@_signer_option("root-ca", UserPath(), "The authority of the signer's certificate, in PEM.")
+@_signer_option("client-cert", UserPath(), "The certificate that is shown to the signer, in PEM.")
+@_signer_option("client-private-key", UserPath(), "The key of that certificate, in PEM.")
+@click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
+@data_dir_option
+def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
+    """Give a cluster the key of a member or of the producer, or a remote signer that has it.
+
+    A member's cluster must be running, and signs from then on. With several masters, run the command on each of their
+    hosts. If the cluster has that address already, the new key or signer takes its place.
+    """
+    key = _key(options)
+    DataDirectory(data_dir).check_is_there()
+    if isinstance(key, RemoteKey):
+        asyncio.run(_try_signer(key))
+    path, address = data_dir / (MEMBER_KEY_FILE if role == "member" else KEY_FILE), address_of(key)
+    status = _caught_up(data_dir) if role == "member" else None
+    if status is not None and not options["new"]:
+        _confirm(int(status["epoch"], 16), yes=yes)
+    with Rollback() as rollback:
+        rollback.watch(path)
+        add_key(path, key)
+        if status is not None:
+            _begin(data_dir, address, rollback)
+    where = "The signer" if isinstance(key, RemoteKey) else "The key"
+    click.echo(
+        f"{where} of {data(address)} is in {path}. Keep that file secret; backups don't have it."
+    )
+    if status is not None:
+        every_rules = status["rules"], *status["rules"]["upcoming"]
+        listed = {
+            it["address"]: it["label"] for each in every_rules for it in each.get("members", ())
+        }
+        label = listed.get(data(address))
+        click.echo(
+            f"This cluster signs for {label} from now on."
+            if label
+            else "That is no member's address yet. This cluster signs with it once the rules name it."
+        )
+
+
+def _key(options: dict[str, Any]) -> StoredKey:
+    """Raises InvalidInput."""
+    if [bool(options[name]) for name in ("file", "new", "url")].count(True) != 1:
+        raise click.UsageError("name either --file, --new or --external-signer.url")
+    if not options["url"]:
+        if options["address"] or any(options[name] for name in _FILES):
+            raise click.UsageError("the options of --external-signer need its url")
+        return read_one_key(options["file"]) if options["file"] else secrets.token_bytes(32)
+    check_url(options["url"])
+    if options["address"] is None:
+        raise click.UsageError("--external-signer.address says which of the signer's keys it is")
+    if options["client_private_key"] and not options["client_cert"]:
+        raise click.UsageError("--external-signer.client-private-key needs its client-cert")
+    files = {name: str(options[name].absolute()) for name in _FILES if options[name]}
+    return RemoteKey(SignerSettings(data(options["address"]), options["url"], **files))
+
+
+async def _try_signer(key: RemoteKey) -> None:
+    """Raises Unavailable."""
+    try:
+        await key.fetch("QuarkParsec: this message only tests the signer")
+    finally:
+        await key.close()
+
+
+def _caught_up(data_dir: Path) -> Any:
+    """The cluster's status, once it has caught up or the time is over. Raises Unavailable."""
+    deadline_s = time.monotonic() + CATCH_UP_WAIT_S
+    while True:
+        try:
+            status = ask_admin(data_dir, "admin_status")
+        except Unavailable as error:
+            raise Unavailable(
+                f"{error}; a member's key can only be added while its cluster runs"
+            ) from error
+        network = status["network"]
+        is_behind = network["role"] == "follower" and (network["syncing"] or network["trouble"])
+        if not is_behind or time.monotonic() > deadline_s:
+            return status
+        time.sleep(_POLL_S)
+
+
+def _confirm(head: int, *, yes: bool) -> None:
+    click.echo(
+        "A member must never sign two histories. If this key has signed in another data directory, stop that one, "
+        f"and make sure that the other members have the same block {head:,} as this cluster."
+    )
+    if sys.stdin.isatty() and not yes and not click.confirm("Go on?"):
+        raise click.ClickException("nothing was changed")
+
+
+def _begin(data_dir: Path, address: Recipient, rollback: Rollback) -> None:
+    """Raises Rejected, Unavailable."""
+    try:
+        ask_admin(data_dir, "admin_beginAttesting", data(address))
+    except Rejected as error:
+        if "lacks the key" not in str(error):
+            raise
+        rollback.commit()  # another host's master leads, and needs its own copy
+        raise Rejected(f"this host has the key now, but {error}") from error

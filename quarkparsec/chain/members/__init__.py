@@ -1,0 +1,8 @@
+"""The members of a chain that several organisations own together, and the two things that they sign.
+
+quorum         who they are, and how many of their signatures count
+attestations   a member's node signs the blocks that it has executed; enough of that is a certificate
+proposals      the members approve each change of the rules, with their wallets
+
+`root.members` collects and makes attestations.
+"""

@@ -1,0 +1,118 @@
+"""Attestations: a member's signature that it has executed a block. A threshold of them is a certificate.
+
+An attestation is a message of EIP-191:
+
+    QuarkParsec chain 0x…, members of block 0: checked block 7, 0x…
+
+A block's hash covers all earlier blocks, so it vouches for them, too. "Members of block 0" names the block since
+which the chain has had the signer's quorum, so that a signature counts for no other one.
+"""
+
+from __future__ import annotations
+
+import struct
+from functools import lru_cache
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.members.quorum import MEMBERS_MAX, Quorum
+from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.signatures import SIGNATURE_BYTES, signer_of_text
+from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.types import Epoch, Hash32, Recipient
+
+_STATEMENT: Final = struct.Struct(">QQ32s")
+
+
+class Statement(NamedTuple):
+    """What members sign about a block."""
+
+    since: Epoch
+    """The `since` of the block's quorum."""
+    number: Epoch
+    block_hash: Hash32
+
+    def text(self, genesis_hash: Hash32) -> str:
+        """The message that is signed."""
+        return (
+            f"QuarkParsec chain {data(genesis_hash)}, members of block {self.since}: "
+            f"checked block {self.number}, {data(self.block_hash)}"
+        )
+
+
+class Attestation(NamedTuple):
+    """One member's word that it has executed a block, and all before it."""
+
+    statement: Statement
+    signature: bytes
+
+    def signer(self, genesis_hash: Hash32) -> Recipient:
+        """Whose signature it is. Raises InvalidInput."""
+        return _signer(self, genesis_hash)
+
+    def encode(self) -> bytes:
+        """since (8 bytes) ‖ number (8 bytes) ‖ hash ‖ signature."""
+        return _STATEMENT.pack(*self.statement) + self.signature
+
+    @classmethod
+    def decode(cls, encoded: bytes) -> Attestation:
+        """Read what `encode` wrote. Raises InvalidInput."""
+        statement, signatures = Certificate.decode(encoded)
+        if len(signatures) != 1:
+            raise InvalidInput("an attestation has one signature")
+        return cls(statement, signatures[0])
+
+
+class Certificate(NamedTuple):
+    """The attestations of a threshold of the members for one block."""
+
+    statement: Statement
+    signatures: tuple[bytes, ...]
+    """In the order of their signers' addresses."""
+
+    @property
+    def number(self) -> Epoch:
+        return self.statement.number
+
+    @property
+    def attestations(self) -> list[Attestation]:
+        return [Attestation(self.statement, each) for each in self.signatures]
+
+    def check(self, genesis_hash: Hash32, quorum: Quorum) -> None:
+        """Raise InvalidInput unless a threshold of these members has signed."""
+        if self.statement.since != quorum.since or not quorum.members:
+            raise InvalidInput(f"block {self.number} is certified by other members than are known")
+        try:
+            quorum.approving(self.statement.text(genesis_hash), self.signatures)
+        except Rejected as error:
+            raise InvalidInput(
+                f"the certificate of block {self.number} is wrong: {error}"
+            ) from error
+
+    def encode(self) -> bytes:
+        """Like an attestation, with all signatures in a row."""
+        return _STATEMENT.pack(*self.statement) + b"".join(self.signatures)
+
+    @classmethod
+    def decode(cls, encoded: bytes) -> Certificate:
+        """Read what `encode` wrote. Raises InvalidInput."""
+        signatures = split_signatures(encoded[_STATEMENT.size :])
+        statement = Statement(*_STATEMENT.unpack(encoded[: _STATEMENT.size]))
+        if max(statement.since, statement.number) >> 62:
+            raise InvalidInput("the numbers of blocks are below 2^62")
+        return cls(statement, signatures)
+
+
+def split_signatures(joined: bytes) -> tuple[bytes, ...]:
+    """The signatures in a row of them. Raises InvalidInput."""
+    count, rest = divmod(len(joined), SIGNATURE_BYTES)
+    if rest or not 0 < count <= MEMBERS_MAX:
+        raise InvalidInput(f"expected 1 to {MEMBERS_MAX} signatures of {SIGNATURE_BYTES} bytes")
+    return tuple(
+        [joined[at : at + SIGNATURE_BYTES] for at in range(0, len(joined), SIGNATURE_BYTES)]
+    )
+
+
+@lru_cache(maxsize=16 * MEMBERS_MAX)
+def _signer(attestation: Attestation, genesis_hash: Hash32) -> Recipient:
+    """Cached, because clusters show each other the same attestations again and again."""
+    return signer_of_text(attestation.statement.text(genesis_hash), attestation.signature)

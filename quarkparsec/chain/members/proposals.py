@@ -1,0 +1,150 @@
+"""Proposals: on a chain with members, a change of rules needs their signatures of a text such as this.
+
+    QuarkParsec chain 0x…: proposal 3
+    Change these rules from the next block on:
+    gas_limit: 60000000
+    members:
+    - 0x… Bank A
+    - 0x… Bank B
+
+The number counts the chain's approved proposals, so the signatures hold once. The block that records the change has
+the proposal and its signatures in the `approval` of a change for its next block. That raises the count, even if the
+new values hold only later. Followers make the block's upcoming changes again from that approval.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.chain.members.attestations import split_signatures
+from quarkparsec.chain.members.quorum import ChainMember
+from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
+from quarkparsec.codec import rlp
+from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient
+
+_HEAD: Final = re.compile(
+    r"QuarkParsec chain (0x[0-9a-f]{64}): proposal (\d{1,18})\n"
+    r"Change these rules from (?:the next block|block (\d{1,18})) on:\n"
+)
+_RULE: Final = re.compile(r"^(\w+):(.*(?:\n- .*)*)", re.MULTILINE)
+
+_EMPTY_LISTS: Final = {
+    "senders": "no list",
+    "deployers": "no list",
+    "denied_senders": "nobody",
+    "role_admins": "nobody",
+    "members": "nobody",
+}
+_ACCOUNTS: Final = ("coinbase", "producer", "owner")
+_FLAGS: Final = ("spread_contracts", "sender_roles", "deployer_roles")
+
+
+class Proposal(NamedTuple):
+    """A change of rules for one chain, once. Block 0 stands for the one after the block that records it."""
+
+    genesis_hash: Hash32
+    number: int
+    change: RuleChange
+
+    @classmethod
+    def after(cls, genesis_hash: Hash32, rules: ChainRules, change: RuleChange) -> Proposal:
+        """The proposal that a block with these rules can record."""
+        return cls(genesis_hash, rules.proposals + 1, change)
+
+    def __str__(self) -> str:
+        block = f"block {self.change.block}" if self.change.block else "the next block"
+        head = f"QuarkParsec chain {data(self.genesis_hash)}: proposal {self.number}"
+        lines = (line for rule in self.change.values.items() for line in _lines(*rule))
+        return "\n".join((head, f"Change these rules from {block} on:", *lines))
+
+    @classmethod
+    def read(cls, text: str) -> Proposal:
+        """The proposal in a text, whatever its line ends are. Raises InvalidInput."""
+        text = "\n".join(line.rstrip() for line in text.strip().splitlines())
+        if (head := _HEAD.match(text)) is None:
+            raise InvalidInput(
+                "this is no proposal: it must begin as `change-rules` has written it"
+            )
+        try:
+            values = {
+                name: _value(name, it.strip()) for name, it in _RULE.findall(text, head.end())
+            }
+            change = RuleChange(Epoch(int(head[3] or 0)), **values)
+            found = cls(Hash32(parse_data(head[1])), int(head[2]), change)
+            if str(found) == text and RuleChange.from_item(rlp.decode(change.encode())) == change:
+                return found
+        except (InvalidInput, OverflowError, TypeError, ValueError):
+            pass
+        raise InvalidInput("the proposal has been edited; let `change-rules` write another one")
+
+
+def recorded(
+    genesis_hash: Hash32,
+    number: Epoch,
+    rules: ChainRules,
+    upcoming: tuple[RuleChange, ...],
+    wanted: RuleChange,
+) -> tuple[RuleChange, ...]:
+    """The upcoming changes of block `number`, which has these rules, if it records one more. Raises Rejected."""
+    if wanted.approval or (wanted.signatures and not rules.members):
+        raise Rejected("this chain has no members, so its changes need no signatures")
+    timed = wanted._replace(block=wanted.block or Epoch(number + 1))
+    changes = with_change(rules, upcoming, timed)
+    if not rules.members:
+        return changes
+    proposal = Proposal.after(genesis_hash, rules, wanted)
+    if not wanted.signatures:
+        raise Rejected(
+            f"{rules.threshold} of this chain's members must approve each change; "
+            "`quarkparsec change-rules` writes the proposal for them"
+        )
+    try:
+        signatures = rules.quorum.approving(str(proposal), split_signatures(wanted.signatures))
+    except InvalidInput as error:
+        raise Rejected(str(error)) from error
+    is_next = bool(changes) and changes[0].block == number + 1
+    first = changes[0] if is_next else RuleChange(Epoch(number + 1))
+    approval = wanted._replace(signatures=b"".join(signatures)).encode()
+    return first._replace(approval=approval), *changes[is_next:]
+
+
+def approved_in(upcoming: tuple[RuleChange, ...]) -> RuleChange | None:
+    """The change, with its signatures, that a block with these upcoming ones claims to record. Raises
+    InvalidInput."""
+    approval = upcoming[0].approval if upcoming else None
+    return None if approval is None else RuleChange.from_item(rlp.decode(approval))
+
+
+def _lines(name: str, value: Any) -> Iterator[str]:
+    if name in _EMPTY_LISTS and value:
+        yield f"{name}:"
+        for each in sorted(value):
+            yield (
+                f"- {data(each.address)} {each.label}" if name == "members" else f"- {data(each)}"
+            )
+    elif name in _EMPTY_LISTS:
+        yield f"{name}: {_EMPTY_LISTS[name]}"
+    else:
+        yield f"{name}: {data(value) if name in _ACCOUNTS else str(value).lower()}"
+
+
+def _value(name: str, text: str) -> object:
+    """Raises InvalidInput, ValueError."""
+    if name in _EMPTY_LISTS:
+        lines = [] if text == _EMPTY_LISTS[name] else text.splitlines()
+        items = [line.removeprefix("- ").partition(" ") for line in lines]
+        members = tuple([ChainMember(_account(address), label) for address, _, label in items])
+        return members if name == "members" else frozenset(each.address for each in members)
+    if name in _ACCOUNTS:
+        return _account(text)
+    if name in _FLAGS:
+        return text == "true"
+    return text if name == "fork" else int(text)
+
+
+def _account(text: str) -> Recipient:
+    return Recipient(parse_data(text, size=RECIPIENT_BYTES))

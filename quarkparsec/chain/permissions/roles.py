@@ -1,0 +1,65 @@
+"""Roles: subnet-evm's allow-lists for senders and deployers, and its minter, as ordinary contracts (Roles.sol).
+
+Transactions give and take the roles. The two lists are spread contracts that keep each role in its holder's home
+shard (`state.spreading`). So a sender is checked with one read in its own shard, however many accounts have a role.
+
+A role holds from the next transaction on, in the order of the block. `runners.permits` reads them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import IntEnum
+from typing import Final
+
+from quarkparsec.chain.permissions.role_code import LIST_CODE, MINTER_CODE
+from quarkparsec.state.account import Spread
+from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST, part_of
+from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Recipient, Slot, home_key
+
+MINTER: Final = Recipient(bytes.fromhex("0200000000000000000000000000000000000001"))
+
+ROLE_CONTRACTS: Final[Mapping[Recipient, bytes]] = {
+    DEPLOYER_LIST: LIST_CODE,
+    MINTER: MINTER_CODE,
+    SENDER_LIST: LIST_CODE,
+}
+"""The code of each."""
+
+RESERVE: Final = 10**48
+"""The wei that the minter of a new chain can pay out. That leaves room for all other balances below 2^256."""
+
+ADMIN_COUNT_SLOT: Final = Slot((1 << 8 * RECIPIENT_BYTES).to_bytes(SLOT_BYTES, "big"))
+"""Where a contract counts its admins, so that the last one can't be removed."""
+
+
+class ListRole(IntEnum):
+    """What an account may do. Each role but NONE allows what the contract is for."""
+
+    NONE = 0
+    ENABLED = 1
+    ADMIN = 2
+    """Gives and takes all roles."""
+    MANAGER = 3
+    """Only switches accounts between NONE and ENABLED."""
+
+
+def role_slot(account: Recipient) -> Slot:
+    """The slot that has an account's role."""
+    return Slot(account.rjust(SLOT_BYTES, b"\0"))
+
+
+def role_place(contract: Recipient, account: Recipient) -> tuple[Recipient, Slot]:
+    """The part of a list that has an account's role, and the slot."""
+    slot = role_slot(account)
+    return part_of(contract, slot), slot
+
+
+def first_entry(contract: Recipient, roles: Mapping[Recipient, ListRole]) -> GenesisEntry:
+    """One of the three contracts in a genesis file."""
+    storage: dict[Slot, int] = {role_slot(each): int(role) for each, role in roles.items()}
+    if admins := sum(role is ListRole.ADMIN for role in roles.values()):
+        storage[ADMIN_COUNT_SLOT] = admins
+    balance, spread = (RESERVE, Spread.NOTHING) if contract == MINTER else (0, Spread.STORAGE)
+    return GenesisEntry(home_key(contract), 1, balance, ROLE_CONTRACTS[contract], storage, spread)

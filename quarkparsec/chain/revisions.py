@@ -1,0 +1,38 @@
+"""The revisions of the rules.
+
+A *revision* is a change of rules that a release brings. No block records it beforehand: a block just names a higher
+one than its parent. Only on a chain with members, it is a change like any other, which needs their approval.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+ONLY_GAS_DECIDES: Final = 1
+"""The revision from which no transaction is given up (`runners.trial`), and Lua's prices bound its time."""
+
+SHARED_CALLS: Final = 1
+"""The revision from which a call of lane 2 may have several transactions (`legs`)."""
+
+RUNS_ANYWHERE: Final = 2
+"""The revision from which a call may run in any shard, and a shard keeps references to the code that it borrows."""
+
+FEE_RULES: Final = 3
+"""The revision from which a chain can have rules for its base fee, and a deny-list."""
+
+CHECKED_PLACES: Final = 4
+"""The revision from which a follower checks the keys and accounts that the producer has chosen."""
+
+MEMBERS_AND_ROLES: Final = 4
+"""The revision from which a chain can have members, and roles for its senders and deployers."""
+
+LATEST_REVISION: Final = CHECKED_PLACES
+"""The revision to which this release takes a chain."""
+
+
+def upgrade_advice(revision: int, known: int) -> str:
+    """What a node is told, or says, when the chain has a revision that it doesn't know."""
+    return (
+        f"the chain goes on with revision {revision} of the rules, and this node knows only revision {known}. "
+        "Nothing is wrong with the chain: this node must be upgraded, with all its processes"
+    )

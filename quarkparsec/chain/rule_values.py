@@ -1,0 +1,102 @@
+"""The RLP of the values that rules have. A rule's default says which kind of value it has."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from quarkparsec.chain.fork import Fork
+from quarkparsec.chain.members.quorum import ChainMember, Members
+from quarkparsec.chain.permissions import AllowList
+from quarkparsec.codec import rlp
+from quarkparsec.errors import InvalidInput
+from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
+
+Value = int | bytes | frozenset[Recipient] | Members
+
+
+def item_of(value: Value) -> rlp.Item:
+    """A number or flag, bytes, [account …] or [[address, label] …]."""
+    if isinstance(value, int):
+        return rlp.scalar_bytes(int(value))
+    if isinstance(value, tuple):
+        return [[address, label.encode()] for address, label in value]
+    return value if isinstance(value, bytes) else [*sorted(value)]
+
+
+def value_of(item: rlp.Item, usual: Value) -> Any:
+    """The value of the same kind as `usual` in an item; None if there is none. Raises InvalidInput."""
+    if isinstance(usual, frozenset):
+        return decode_accounts(item)
+    if isinstance(usual, tuple):
+        return _decode_members(item) if isinstance(item, list) else None
+    if isinstance(usual, bytes):
+        return item if isinstance(item, bytes) and item else None
+    number = rlp.scalar(item, bits=64)
+    if isinstance(usual, bool):
+        return bool(number) if number < 2 else None
+    return number
+
+
+def encode_permissions(
+    code_size_limit: int | None, senders: AllowList | None, deployers: AllowList | None
+) -> bytes:
+    """Three fields. What is None becomes an empty string."""
+    lists: Iterable[rlp.Item] = (
+        b"" if each is None else [*sorted(each)] for each in (senders, deployers)
+    )
+    return rlp.encode_scalar(code_size_limit or 0) + b"".join(map(rlp.encode, lists))
+
+
+def encode_keys(producer: Recipient | None, owner: Recipient | None) -> bytes:
+    """Two fields, or none if there is neither key."""
+    if not (producer or owner):
+        return b""
+    return rlp.encode_bytes(producer or b"") + rlp.encode_bytes(owner or b"")
+
+
+def encode_first_fields(
+    block: Epoch,
+    fork: Fork | None,
+    gas_limit: Gas | None,
+    transaction_gas_limit: Gas | None,
+    coinbase: Recipient | None,
+) -> bytes:
+    """The five fields with which rules and changes begin."""
+    return (
+        rlp.encode_scalar(block)
+        + rlp.encode_bytes((fork or "").encode())
+        + rlp.encode_scalar(gas_limit or 0)
+        + rlp.encode_scalar(transaction_gas_limit or 0)
+        + rlp.encode_bytes(coinbase or b"")
+    )
+
+
+def decode_account(item: rlp.Item, name: str) -> Recipient | None:
+    """An account, or None for an empty string. Raises InvalidInput."""
+    if not isinstance(item, bytes) or len(item) not in (0, RECIPIENT_BYTES):
+        raise InvalidInput(f"{name} has 20 bytes")
+    return Recipient(item) or None
+
+
+def decode_accounts(item: rlp.Item) -> frozenset[Recipient] | None:
+    """A list of accounts, or None for an empty string. Raises InvalidInput."""
+    if item == b"":
+        return None
+    accounts = [each for each in item if isinstance(each, bytes) and len(each) == RECIPIENT_BYTES]
+    if sorted(set(accounts)) != item:
+        raise InvalidInput("an allow-list has accounts of 20 bytes, in ascending order")
+    return frozenset(map(Recipient, accounts))
+
+
+def _decode_members(items: list[rlp.Item]) -> Members:
+    members = []
+    for item in items:
+        match item:
+            case [bytes(address), bytes(label)] if (
+                len(address) == RECIPIENT_BYTES and label.isascii()
+            ):
+                members.append(ChainMember(Recipient(address), label.decode()))
+    if len(members) < len(items) or members != sorted(members):
+        raise InvalidInput("members have an address and a label, and are in ascending order")
+    return tuple(members)

@@ -1,0 +1,59 @@
+"""What a master tells gateways and light clients about the chain's members."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from itertools import islice
+
+from msgspec.structs import replace
+
+from quarkparsec.limits import SUCCESSIONS_AT_ONCE
+from quarkparsec.root.members.attester import Attester
+from quarkparsec.root.members.certificates import Certificates
+from quarkparsec.root.members.certifier import Certifier
+from quarkparsec.root.store import RootStore
+from quarkparsec.types import Recipient
+from quarkparsec.wire.members import Certification, QuorumChanges
+
+
+def certification(
+    now_ms: int,
+    certifier: Certifier,
+    attester: Attester,
+    accused: Collection[Recipient] = (),
+    *,
+    has_news: bool = True,
+) -> Certification | None:
+    """How far the members have certified the chain; None if it has none. Call this a few times a second.
+
+    `has_news`: whether this cluster would hear of the others' signatures.
+    """
+    certificates = certifier.certificates
+    if not certificates.has_members:
+        return None
+    quorum, last_kept = certifier.quorum, certificates.last_kept
+    members = certifier.progress(now_ms, accused)
+    missing = (Recipient(each.address) for each in members if each.is_missing)
+    own = *filter(quorum.member, attester.keys), *filter(attester.has_begun, missing)
+    return Certification(
+        certificates.certified,
+        quorum.threshold,
+        tuple([it if has_news else replace(it, is_missing=None) for it in members]),
+        next(filter(None, map(attester.obstacle, own)), ""),
+        tuple([each.encode() for each in certifier.shown_after(certificates.certified)]),
+        last_kept,
+    )
+
+
+def quorum_changes(certificates: Certificates, chain: RootStore, skipped: int) -> QuorumChanges:
+    """Some of the changes from the first members to the present ones, after so many. Raises Corrupt."""
+    changes = certificates.changes[0 if certificates.quorums[0].members else 1 :]
+    found = []
+    for number, _, is_handoff in islice(changes, skipped, skipped + SUCCESSIONS_AT_ONCE):
+        certificate = certificates.of_handoff(number) if is_handoff else None
+        if is_handoff and certificate is None:
+            break
+        found.append(
+            (chain.require(number).encode(), certificate.encode() if certificate else b"")
+        )
+    return QuorumChanges(found)

@@ -1,0 +1,140 @@
+"""Decides which blocks the keys of this cluster's own members sign. A key never signs two histories.
+
+A member signs only committed blocks, which its shards have executed. Before it does, it stores the highest of them
+with the root chain, so a crash or a failover can't forget it. It signs only while its chain has that block: after a
+rewind, it can't sign another history.
+
+That row is in no backup, and a new database lacks it, too. Such a cluster can't know what the key has signed. So a
+key signs nothing until the operator has let it begin, and nothing while it is shown its own signature of a block that
+this chain lacks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from quarkparsec.chain.members.attestations import Statement
+from quarkparsec.codec.quantities import data
+from quarkparsec.effects import Effects
+from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.root.members.certifier import Certifier
+from quarkparsec.root.members.pool import roundings
+from quarkparsec.root.store import ATTESTED_ROW
+from quarkparsec.store import Reader
+from quarkparsec.types import Recipient
+
+ATTEST_MS: Final = 330
+"""The pause between a member's rounds of signing. It bounds what members cost a chain with many blocks."""
+
+
+class MaySign(NamedTuple):
+    """Keys may sign statements, because the master has stored that they do."""
+
+    statements: tuple[tuple[Recipient, Statement], ...]
+
+
+class Attester:
+    """The members' keys of one leading master."""
+
+    def __init__(self, reader: Reader, certifier: Certifier, effects: Effects[Any]) -> None:
+        self.keys: Collection[Recipient] = ()
+        """The addresses whose keys this cluster has."""
+        self._certifier: Final = certifier
+        self._effects: Final = effects
+        with malformed_as(Corrupt, "the last blocks that the members have signed"):
+            self._signed: Final = msgspec.msgpack.decode(
+                reader.get(ATTESTED_ROW) or b"\x80", type=dict[Recipient, Statement | None]
+            )
+        """For each key that has begun, the highest block that it may have signed."""
+        self._writing: Final[dict[int, MaySign]] = {}
+
+    def has_begun(self, address: Recipient) -> bool:
+        """Whether this cluster has ever been let sign with a key."""
+        return address in self._signed
+
+    def obstacle(self, address: Recipient) -> str:
+        """Why a key signs nothing; "" if it may."""
+        if address not in self.keys:
+            return (
+                f"the key of {data(address)} is gone; `quarkparsec add-key member` brings it back"
+            )
+        signed = self._signed.get(address)
+        is_known = address in self._signed and (signed is None or self._certifier.has(signed))
+        if (conflict := self._conflict(address)) or is_known:
+            return conflict
+        return (
+            f"{data(address)} signs nothing, because this database doesn't know what it has signed before; "
+            "`quarkparsec add-key member` lets it begin"
+        )
+
+    def begin(self, address: Recipient) -> None:
+        """Let a key sign: its operator says that this chain has all that it has signed. Raises Rejected."""
+        if address not in self.keys:
+            raise Rejected(
+                f"the leading master lacks the key of {data(address)}; add it on every master's host"
+            )
+        if conflict := self._conflict(address):
+            raise Rejected(conflict)
+        if self.obstacle(address):  # it is new here, or its last block is pruned
+            self._signed[address] = None
+        self._store()
+
+    def wanted(self, *, produces: bool) -> list[tuple[Recipient, Statement]]:
+        """What the keys should sign now."""
+        certifier = self._certifier
+        ready = [each for each in self.keys if not self.obstacle(each)]
+        last = self._last_to_sign(ready, produces=produces) if ready else 0
+        numbers = roundings(last, certifier.wanted_after) if last else []
+        return [
+            (address, statement)
+            for statement in filter(None, map(certifier.statement, numbers))
+            for address in ready
+            if statement not in certifier.pool.of(address)
+            and certifier.certificates.quorum_of(statement.number).member(address)
+        ]
+
+    def reserve(self, statements: Collection[tuple[Recipient, Statement]]) -> None:
+        """Store what `wanted` has returned. MaySign is announced once that is durable."""
+        for address, statement in statements:
+            before = self._signed[address]
+            if before is None or before.number < statement.number:
+                self._signed[address] = statement
+        self._writing[self._store()] = MaySign(tuple(statements))
+
+    def written(self, token: int) -> None:
+        """A write batch is durable."""
+        if token in self._writing:
+            self._effects.announce(self._writing.pop(token))
+
+    def _last_to_sign(self, ready: Collection[Recipient], *, produces: bool) -> int:
+        certifier = self._certifier
+        if certifier.certificates.missed is not None:  # its later blocks may be of another history
+            return certifier.certificates.certified
+        quorum = certifier.certificates.quorum_of(certifier.due)
+        others = [each.address for each in quorum.members if each.address not in ready]
+        if not produces or len(quorum.members) - len(others) >= quorum.threshold:
+            return certifier.due
+        # A producer's last blocks are lost with it, unless another member has them. So would be its member's key.
+        signed = (each.number for each in map(certifier.last_of, others) if each is not None)
+        return min(certifier.due, max(signed, default=0))
+
+    def _conflict(self, address: Recipient) -> str:
+        certifier = self._certifier
+        known = (self._signed.get(address), *certifier.strays(address), certifier.last_of(address))
+        for statement in filter(None, known):
+            if certifier.contradicts(statement):
+                return (
+                    f"{data(address)} has signed block {statement.number} of another history, so it signs nothing "
+                    "more; the members must replace it by a new key"
+                )
+            if statement.number > certifier.head:
+                return f"{data(address)} waits for block {statement.number}, which it has signed before"
+        return ""
+
+    def _store(self) -> int:
+        return self._effects.persist(
+            {ATTESTED_ROW: msgspec.msgpack.encode(self._signed)}, sync=True
+        )

@@ -1,0 +1,162 @@
+"""The certificates that a root chain has stored, and the members of each of its blocks.
+
+A *handoff* is the last block before other members. Their signatures count only once the former ones have certified
+it. Otherwise each of the two could certify a history of its own. An appointment needs none: the former members have
+signed the block from which it goes on.
+
+A *checkpoint* is a block with a round number. Members sign no later block until it is certified, and its certificate
+is kept. So a certificate is near any old block, also one from a time in which the members were away.
+"""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import Final, NamedTuple
+
+import msgspec
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.attestations import Certificate
+from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
+from quarkparsec.root.following.tenures import successions_of
+from quarkparsec.root.store import CERTIFIED_ROW, CHECKPOINT, HANDOFFS_ROW
+from quarkparsec.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.types import Epoch
+
+CHECKPOINT_BLOCKS: Final = 1_024
+"""The distance between checkpoints. So many headers take about 100 KB in a saved receipt."""
+
+COPIED_CHECKPOINTS_MAX: Final = 2_048
+"""A master that copies the chain gets the certificates of so many checkpoints, in one message."""
+
+
+class QuorumChange(NamedTuple):
+    """The block that proves other members: a handoff, or the first block of an appointment."""
+
+    number: Epoch
+    quorum: Quorum
+    is_handoff: bool
+
+
+class Certificates:
+    """The certificates of one root chain. Its methods raise Corrupt."""
+
+    def __init__(self, genesis: Genesis, reader: Reader) -> None:
+        self._reader: Final = reader
+        self._first: Final = genesis.rules.quorum
+        self.changes: Final[list[QuorumChange]] = []
+        """All changes of the members, in order. If the genesis file names none, the first one introduces them."""
+        for block in successions_of(genesis, reader):
+            self.follow(block)
+        self.last, self.missed = _read(reader, CERTIFIED_ROW) or [None, None]
+        self._handoffs: Final = [each for each in _read(reader, HANDOFFS_ROW) if each]
+
+    last: Certificate | None
+    """The certificate of the highest block of this chain that has one."""
+    missed: Certificate | None
+    """A later certificate, whose block this chain lacks: it is behind, or has another history."""
+
+    # --- the members
+
+    def follow(self, block: RootBlock) -> None:
+        """The chain has got another block."""
+        for rules, is_next in ((block.rules, False), (block.next_rules, True)):
+            if rules is not None and rules.quorum != (before := self.quorums[-1]):
+                is_handoff = is_next and bool(before.members)
+                self.changes.append(QuorumChange(block.number, rules.quorum, is_handoff))
+
+    @property
+    def quorums(self) -> list[Quorum]:
+        """The members that the chain has had, in order. The first may be none."""
+        return [self._first, *(each.quorum for each in self.changes)]
+
+    def quorum_of(self, number: int) -> Quorum:
+        """The members of a block; of a future one, as far as they are known."""
+        return next(each for each in reversed(self.quorums) if each.since <= number)
+
+    @property
+    def has_members(self) -> bool:
+        """Whether the chain has members, or has them from its next block on."""
+        return bool(self._first.members or self.changes)
+
+    # --- what is certified
+
+    @property
+    def certified(self) -> Epoch:
+        """The last block that can't be undone. Before any certificate, the last one without members."""
+        if self.last is not None:
+            return self.last.number
+        return self.changes[0].number if self.changes and not self._first.members else Epoch(0)
+
+    @property
+    def last_prunable(self) -> int | None:
+        """The last block that may be pruned; None for any. Members that are away still need the later ones."""
+        return self.certified - 1 if self.has_members else None
+
+    @property
+    def next_handoff(self) -> Epoch | None:
+        """The first handoff without a certificate. No later block can have one."""
+        handoffs = (each.number for each in self.changes if each.is_handoff)
+        return next((each for each in handoffs if each > self.certified), None)
+
+    def from_block(self, first: int) -> Certificate | None:
+        """The first stored certificate that vouches for a block."""
+        rows = self._reader.scan(CHECKPOINT + first.to_bytes(8, "big"), prefix_stop(CHECKPOINT))
+        found = [*(_decode(row) for _, row in islice(rows, 1)), *self._handoffs, self.last]
+        later = (each for each in found if each is not None and each.number >= first)
+        return min(later, key=lambda each: each.number, default=None)
+
+    @property
+    def last_kept(self) -> int:
+        """The last block before the certified one whose certificate may be stored."""
+        checkpoint = max(0, self.certified - 1) // CHECKPOINT_BLOCKS * CHECKPOINT_BLOCKS
+        handoffs = (each.number for each in self._handoffs if each.number < self.certified)
+        return max((checkpoint, *handoffs))
+
+    def of_handoff(self, number: int) -> Certificate | None:
+        """The certificate of a handoff, if it has one."""
+        return next((each for each in self._handoffs if each.number == number), None)
+
+    def add(self, certificate: Certificate) -> WriteBatch:
+        """Take the certificate of a later block of this chain. Returns what to write."""
+        batch: WriteBatch = {}
+        if certificate.number == self.next_handoff:
+            self._handoffs.append(certificate)
+            batch[HANDOFFS_ROW] = _encode(*self._handoffs)
+        elif not certificate.number % CHECKPOINT_BLOCKS:
+            batch[CHECKPOINT + certificate.number.to_bytes(8, "big")] = certificate.encode()
+        self.last = certificate
+        is_reached = self.missed is not None and self.missed.number <= certificate.number
+        return batch | self.miss(None if is_reached else self.missed)
+
+    def miss(self, certificate: Certificate | None) -> WriteBatch:
+        """Take the certificate of a block that this chain lacks. Returns what to write."""
+        self.missed = certificate
+        return {CERTIFIED_ROW: _encode(self.last, certificate)}
+
+
+def checkpoint_rows(reader: Reader) -> dict[bytes, bytes]:
+    """The rows of the checkpoints' certificates, for another master. Of many, evenly spaced ones."""
+    rows = list(reader.scan(CHECKPOINT, prefix_stop(CHECKPOINT)))
+    return dict(rows[:: len(rows) // COPIED_CHECKPOINTS_MAX + 1])
+
+
+def _encode(*certificates: Certificate | None) -> bytes:
+    return msgspec.msgpack.encode([each.encode() if each else b"" for each in certificates])
+
+
+def _read(reader: Reader, key: bytes) -> list[Certificate | None]:
+    try:
+        found = msgspec.msgpack.decode(reader.get(key) or b"\x90", type=list[bytes])
+    except MALFORMED as error:
+        raise Corrupt(f"the stored certificates: {error}") from error
+    return [_decode(each) if each else None for each in found]
+
+
+def _decode(row: bytes) -> Certificate:
+    try:
+        return Certificate.decode(row)
+    except InvalidInput as error:
+        raise Corrupt(f"a stored certificate: {error}") from error

@@ -1,0 +1,259 @@
+"""Makes certificates of the members' attestations, and finds members that lag or lie.
+
+Every cluster does that by itself, with the attestations that it is shown. Its chain must have each certified block:
+
+- it imports no blocks that contradict one, and admits no appointment that drops one (`allows`, `is_dropped_by`);
+- if it lacks one, it doesn't produce (`following.role`), and if it has another block there, that is lost.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterable, Sequence
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.cache import Cache
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.attestations import Attestation, Certificate, Statement
+from quarkparsec.chain.members.quorum import ChainMember, Quorum
+from quarkparsec.chain.signed import SignedBlock, is_succession
+from quarkparsec.effects import Effects
+from quarkparsec.errors import Rejected
+from quarkparsec.root.members.certificates import CHECKPOINT_BLOCKS, Certificates
+from quarkparsec.root.members.pool import AttestationPool
+from quarkparsec.root.store import HANDOFFS_ROW, RootStore
+from quarkparsec.store import Reader, WriteBatch
+from quarkparsec.types import Epoch, Hash32, Recipient
+from quarkparsec.wire.members import MemberProgress
+
+MISSING_AFTER_MS: Final = 5_000
+"""A member is missing if it hasn't signed a block that this cluster has had for so long."""
+
+_CACHED_HASHES_MAX: Final = 256
+
+
+class Equivocated(NamedTuple):
+    """A member has signed two histories. This chain has neither block, or that of `later`."""
+
+    member: ChainMember
+    stray: Attestation
+    later: Attestation
+
+
+class Certifier:
+    """The attestations and certificates of one leading master."""
+
+    def __init__(self, genesis: Genesis, reader: Reader, effects: Effects[Any]) -> None:
+        self.certificates: Final = Certificates(genesis, reader)
+        self.pool: Final = AttestationPool()
+        self._chain: Final = RootStore(reader)
+        self._effects: Final = effects
+        self.head = self._chain.head_number()
+        self._hashes: Final[Cache[int, Hash32]] = Cache(_CACHED_HASHES_MAX)
+        self._due: Final[deque[tuple[int, Epoch]]] = deque()
+        """What the members have had to sign lately, and since when."""
+        self._accused: Final[set[Recipient]] = set()
+
+    # --- this chain
+
+    def statement(self, number: int) -> Statement | None:
+        """What members sign about a block of this chain; None if it is pruned or still to come."""
+        block_hash = self._hashes.get(number)
+        if block_hash is None:
+            block_hash = self._chain.hash_of(number) if number <= self.head else None
+            if block_hash is None:
+                return None
+            self._hashes.put(number, block_hash)
+        return Statement(self.certificates.quorum_of(number).since, Epoch(number), block_hash)
+
+    def has(self, statement: Statement) -> bool:
+        """Whether a statement is about a block of this chain."""
+        return self.statement(statement.number) == statement
+
+    def contradicts(self, statement: Statement) -> bool:
+        """Whether this chain has another block in the place of a statement's."""
+        return self.statement(statement.number) not in (None, statement)
+
+    @property
+    def due(self) -> Epoch:
+        """The last block that the members are to sign now: the head, or else the next checkpoint or handoff."""
+        certificates = self.certificates
+        checkpoint = (self.wanted_after // CHECKPOINT_BLOCKS + 1) * CHECKPOINT_BLOCKS
+        return Epoch(min(self.head, checkpoint, certificates.next_handoff or self.head))
+
+    @property
+    def wanted_after(self) -> int:
+        """The block after which this cluster wants its next certificate. It can't check those of pruned blocks."""
+        after = max(self.certificates.certified, self._chain.oldest() - 1)
+        handoff = self.certificates.next_handoff
+        return after if handoff is None else min(after, handoff - 1)
+
+    @property
+    def lost_from(self) -> int:
+        """A block of this chain in whose place the members have certified another; 0 if there is none."""
+        missed = self.certificates.missed
+        return missed.number if missed and self.contradicts(missed.statement) else 0
+
+    def allows(self, blocks: Sequence[SignedBlock]) -> bool:
+        """Whether the blocks after the head can lead to every block that is known to be certified."""
+        if (missed := self.certificates.missed) is None:
+            return True
+        others = (each.root for each in blocks if each.root.hash != missed.statement.block_hash)
+        return not self.lost_from and all(each.number != missed.number for each in others)
+
+    def is_dropped_by(self, block: RootBlock) -> bool:
+        """Whether a block that this chain lacks would take the place of a certified one."""
+        if not self.certificates.has_members or block.number > self.certificates.certified + 1:
+            return False
+        last = self.statement(self.certificates.certified)
+        return last is not None and block.header.parent_hash != last.block_hash
+
+    def committed(self, head: RootBlock) -> None:
+        """The chain has got more blocks. Only the last one can be a succession."""
+        self.head = head.number
+        if is_succession(head):
+            self.certificates.follow(head)
+        self.look_for_missed()
+
+    def look_for_missed(self) -> None:
+        """Take the certificate of a block that has arrived since. A crash may come between the two writes."""
+        if self.certificates.missed is not None:
+            self._take_certificate(self.certificates.missed)
+
+    # --- attestations
+
+    def take(
+        self, attestations: Iterable[tuple[Attestation, Recipient]], *, is_for_sources: bool
+    ) -> None:
+        """Count attestations, each with its signer. Those of others than members are ignored."""
+        quorums = {each.since: each for each in self.certificates.quorums}
+        for attestation, signer in attestations:
+            statement = attestation.statement
+            quorum = quorums.get(statement.since, Quorum())
+            member = quorum.member(signer) if statement.number >= statement.since else None
+            if member is None:
+                continue
+            if self.pool.add(signer, attestation, is_for_sources=is_for_sources):
+                self._look_for_lie(member)
+            signatures = self.pool.signatures(statement)
+            if len(signatures) >= quorum.threshold:
+                self._take_certificate(Certificate(statement, tuple(signatures.values())))
+
+    def last_of(self, member: Recipient) -> Statement | None:
+        """The highest block that a member is known to have signed, unless this chain has another one there."""
+        fitting = (each for each in self.pool.of(member) if not self.contradicts(each))
+        return max(fitting, key=lambda each: each.number, default=None)
+
+    def strays(self, member: Recipient) -> list[Statement]:
+        """The blocks of other histories that a member has signed."""
+        return sorted(filter(self.contradicts, self.pool.of(member)))
+
+    def shown_after(self, after: int) -> list[Attestation]:
+        """What a cluster is shown that wants a certificate after this block: that one, if there is any.
+
+        Unless later ones are stored, it also gets the last attestation of each member.
+        """
+        last, found = self.certificates.last, self.certificates.from_block(after + 1)
+        if found is not None and found != last:
+            return found.attestations
+        latest = [
+            Attestation(statement, self.pool.of(address)[statement].signature)
+            for address, _ in self.quorum.members
+            for statement in (self.last_of(address), *self.strays(address)[-1:])
+            if statement is not None
+        ]
+        return list(dict.fromkeys([*(last.attestations if last else ()), *latest]))
+
+    def _take_certificate(self, certificate: Certificate) -> None:
+        certificates, statement = self.certificates, certificate.statement
+        certified, handoff = certificates.certified, certificates.next_handoff
+        if statement.number <= certified or self.lost_from:
+            return
+        if self.has(statement):
+            if handoff is None or statement.number <= handoff:
+                self._write(certificates.add(certificate))
+                self._drop_counted()
+            return
+        first = certificates.quorum_of(certified + 1).since
+        are_in_office = first <= statement.since <= (handoff or statement.since)
+        is_ahead = statement.number > self.head and certificates.missed is None
+        if are_in_office and (is_ahead or self.contradicts(statement)):
+            self._write(certificates.miss(certificate))
+
+    def _write(self, batch: WriteBatch) -> None:
+        """Every other cluster can show a lost certificate again. So only a rare one may hold up the next block."""
+        self._effects.persist(batch, sync=HANDOFFS_ROW in batch)
+
+    def _drop_counted(self) -> None:
+        """Keep only the last of each member's attestations that a certificate has overtaken."""
+        for member, (statement, _), _ in list(self.pool):
+            is_counted = statement.number <= self.certificates.certified
+            if (
+                is_counted
+                and not self.contradicts(statement)
+                and statement != self.last_of(member)
+            ):
+                self.pool.drop(member, statement)
+
+    def _look_for_lie(self, member: ChainMember) -> None:
+        held = self.pool.of(member.address)
+        for stray in () if member.address in self._accused else self.strays(member.address):
+            conflicts = (
+                each
+                for each in held
+                if each.number >= stray.number
+                and each.block_hash != stray.block_hash
+                and (each.number == stray.number or self.has(each))
+            )
+            later = min(conflicts, key=lambda each: each.number, default=None)
+            if later is not None and not self._has_block(stray):
+                self._accused.add(member.address)
+                pair = (Attestation(each, held[each].signature) for each in (stray, later))
+                self._effects.announce(Equivocated(member, *pair))
+                return
+
+    def _has_block(self, statement: Statement) -> bool:
+        """Whether this chain has the block of a statement, whichever members that names."""
+        own = self.statement(statement.number)
+        return own is not None and own.block_hash == statement.block_hash
+
+    # --- who is there
+
+    @property
+    def quorum(self) -> Quorum:
+        """The members that are to certify the next block."""
+        return self.certificates.quorum_of(max(self.certificates.certified + 1, self.due))
+
+    def check_can_hand_off(self, now_ms: int) -> None:
+        """Raise Rejected if the present members couldn't certify the last block before others."""
+        if (handoff := self.certificates.next_handoff) is not None:
+            raise Rejected(
+                f"block {handoff}, the last one before the previous change of the members, has no certificate yet"
+            )
+        absent = [each.label for each in self.progress(now_ms) if each.is_missing]
+        if len(self.quorum.members) - len(absent) < self.quorum.threshold:
+            raise Rejected(
+                f"the present members must certify the last block before the change, but too many are missing: "
+                f"{', '.join(absent)}. If they can't come back, stop this cluster, and name others "
+                "with `quarkparsec handover --appoint` on a follower"
+            )
+
+    def progress(self, now_ms: int, accused: Collection[Recipient] = ()) -> list[MemberProgress]:
+        """How far each member is. Call this a few times a second. `accused`: those against whom there is evidence."""
+        due = self._due
+        if not due or due[-1][1] != self.due:
+            due.append((now_ms, self.due))
+        while len(due) > 1 and due[1][0] <= now_ms - MISSING_AFTER_MS:
+            due.popleft()
+        overdue = due[0][1] if due[0][0] <= now_ms - MISSING_AFTER_MS else 0
+        quorum, found = self.quorum, []
+        for address, label in quorum.members:
+            last = self.last_of(address)
+            signed = last.number if last else 0
+            is_missing = signed < overdue and overdue >= quorum.since
+            is_astray = bool(self.strays(address))
+            found.append(
+                MemberProgress(address, label, signed, is_missing, is_astray, address in accused)
+            )
+        return found

@@ -1,0 +1,70 @@
+"""The attestations that a master has in memory, a few for each member.
+
+Members sign at their own pace, so their last blocks may differ, while a certificate needs one block. So with its last
+block, a member also signs that block's *roundings*: 13, 12 and 8 for block 13. Two members that are a few blocks
+apart then share a recent one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.members.attestations import Attestation, Statement
+from quarkparsec.types import Epoch, Recipient
+
+KEPT_PER_MEMBER_MAX: Final = 32
+"""Enough for the roundings between two checkpoints, and for some seconds of blocks. A liar only evicts its own."""
+
+
+def roundings(number: int, after: int) -> list[Epoch]:
+    """A block's number and what it gives with its lowest bits cleared, as long as that is above `after`."""
+    found = [Epoch(number)]
+    while (number := number & (number - 1)) > after:
+        found.append(Epoch(number))
+    return found
+
+
+class Held(NamedTuple):
+    """An attestation in the pool."""
+
+    signature: bytes
+    is_for_sources: bool
+    """Whether it is passed on to this cluster's sources, because it hasn't come from one."""
+
+
+class AttestationPool:
+    """Attestations by member and statement."""
+
+    def __init__(self) -> None:
+        self._held: Final[dict[Recipient, dict[Statement, Held]]] = {}
+
+    def of(self, member: Recipient) -> dict[Statement, Held]:
+        """What a member has signed."""
+        return self._held.get(member, {})
+
+    def __iter__(self) -> Iterator[tuple[Recipient, Attestation, bool]]:
+        """Each attestation with its member, and whether it is for the sources."""
+        for member, held in self._held.items():
+            for statement, (signature, is_for_sources) in held.items():
+                yield member, Attestation(statement, signature), is_for_sources
+
+    def add(self, member: Recipient, attestation: Attestation, *, is_for_sources: bool) -> bool:
+        """Add an attestation. Returns whether it is new."""
+        held = self._held.setdefault(member, {})
+        if attestation.statement in held:
+            return False
+        held[attestation.statement] = Held(attestation.signature, is_for_sources)
+        if len(held) > KEPT_PER_MEMBER_MAX:
+            useful = roundings(max(each.number for each in held), 0)
+            del held[min(held, key=lambda each: (each.number in useful, each.number))]
+        return True
+
+    def signatures(self, statement: Statement) -> dict[Recipient, bytes]:
+        """The signatures of a statement, in the order of their members."""
+        members = (each for each in sorted(self._held) if statement in self._held[each])
+        return {each: self._held[each][statement].signature for each in members}
+
+    def drop(self, member: Recipient, statement: Statement) -> None:
+        """Forget an attestation."""
+        del self._held[member][statement]

@@ -1,0 +1,89 @@
+"""What the roles in the state let a transaction do (`chain.permissions.roles`).
+
+A role is read like any other word. So a shard that lacks it borrows it under a lock, and followers check that loan.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from quarkparsec.chain.permissions import HasRole, Permissions
+from quarkparsec.chain.permissions.roles import (
+    ADMIN_COUNT_SLOT,
+    MINTER,
+    ROLE_CONTRACTS,
+    ListRole,
+    role_place,
+    role_slot,
+)
+from quarkparsec.chain.rules import CHECKED_PLACES
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.state.journal import Journal
+from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
+from quarkparsec.types import Recipient, home_key
+from quarkparsec.wire.borrowing import Need
+
+
+def roles_of_sender(journal: Journal) -> HasRole:
+    """Reads the roles that a transaction needs in any case. `role_needs` has their keys."""
+    return lambda contract, account: bool(journal.storage(*role_place(contract, account)))
+
+
+def role_needs(transaction: Transaction, permissions: Permissions) -> tuple[Need, ...]:
+    """The words that decide whether a transaction's sender may send it, and their accounts."""
+    if not (permissions.sender_roles or permissions.deployer_roles):
+        return ()
+    sender, needs = transaction.sender, tuple[Need, ...]()
+    is_creation = transaction.to is None and permissions.deployer_roles
+    for contract, is_asked in (
+        (SENDER_LIST, permissions.needs_role(sender)),
+        (DEPLOYER_LIST, is_creation and sender not in permissions.deployers),
+    ):
+        if is_asked:
+            part, slot = role_place(contract, sender)
+            needs += Need(part, home_key(part)), Need(part + slot, home_key(part))
+    return needs
+
+
+def may_delegate(journal: Journal, block: BlockContext, account: Recipient) -> bool:
+    """Whether an account's authorizations and its delegation count (EIP-7702). Both let it spend."""
+    has_role = partial(_has_role, journal)
+    return block.revision < CHECKED_PLACES or block.permissions.may_send(account, has_role)
+
+
+def may_create(
+    journal: Journal, block: BlockContext, origin: Recipient, factory: Recipient
+) -> bool:
+    """Whether a contract may create another one in a transaction of `origin`. Raises KeysNeeded."""
+    return block.permissions.may_create(origin, factory, partial(_has_role, journal))
+
+
+def names_admin(block: BlockContext, sender: Recipient, to: Recipient, data: bytes) -> bool:
+    """Whether a transaction makes its sender an admin of the contract that it calls, as the rules say."""
+    return to in ROLE_CONTRACTS and bool(data) and sender in block.permissions.role_admins
+
+
+def make_admin(journal: Journal, contract: Recipient, account: Recipient) -> None:
+    """Make an account an admin of a contract of roles, and create that if it is missing. Raises KeysNeeded.
+
+    So a running chain can get the contracts, and can't lose them to whoever steals an admin's key.
+    """
+    journal.make_warm(contract)
+    if not journal.has_code(contract) and journal.is_free(contract):
+        journal.create_contract(contract, is_spread=contract != MINTER)
+        journal.set_nonce(contract, 1)
+        journal.set_code(contract, ROLE_CONTRACTS[contract])
+    if journal.code(contract) != ROLE_CONTRACTS[contract]:
+        return
+    slot = role_slot(account)
+    journal.note_access(contract + slot)
+    if journal.storage(contract, slot) != ListRole.ADMIN:
+        journal.note_access(contract + ADMIN_COUNT_SLOT)
+        count = journal.storage(contract, ADMIN_COUNT_SLOT)
+        journal.set_storage(contract, slot, int(ListRole.ADMIN))
+        journal.set_storage(contract, ADMIN_COUNT_SLOT, count + 1)
+
+
+def _has_role(journal: Journal, contract: Recipient, account: Recipient) -> bool:
+    return bool(journal.spread_word(contract, role_slot(account)))

@@ -1,0 +1,1 @@
+"""Mirrors `quarkparsec/chain/members`."""

@@ -1,0 +1,127 @@
+"""A block is proved with the genesis file alone, across changes of the members. No altered proof passes."""
+
+from dataclasses import replace as with_fields
+from functools import cache
+
+import pytest
+from msgspec.structs import replace
+
+from quarkparsec.chain.members.attestations import Certificate
+from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.crypto.signatures import sign_text
+from quarkparsec.errors import InvalidInput
+from quarkparsec.following.block_proof import BlockProof, pack_headers
+from quarkparsec.following.block_range import BlockRange
+from quarkparsec.root.members.answers import quorum_changes
+from tests.simulation.clusters.cluster import Cluster
+from tests.simulation.clusters.consortium import Consortium, members_named
+from tests.simulation.clusters.node import key_of
+
+
+@cache
+def history():
+    """M0 … hand off to N0 and N1, which then appoint an heir with the member P0."""
+    run = Consortium(0, (3, 2))
+    for name in ("N0", "N1"):
+        run.add_member(name, "A")
+    run.change_rules("A", ("M0", "M1"), members=members_named("N0", "N1"))
+    run.clusters["heir"] = Cluster(run, "heir", ["A"])
+    run.run_for(3_000)
+    run.clusters["A"].master.end()
+    run.run_for(3_000)
+    run.appoint("heir", ("N0", "N1"), Quorum(members_named("P0"), 1))
+    run.add_member("P0", "heir")
+    run.run_for(4_000)
+    return run
+
+
+def proof(number):
+    heir = history().nodes["heir"]
+    stored, chain = heir.machine.role.certifier.certificates, heir.chain
+    certificate = stored.from_block(number)
+    return BlockProof(
+        [],
+        member_changes=quorum_changes(stored, chain, 0).changes,
+        root=chain.require(number).encode(),
+        headers=pack_headers(
+            [chain.header(it + 1).encode() for it in range(number, certificate.number)]
+        ),
+        certificate=certificate.encode(),
+    )
+
+
+def last_proof():
+    return proof(history().finalized("heir") - 1)
+
+
+def signed_again(encoded, *names, **changes):
+    statement = Certificate.decode(encoded).statement._replace(**changes)
+    text = statement.text(history().genesis.hash)
+    return Certificate(statement, tuple(sign_text(text, key_of(each)) for each in names)).encode()
+
+
+def test_every_finalized_block_is_proved():
+    run = history()
+    vouchers = set()
+    for number in range(1, run.finalized("heir") + 1):
+        proven = proof(number).check(run.genesis, None)
+        assert proven.block == run.nodes["heir"].chain.require(number)
+        vouchers.add(proven.voucher.partition(" (")[0])
+    assert "1 of 1 members have certified" in vouchers
+    assert len(vouchers) == 2
+
+
+def _handoff_by(*names):
+    def alter(it):
+        (block, certificate), *rest = it.member_changes
+        return replace(it, member_changes=[(block, signed_again(certificate, *names)), *rest])
+
+    return alter
+
+
+def _richer(it):
+    block = history().nodes["heir"].chain.require(history().finalized("heir") - 1)
+    return replace(it, root=with_fields(block, supply=block.supply + 1).encode())
+
+
+ALTERED = {
+    "no changes": (lambda it: replace(it, member_changes=[]), "other members"),
+    "the last change is hidden": (
+        lambda it: replace(it, member_changes=it.member_changes[:1]),
+        "other members",
+    ),
+    "the first change is hidden": (
+        lambda it: replace(it, member_changes=it.member_changes[1:]),
+        "haven't appointed",
+    ),
+    "a handoff without a certificate": (
+        lambda it: replace(it, member_changes=[(it.member_changes[0][0], b"")]),
+        "without a certificate",
+    ),
+    "a handoff that one member has signed": (_handoff_by("M0"), "only 1 did"),
+    "a handoff that the new members have signed": (_handoff_by("N0", "N1"), "no member's"),
+    "a certificate of former members": (
+        lambda it: replace(it, certificate=signed_again(it.certificate, "M0", "M1", since=0)),
+        "other members",
+    ),
+    "the producer's signature as a certificate": (
+        lambda it: replace(it, certificate=signed_again(it.certificate, "heir")),
+        "no member's",
+    ),
+    "missing headers": (lambda it: replace(it, headers=pack_headers([])), "doesn't lead"),
+    "another block": (lambda it: replace(it, root=proof(1).root), "doesn't lead"),
+    "another supply": (_richer, "state root"),
+}
+
+
+@pytest.mark.parametrize("name", ALTERED)
+def test_an_altered_proof_is_refused(name):
+    alter, words = ALTERED[name]
+    with pytest.raises(InvalidInput, match=words):
+        alter(last_proof()).check(history().genesis, None)
+
+
+def test_the_producers_signature_alone_proves_no_block_of_a_chain_with_members():
+    block = history().produced(history().nodes["A"].chain.require(1))
+    with pytest.raises(InvalidInput, match="needs a certificate"):
+        BlockProof([], BlockRange.of([block], 0).pack()).check(history().genesis, None)

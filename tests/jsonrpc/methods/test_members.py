@@ -1,0 +1,70 @@
+"""The methods and block tags of a chain with members. tests/system/followers has them with real clusters."""
+
+from base64 import b64decode
+
+import pytest
+
+from quarkparsec.chain.members.attestations import Certificate, Statement
+from quarkparsec.crypto.signatures import sign_text
+from quarkparsec.wire import members as wire
+from quarkparsec.wire.network import NetworkStatus
+from quarkparsec.wire.queries import Encoded
+from tests.simulation.clusters.consortium import members_named
+from tests.simulation.clusters.node import address_of, key_of
+
+
+@pytest.fixture
+def certificate(cluster):
+    """The only member has certified block 1, and the head is block 2."""
+    network, statement = cluster.network, Statement(0, 1, cluster.roots[1].hash)
+    found = Certificate(statement, (sign_text(statement.text(network.genesis.hash), key_of("a")),))
+    network.status = NetworkStatus(
+        certification=wire.Certification(1, 1, (), "", (found.encode(),), 0)
+    )
+    cluster.first_rules = cluster.first_rules._replace(members=members_named("a"), threshold=1)
+    network.answers = {
+        wire.ReadCertificate: Encoded(found.encode()),
+        wire.ReadQuorumChanges: wire.QuorumChanges(
+            [(b"handoff", found.encode()), (b"appointment", b"")]
+        ),
+        wire.ShareAttestations: wire.Attestations(1, []),
+    }
+    return found
+
+
+def test_without_members_nothing_is_certified_and_the_last_block_is_finalized(door):
+    assert (door.request("qp_getCertificate"), door.request("qp_getMemberChanges")) == (None, [])
+    assert door.request("eth_getBlockByNumber", "finalized", False)["number"] == "0x2"
+
+
+@pytest.mark.parametrize("tag", ["safe", "finalized"])
+@pytest.mark.usefixtures("certificate")
+def test_the_tags_name_the_certified_block(door, cluster, tag):
+    assert door.request("eth_getBlockByNumber", tag, False)["number"] == "0x1"
+    assert b64decode(door.request("qp_getRootBlock", tag)) == cluster.roots[1].encode()
+    by_tag, by_number = ({"fromBlock": "0x0", "toBlock": each} for each in (tag, "0x1"))
+    assert door.request("eth_getLogs", by_tag) == door.request("eth_getLogs", by_number)
+
+
+def test_a_certificate_has_its_message_and_its_signers(door, cluster, certificate):
+    view = door.request("qp_getCertificate")
+    assert view == {
+        "number": "0x1",
+        "hash": f"0x{cluster.roots[1].hash.hex()}",
+        "membersSince": "0x0",
+        "message": f"QuarkParsec chain 0x{'11' * 32}, members of block 0: checked block 1, {view['hash']}",
+        "signers": [f"0x{address_of('a').hex()}"],
+        "signatures": [f"0x{certificate.signatures[0].hex()}"],
+    }
+    assert door.request("qp_getCertificate", "0x3") is None
+    assert [each["certificate"] for each in door.request("qp_getMemberChanges")] == [view, None]
+
+
+def test_the_master_is_asked_only_to_count_attestations(door, cluster, certificate):
+    shown = [f"0x{certificate.encode().hex()}"]
+    assert door.request("qp_exchangeAttestations", 0) == {"after": "0x1", "attestations": shown}
+    assert cluster.network.asked == []
+    door.request("qp_exchangeAttestations", 0, shown)
+    assert cluster.network.asked == [
+        wire.ShareAttestations(0, [(certificate.encode(), address_of("a"))])
+    ]

@@ -1,0 +1,72 @@
+"""The work of a simulated master for the chain's members: it signs, and exchanges attestations with its sources."""
+
+from functools import partial
+
+from quarkparsec.chain.members.attestations import Attestation
+from quarkparsec.crypto.signatures import sign_text
+from quarkparsec.following.attestation_exchange import AttestationExchange, answer_to, with_signers
+from quarkparsec.root.members.attester import ATTEST_MS
+
+TIMEOUT_MS = 1_000
+
+
+class Attesting:
+    """This lives as long as one start of a node's master."""
+
+    def __init__(self, stage, node, machine):
+        self._stage, self._node, self._machine = stage, node, machine
+        self._signs_at_ms = 0
+        self._exchanges, self._asked = {}, {}
+
+    def look(self, urls):
+        """Sign and ask what is due."""
+        now_ms, role = self._stage.now_ms, self._machine.role
+        role.attester.keys = tuple(self._node.member_keys)
+        wanted = role.attester.wanted(produces=not role.follows)
+        if wanted and now_ms >= self._signs_at_ms:
+            self._signs_at_ms = now_ms + ATTEST_MS
+            self._do(lambda it: it.request(now_ms, role.attester.reserve, wanted))
+        for url in urls:
+            exchange = self._exchanges.setdefault(url, AttestationExchange(role.certifier))
+            if max(exchange.due_ms(now_ms), self._asked.get(url, 0)) <= now_ms:
+                self._asked[url] = now_ms + TIMEOUT_MS
+                self._node.carry(
+                    self._node.name, url, partial(self._ask, url, exchange.request(now_ms))
+                )
+
+    def sign(self, effect):
+        """The keys may sign. From now on, anybody may have their signatures."""
+        stage, keys = self._stage, self._node.member_keys
+        signed = [
+            attest(stage, keys[address], it)
+            for address, it in effect.statements
+            if address in keys
+        ]
+        stage.watch(stage.now_ms, partial(self.count, signed, is_for_sources=True))
+
+    def count(self, encoded, *, is_for_sources):
+        signed = with_signers(self._stage.genesis.hash, encoded)
+        self._do(lambda it: it.hear(self._stage.now_ms, it.role.hear, signed, is_for_sources))
+
+    def _ask(self, url, request):
+        source = self._stage.nodes[url]
+        if source.machine is not None:
+            source.attesting.count(request.attestations, is_for_sources=True)
+            answer = answer_to(source.machine.role.certifier, request.after)
+            self._node.carry(url, self._node.name, partial(self._hear, url, answer))
+
+    def _hear(self, url, answer):
+        self._asked[url] = 0
+        self._exchanges[url].answered(answer)
+        self.count(answer.attestations, is_for_sources=False)
+
+    def _do(self, act):
+        if self._node.machine is self._machine:
+            self._node.cluster.master.do(act)
+
+
+def attest(stage, key, statement):
+    """An encoded attestation, of which the stage's checkers are told."""
+    attestation = Attestation(statement, sign_text(statement.text(stage.genesis.hash), key))
+    stage.attested(attestation)
+    return attestation.encode()

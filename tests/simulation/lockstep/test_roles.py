@@ -1,0 +1,213 @@
+"""Roles decide who may send and create, in every lane and on every shard, and a follower agrees."""
+
+import pytest
+from msgspec.structs import replace
+
+from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.genesis.accounts import sum_up
+from quarkparsec.chain.permissions import Permissions
+from quarkparsec.chain.permissions.roles import MINTER, RESERVE, ListRole, first_entry, role_place
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.state.entry import GenesisEntry
+from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
+from quarkparsec.types import home_key
+from quarkparsec.wire.lanes import LaneMessages
+from tests.runners.assembler import assemble
+from tests.simulation.contracts import words
+from tests.simulation.lockstep.cluster import Cluster, new_disks
+from tests.simulation.lockstep.scenes import Clients, genesis_with, user
+from tests.simulation.scenery import ledger_of
+
+ADMIN, CUSTOMER, OTHER = user(0), user(1), user(2)
+FACTORY = b"\xfa" * 16 + (3).to_bytes(4, "big")
+SETTERS = {
+    ListRole.NONE: "setNone",
+    ListRole.ENABLED: "setEnabled",
+    ListRole.ADMIN: "setAdmin",
+    ListRole.MANAGER: "setManager",
+}
+
+
+def calldata(signature, *arguments):
+    return keccak(signature.encode())[:4] + words(*arguments)
+
+
+class Chain:
+    """A producer whose every block is followed at once."""
+
+    def __init__(self, shard_count=4, contracts=(SENDER_LIST, DEPLOYER_LIST, MINTER), **fields):
+        first = genesis_with(shard_count)
+        more = {each: first_entry(each, {ADMIN.recipient: ListRole.ADMIN}) for each in contracts}
+        more[FACTORY] = GenesisEntry(
+            3, 1, 0, assemble("0 0 0 CREATE ISZERO 0 MSTORE 0 MLOAD 0 0 LOG1"), {}
+        )
+        fields = {"permissions": Permissions(sender_roles=True, deployer_roles=True)} | fields
+        genesis = replace(first, alloc=sum_up({**first.alloc.entries, **more}), **fields)
+        disks = new_disks(genesis)
+        self.producer, self.follower = (
+            Cluster(genesis, disks),
+            Cluster(genesis, disks, follows=True),
+        )
+        self.clients = Clients()
+
+    def run(self, *candidates):
+        """The receipt of each transaction; None if no block has it, and its nonce is free again."""
+        producer, before = self.producer, self.producer.chain.head_number()
+        producer.send(candidates)
+        numbers = range(before + 1, producer.chain.head_number() + 1)
+        self.follow()
+        receipts = {
+            entry.raw: receipt for each in numbers for entry, receipt in producer.results(each)
+        }
+        for each in candidates:
+            if each.transaction.raw not in receipts:
+                self.clients._nonces[each.transaction.sender, None] -= 1
+        return [receipts.get(each.transaction.raw) for each in candidates]
+
+    def follow(self):
+        numbers = range(
+            self.follower.chain.head_number() + 1, self.producer.chain.head_number() + 1
+        )
+        assert not numbers or self.follower.follow(list(map(self.producer.block, numbers))) is None
+
+    def setting(self, role, account, by=ADMIN, contract=SENDER_LIST):
+        return self.clients.call(by, contract, calldata(f"{SETTERS[role]}(address)", account))
+
+    def set(self, *arguments, **options):
+        return self.run(self.setting(*arguments, **options))[0]
+
+    def may_send(self, wallet):
+        return self.run(self.clients.pay(wallet, ADMIN.recipient))[0] is not None
+
+    def balance(self, account):
+        shard_id = home_key(account) % len(self.producer.shards)
+        return self.producer.machines[shard_id].shard_state.account(account).balance
+
+
+KINDS = {
+    "a payment in its shard": lambda it: it.pay(CUSTOMER, user(1, 1).recipient),
+    "a payment to another shard": lambda it: it.pay(CUSTOMER, OTHER.recipient),
+    "a call in its shard": lambda it: it.call(CUSTOMER, ledger_of(1), words(0)),
+    "a call in another shard": lambda it: it.call(CUSTOMER, ledger_of(2), words(0)),
+}
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_an_account_sends_only_while_it_has_a_role(kind):
+    chain = Chain()
+    for role in (ListRole.NONE, ListRole.ENABLED, ListRole.NONE, ListRole.MANAGER):
+        assert chain.set(role, CUSTOMER.recipient).status
+        (receipt,) = chain.run(KINDS[kind](chain.clients))
+        assert (receipt is not None) == (role is not ListRole.NONE)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_no_transaction_comes_after_the_one_that_takes_its_senders_role(kind):
+    chain = Chain()
+    chain.set(ListRole.ENABLED, CUSTOMER.recipient)
+    ban = chain.setting(ListRole.NONE, CUSTOMER.recipient)
+    chain.run(ban, KINDS[kind](chain.clients))
+    numbers = range(1, chain.producer.chain.head_number() + 1)
+    assert [entry for each in numbers for entry, _ in chain.producer.results(each)][
+        -1
+    ].raw == ban.transaction.raw
+
+
+def test_a_sender_is_checked_without_another_shard_also_after_splits():
+    chain, wallets = Chain(1), [user(shard_id, 1) for shard_id in range(4)]
+    chain.run(*(chain.setting(ListRole.ENABLED, each.recipient) for each in wallets))
+    for _ in range(2):
+        chain.producer.split()
+    chain.follow()
+    for wallet in wallets:
+        before = len(chain.producer.sent)
+        assert all(chain.run(chain.clients.pay(wallet, wallet.recipient)))
+        assert not any(isinstance(each, LaneMessages) for each in chain.producer.sent[before:])
+        assert home_key(role_place(SENDER_LIST, wallet.recipient)[0]) % 256 == wallet.recipient[-1]
+    assert not chain.may_send(OTHER)
+
+
+@pytest.mark.parametrize("own", [ListRole.ENABLED, ListRole.MANAGER, ListRole.ADMIN])
+def test_a_role_allows_the_changes_that_subnet_evm_allows(own):
+    chain, plain = Chain(1), (ListRole.NONE, ListRole.ENABLED)
+    chain.set(own, CUSTOMER.recipient)
+    for old in ListRole:
+        for new in ListRole:
+            chain.set(old, OTHER.recipient)
+            receipt = chain.set(new, OTHER.recipient, by=CUSTOMER)
+            is_allowed = own is ListRole.ADMIN or (
+                own is ListRole.MANAGER and old in plain and new in plain
+            )
+            assert bool(receipt.status) == is_allowed, (old, new)
+            event = keccak(b"RoleSet(uint256,address,address,uint256)")
+            topics = event, words(new), words(OTHER.recipient), words(CUSTOMER.recipient)
+            assert [tuple(it) for it in receipt.logs] == [
+                (SENDER_LIST, topics, words(old))
+            ] * is_allowed
+
+
+def test_the_last_admin_cannot_be_removed():
+    chain = Chain()
+    assert not chain.set(ListRole.MANAGER, ADMIN.recipient).status
+    assert chain.set(ListRole.ADMIN, CUSTOMER.recipient).status
+    assert chain.set(ListRole.NONE, ADMIN.recipient).status
+    assert not chain.set(ListRole.NONE, CUSTOMER.recipient, by=CUSTOMER).status
+
+
+@pytest.mark.parametrize(
+    "holder", [None, CUSTOMER.recipient, FACTORY], ids=["nobody", "sender", "factory"]
+)
+def test_a_contract_is_created_if_its_sender_or_its_factory_has_a_role(holder):
+    chain = Chain()
+    chain.set(ListRole.ENABLED, CUSTOMER.recipient)
+    chain.set(ListRole.ENABLED, holder or OTHER.recipient, contract=DEPLOYER_LIST)
+    (direct,) = chain.run(chain.clients.call(CUSTOMER, None, b"\0"))
+    assert (direct is not None) == (holder == CUSTOMER.recipient)
+    (called,) = chain.run(chain.clients.call(CUSTOMER, FACTORY, b"\1"))
+    assert [each.topics for each in called.logs] == [(words(0),)] * (holder is not None)
+
+
+@pytest.mark.parametrize("role", [ListRole.NONE, ListRole.ENABLED])
+def test_a_sponsor_cannot_spend_for_an_account_without_a_role(role):
+    chain, drain = Chain(), create_address(ADMIN.recipient, 0)
+    code = assemble("0 0 0 0 7 CALLER GAS CALL")
+    deploy = assemble(f"{int.from_bytes(code)} 0 MSTORE {len(code)} {32 - len(code)} RETURN")
+    assert chain.run(chain.clients.call(ADMIN, None, deploy))[0].status
+    chain.set(role, CUSTOMER.recipient)
+    before, permission = chain.balance(CUSTOMER.recipient), CUSTOMER.authorize(drain, 0)
+    chain.run(chain.clients.call(ADMIN, CUSTOMER.recipient, b"\1", authorizations=(permission,)))
+    assert before - chain.balance(CUSTOMER.recipient) == 7 * role
+    chain.set(ListRole.NONE, CUSTOMER.recipient)
+    chain.run(chain.clients.call(ADMIN, CUSTOMER.recipient, b"\1"))
+    assert before - chain.balance(CUSTOMER.recipient) == 7 * role
+
+
+def test_the_minter_pays_from_its_reserve_for_those_with_a_role():
+    chain = Chain(permissions=Permissions())
+    before = chain.balance(OTHER.recipient)
+
+    def mints(by, amount):
+        call = calldata("mintNativeCoin(address,uint256)", OTHER.recipient, amount)
+        return chain.run(chain.clients.call(by, MINTER, call))[0].status
+
+    assert not mints(CUSTOMER, 5)
+    chain.set(ListRole.ENABLED, CUSTOMER.recipient, contract=MINTER)
+    assert mints(CUSTOMER, 5)
+    assert not mints(ADMIN, RESERVE)
+    assert (chain.balance(OTHER.recipient), chain.balance(MINTER)) == (before + 5, RESERVE - 5)
+
+
+def test_an_admin_of_the_rules_creates_a_missing_list_with_its_first_call():
+    admins = frozenset({ADMIN.recipient})
+    chain = Chain(contracts=(), permissions=Permissions(sender_roles=True, role_admins=admins))
+    assert not chain.may_send(CUSTOMER)
+    assert chain.set(ListRole.ADMIN, CUSTOMER.recipient).logs
+    assert chain.set(ListRole.NONE, ADMIN.recipient, by=CUSTOMER).status
+    assert chain.set(ListRole.NONE, CUSTOMER.recipient).status, "the rules make it an admin again"
+    assert not chain.may_send(CUSTOMER)
+
+
+def test_the_lists_work_where_contracts_only_call_those_of_their_own_key():
+    chain = Chain(contract_calls="same_key")
+    assert chain.set(ListRole.ENABLED, CUSTOMER.recipient).status
+    assert chain.may_send(CUSTOMER)
