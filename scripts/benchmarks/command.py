@@ -21,6 +21,7 @@ COMMANDS: Final = {
     "gas": "gas.command:gas",
     "index": "index:index",
     "network": "network:network",
+    "members": "members:members",
     "picture": "page.picture:picture",
     "replication": "replication.command:replication",
     "report": "report.command:report",

@@ -75,6 +75,7 @@ SOURCES: Final = {
             )
         },
     ),
+    "members": Source("", {"members": PagePart()}),
     "index": Source("--transactions 10000", {"index": PagePart()}),
     "aged": Source(
         "",
