@@ -1,4 +1,5 @@
-"""The tutorial, and the guide to a permissioned chain, work as printed and print what they show."""
+"""The tutorial, and the guides to a permissioned chain and to one with members, work as printed and print what they
+show."""
 
 from __future__ import annotations
 
@@ -15,7 +16,9 @@ from tests.system.clients.toolbox import Toolbox, node_needed
 @pytest.mark.processes
 @node_needed
 @pytest.mark.skipif(not shutil.which("jq"), reason="needs jq")
-@pytest.mark.parametrize("name", ["getting-started/tutorial", "how-to/permissioned-chain"])
+@pytest.mark.parametrize(
+    "name", ["getting-started/tutorial", "how-to/permissioned-chain", "how-to/consortium"]
+)
 def test_a_guide_prints_what_it_shows(name: str, toolbox: Toolbox, tmp_path: Path) -> None:
     page = (ROOT / "docs" / f"{name}.md").read_text()
     assert follow(page, tmp_path, toolbox) == page.count("```text\n") > 0

@@ -16,6 +16,8 @@ import requests
 from cluster.metrics.catalogue import Metric
 from tests.cluster.metrics.queries import ALERTS, TARGETS, Scrape
 from tests.patience import PATIENCE_S, wait_for
+from tests.system.followers.clusters import cluster_in, devnet_with
+from tests.system.followers.members import listed
 from tests.system.processes.contracts import REMEMBERS_SENDER
 from tests.system.processes.failover import gateways, leader, paused
 from tests.system.processes.operator import Operator
@@ -88,8 +90,13 @@ def check_lanes(cluster: RunningCluster) -> None:
         assert all(more("phase", "epoch_phase_seconds_sum").values())
 
 
-def test_whatever_the_alerts_and_the_dashboard_name_is_exported(cluster: RunningCluster) -> None:
-    labels = {each.name: set(each.labels) for each in until(cluster.url, is_whole).samples}
+def test_whatever_the_alerts_and_the_dashboard_name_is_exported(
+    cluster: RunningCluster, tmp_path
+) -> None:
+    with cluster_in(tmp_path, "members", *devnet_with(tmp_path, members=listed("a"))) as other:
+        of_members = until(other.url, lambda now: now.by("member", "member_signing")).samples
+    samples = *of_members, *until(cluster.url, is_whole).samples
+    labels = {each.name: set(each.labels) for each in samples}
     assert all({each.full_name, f"{each.full_name}_sum"} & set(labels) for each in Metric)
     for query in (*ALERTS, *TARGETS):
         names = re.findall(r"quarkparsec_\w+", query["expr"])
