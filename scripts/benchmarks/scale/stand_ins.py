@@ -83,6 +83,8 @@ def _lru_cache_for_each_process(world: World) -> Callable[..., Any]:
     def lru_cache(maxsize: Any = 128, typed: bool = False) -> Any:
         if not sys._getframe(1).f_globals["__name__"].startswith(("quarkparsec", "cluster")):
             return real(maxsize, typed)
+        is_bare = callable(maxsize)  # without parentheses, it is given the function
+        size = 128 if is_bare else maxsize
 
         def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
             caches: dict[object, Callable[..., Any]] = {}
@@ -91,11 +93,11 @@ def _lru_cache_for_each_process(world: World) -> Callable[..., Any]:
             def cached(*given: Any, **named: Any) -> Any:
                 own = caches.get(world.process)
                 if own is None:
-                    own = caches[world.process] = real(maxsize, typed)(function)
+                    own = caches[world.process] = real(size, typed)(function)
                 return own(*given, **named)
 
             return cached
 
-        return decorate
+        return decorate(maxsize) if is_bare else decorate
 
     return lru_cache
