@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final, Protocol
 
 from cluster.config import ClusterConfig, load_config
+from cluster.disk.watched import version_of
 from quarkparsec.errors import QuarkparsecError
 
 
@@ -27,8 +28,7 @@ class AddressBook:
     def host(self, name: str, before: str) -> str:
         """Where a process is now; `before` if the file doesn't say."""
         with contextlib.suppress(OSError, QuarkparsecError):  # a mistake in the file stops nothing
-            status = self._path.stat()
-            version = status.st_ino, status.st_mtime_ns, status.st_size
+            version = version_of([self._path])
             if version != self._read[0]:
                 self._read = version, self._read[1]
                 self._read = version, hosts_of(load_config(self._path))

@@ -15,6 +15,7 @@ from typing import Final
 import msgspec
 
 from cluster.disk.durable import write_file
+from cluster.disk.watched import version_of
 from cluster.following.remote_signer import RemoteKey, SignerSettings
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.json_text import read_typed_json
@@ -105,15 +106,14 @@ class KeyFile:
     def __init__(self, path: Path) -> None:
         self.keys: dict[Recipient, StoredKey] = {}
         self._path: Final = path
-        self._read_at: tuple[int, int] | None = None
-        """The time and the size of the file when it was read last."""
+        self._version: list[object] = [None]
+        """The version of the file that was read last. At first, that of a missing one."""
         self._closing: Final[set[asyncio.Task[None]]] = set()
 
     def refresh(self) -> bool:
         """Read the keys again if the file has changed. Returns whether they are new."""
-        found = self._path.stat() if self._path.exists() else None
-        before, self._read_at = self._read_at, found and (found.st_mtime_ns, found.st_size)
-        if before == self._read_at:
+        before, self._version = self._version, version_of([self._path])
+        if before == self._version:
             return False
         try:
             keys = read_keys(self._path)
