@@ -182,3 +182,14 @@ def log_options(command: Callable[..., None]) -> Callable[..., None]:
         command(logs=LogOptions(log_level, log_format, console_level), **others)
 
     return _log_level_option(_log_format_option(with_logs))
+
+
+def together(*options: Callable[..., Any]) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+    """A decorator that adds several options to a command, in this order."""
+
+    def add(command: Callable[..., Any]) -> Callable[..., Any]:
+        for option in reversed(options):
+            command = option(command)
+        return command
+
+    return add

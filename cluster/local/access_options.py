@@ -7,7 +7,6 @@ option that names a file or a method also turns its feature on: a forgotten swit
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final, NamedTuple, get_args
 
@@ -20,7 +19,7 @@ from cluster.access.users import Users
 from cluster.command import Switch
 from cluster.config import Algorithm, Authentication, ClusterConfig, Tls
 from cluster.local.rollback import Rollback
-from cluster.options import Names, UserPath
+from cluster.options import Names, UserPath, together
 from quarkparsec.errors import InvalidInput
 
 
@@ -130,7 +129,7 @@ def _check_methods(_: object, __: object, methods: tuple[str, ...] | None) -> ob
     return methods
 
 
-_OPTIONS: Final = (
+access_options: Final = together(
     click.option(
         "--rpc-http-authentication-enabled",
         "has_users",
@@ -187,13 +186,6 @@ _OPTIONS: Final = (
         show_default="as before",
     ),
 )
-
-
-def access_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add these options to a command."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
 
 
 def access_of(options: dict[str, Any]) -> Access:

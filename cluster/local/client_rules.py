@@ -6,7 +6,6 @@ They are kept in cluster.json, so a later start needs them only to change someth
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
 import click
@@ -14,7 +13,7 @@ import msgspec
 
 from cluster.command import Switch
 from cluster.config import ClusterConfig, GatewayConfig
-from cluster.options import Names
+from cluster.options import Names, together
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import ANY, LOCALHOST
 from quarkparsec.jsonrpc.proxies import parse_proxies
@@ -96,7 +95,7 @@ def _check_proxies(_: object, __: object, proxies: tuple[str, ...] | None) -> ob
     return proxies
 
 
-_OPTIONS: Final = (
+rule_options: Final = together(
     click.option(
         "--host",
         "--http.addr",
@@ -186,13 +185,6 @@ _OPTIONS: Final = (
         show_default="as before, or yes for the devnet and with --dev",
     ),
 )
-
-
-def rule_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add these options to a command."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
 
 
 def rules_of(options: dict[str, Any]) -> ClientRules:
