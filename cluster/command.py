@@ -7,6 +7,7 @@ tried: wrong usage, no cluster, no disk. Anything else that is raised is a bug, 
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from typing import Any, Final
 
@@ -78,3 +79,9 @@ class Command(click.Command):
 
 class Group(Command, click.Group):
     """A command with subcommands, which end in the same way."""
+
+
+def confirm(question: str = "Go on?", *, yes: bool) -> None:
+    """In a terminal, end the command unless its user agrees. `yes`: the flag --yes was given."""
+    if sys.stdin.isatty() and not yes and not click.confirm(question):
+        raise click.ClickException("nothing was changed")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import sys
 import time
 from collections.abc import Mapping
 from pathlib import Path
@@ -12,7 +11,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.command import Command
+from cluster.command import Command, confirm
 from cluster.commands.members.approving import read_signature, write_proposal
 from cluster.commands.members.options import edited_members, member_edits
 from cluster.following.keys import read_one_key
@@ -181,5 +180,4 @@ def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
 
 def _confirm(warning: str, *, yes: bool) -> None:
     click.echo(warning)
-    if sys.stdin.isatty() and not yes and not click.confirm("Go on?"):
-        raise click.ClickException("nothing was changed")
+    confirm(yes=yes)

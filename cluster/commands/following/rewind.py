@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from contextlib import ExitStack, closing
 from itertools import count
 from pathlib import Path
 
 import click
 
-from cluster.command import Command
+from cluster.command import Command, confirm
 from cluster.data_lock import DataLock, slave_lock
 from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import sync_folder, write_file
@@ -118,8 +117,7 @@ def _show(rewind: Rewind) -> None:
 
 def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:
     """Do all that must be durable before the first block goes."""
-    if sys.stdin.isatty() and not yes and not click.confirm("Go on?"):
-        raise click.ClickException("nothing was changed")
+    confirm(yes=yes)
     lines = []
     with Rollback() as rollback:
         if any(rewind.dropped()):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -12,7 +11,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.command import Command
+from cluster.command import Command, confirm
 from cluster.following.keys import (
     KEY_FILE,
     MEMBER_KEY_FILE,
@@ -138,8 +137,7 @@ def _confirm(head: int, *, yes: bool) -> None:
         "A member must never sign two histories. If this key has signed in another data directory, stop that one, "
         f"and make sure that the other members have the same block {head:,} as this cluster."
     )
-    if sys.stdin.isatty() and not yes and not click.confirm("Go on?"):
-        raise click.ClickException("nothing was changed")
+    confirm(yes=yes)
 
 
 def _begin(data_dir: Path, address: Recipient, rollback: Rollback) -> None:

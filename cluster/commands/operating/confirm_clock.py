@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
-import sys
 import time
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import click
 
-from cluster.command import Command
-from cluster.local.admin_port import admin_client
+from cluster.command import Command, confirm
+from cluster.local.admin_port import ask_admin
 from cluster.options import data_dir_option
 
 _SHOWN_S_MAX: Final = 2**37
@@ -29,7 +27,7 @@ def main(dry_run: bool, yes: bool, data_dir: Path) -> None:
     from the future accepts it. The chain's time can never go back, so look at the clock first. No block is pruned
     because of this.
     """
-    found = _ask(data_dir, "admin_getClock")
+    found = ask_admin(data_dir, "admin_getClock")
     click.echo(f"the master's clock  {_moment(found['clock'])}")
     click.echo(f"the chain's time    {_moment(found['chainTime'])}")
     if not found["warning"]:
@@ -38,18 +36,9 @@ def main(dry_run: bool, yes: bool, data_dir: Path) -> None:
     click.echo(f"Warning: {found['warning']}.")
     if dry_run:
         return
-    if sys.stdin.isatty() and not yes and not click.confirm("Is the master's clock right?"):
-        raise click.ClickException("nothing was changed")
-    done = _ask(data_dir, "admin_confirmClock", found["clock"])
+    confirm("Is the master's clock right?", yes=yes)
+    done = ask_admin(data_dir, "admin_confirmClock", found["clock"])
     click.echo(f"Confirmed. The chain's time is {_moment(done['chainTime'])}.")
-
-
-def _ask(data_dir: Path, method: str, *params: object) -> Any:
-    async def ask() -> Any:
-        async with admin_client(data_dir) as admin:
-            return await admin.call(method, *params)
-
-    return asyncio.run(ask())
 
 
 def _moment(seconds: str) -> str:
