@@ -164,7 +164,10 @@ def _write_new(file: Path, new: NewSecrets) -> None:
 
 
 def _read_new(file: Path) -> NewSecrets:
-    found = _FILE.fullmatch(plain_text(file.read_bytes()))
+    try:
+        found = _FILE.fullmatch(plain_text(file.read_bytes()))
+    except InvalidInput:  # random bytes, such as those of `secret`, may begin like UTF-16
+        found = None
     if found is None:
         raise InvalidInput(f"{file} is damaged, or wasn't written by replace-secrets new")
     if not is_private(file):

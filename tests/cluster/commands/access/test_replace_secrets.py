@@ -55,6 +55,8 @@ def test_a_mistake_changes_nothing(directory, command, new, tmp_path):
     assert "needs the FILE" in command("replace-secrets", "add", status=2)
     assert "already exists" in command("replace-secrets", "new", new, status=2)
     assert "is damaged" in command("replace-secrets", "add", directory.secret, status=2)
+    (tmp_path / "no text").write_bytes(b"\0a\xdc\0")
+    assert "is damaged" in command("replace-secrets", "add", tmp_path / "no text", status=2)
     assert "no such file" in command("replace-secrets", "add", tmp_path / "none", status=2)
     new.chmod(0o644)
     assert "readable by others" in command("replace-secrets", "add", new, status=2)
