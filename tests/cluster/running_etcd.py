@@ -22,6 +22,7 @@ from quarkparsec.errors import Unavailable
 from tests.cluster.free_port import free_cluster_port
 from tests.needs import skip_without_etcd
 from tests.patience import PATIENCE_S, wait_for
+from tests.pausing import pause
 
 ROOT: Final = Path(__file__).parents[2]
 
@@ -61,7 +62,7 @@ class RunningEtcd:
         self.wait_until_ready(number)
 
     def pause(self, number: int) -> None:
-        os.kill(self._members[number].pid, signal.SIGSTOP)
+        pause(self._members[number].pid)
 
     def resume(self, number: int) -> None:
         os.kill(self._members[number].pid, signal.SIGCONT)

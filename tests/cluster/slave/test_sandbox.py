@@ -35,6 +35,7 @@ from tests.cluster.sandboxed import (
     sandbox_pids,
 )
 from tests.patience import PATIENCE_S
+from tests.pausing import pause
 
 pytestmark = pytest.mark.slow
 
@@ -119,7 +120,7 @@ def test_a_call_that_only_waits_for_a_core_keeps_its_place_and_its_priority(
     monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: 0)
 
     async def scene(sandbox: Sandbox, pid: int) -> None:
-        os.kill(pid, signal.SIGSTOP)
+        pause(pid)
         asyncio.get_running_loop().call_later(
             3.5 * LONG_CALL_MS / 1000, os.kill, pid, signal.SIGCONT
         )
@@ -164,7 +165,7 @@ def test_a_long_call_that_may_not_continue_stops_without_an_answer() -> None:
 
 def test_a_call_that_does_not_check_the_clock_is_abandoned() -> None:
     async def scene(sandbox: Sandbox, pid: int) -> None:
-        os.kill(pid, signal.SIGSTOP)
+        pause(pid)
         with pytest.raises(Unavailable, match="in time"):
             await ask(sandbox, SEVEN, time_ms=50)
         assert not sandbox.is_free
@@ -213,7 +214,7 @@ def test_a_passed_socket_stays_open_until_the_fork_server_has_it_or_dies(fate) -
     async def scene(link: ForkServerLink, ends: list[socket.socket]) -> None:
         link.start()
         server = link._process
-        server.suspend()
+        pause(server.pid)
         for end in ends:
             link.begin(end)
         for _ in range(10):

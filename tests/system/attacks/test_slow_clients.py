@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import selectors
-import signal
 import socket
 import time
 from collections.abc import Iterator
@@ -15,6 +13,7 @@ import pytest
 
 from cluster.limits import HTTP_CONNECTIONS_MAX
 from tests.patience import wait_for
+from tests.pausing import paused
 from tests.system.attacks.bodies import VALID
 from tests.system.attacks.http_client import connections, holding, read_all
 from tests.system.attacks.target import Target
@@ -51,15 +50,6 @@ def peak_bytes(pid: int) -> int:
     """The most resident memory that a process has had."""
     status = Path(f"/proc/{pid}/status").read_text()
     return int(status.partition("VmHWM:")[2].split()[0]) * 1024
-
-
-@contextlib.contextmanager
-def paused(pid: int) -> Iterator[None]:
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 @contextlib.contextmanager

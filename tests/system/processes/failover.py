@@ -11,6 +11,7 @@ from contextlib import closing, contextmanager
 from cluster.config import Endpoint, load_config
 from cluster.master.etcd import Access, Etcd
 from quarkparsec.errors import Unavailable
+from tests import pausing
 from tests.patience import wait_for
 from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 from tests.system.processes.running_cluster import RunningCluster
@@ -47,12 +48,8 @@ def replace_leader(cluster: RunningCluster) -> None:
 @contextmanager
 def paused(cluster: RunningCluster, name: str) -> Iterator[None]:
     """Pause a process."""
-    pid = cluster.pid(name)
-    os.kill(pid, signal.SIGSTOP)
-    try:
+    with pausing.paused(cluster.pid(name)):
         yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 def etcd_leader(cluster: RunningCluster) -> str:

@@ -18,6 +18,7 @@ from web3 import HTTPProvider, Web3
 from tests.cluster.free_port import free_cluster_port
 from tests.needs import skip_without_etcd
 from tests.patience import PATIENCE_S, wait_for
+from tests.pausing import pause, paused
 from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 
 ROOT: Final = Path(__file__).parents[3]
@@ -93,11 +94,8 @@ class RunningCluster:
     def launcher_paused(self) -> Iterator[None]:
         """Let the launcher restart nothing for a while."""
         assert self._launcher is not None
-        self._launcher.send_signal(signal.SIGSTOP)
-        try:
+        with paused(self._launcher.pid):
             yield
-        finally:
-            self._launcher.send_signal(signal.SIGCONT)
 
     @property
     def is_launched(self) -> bool:
@@ -125,7 +123,7 @@ class RunningCluster:
     def kill_descendants(self) -> None:
         """Kill the processes without reading the files with their ids, which a power cut makes unreadable."""
         if self.is_launched:
-            os.kill(self.launcher_pid, signal.SIGSTOP)
+            pause(self.launcher_pid)
             for pid in _descendants(self.launcher_pid):
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
