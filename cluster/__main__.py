@@ -21,21 +21,21 @@ from typing import Any, Final, NoReturn
 import click
 import uvloop
 
-from cluster import exit_status
-from cluster.config import load_config
-from cluster.data_lock import LOCK_FILE, DataLock, slave_lock
-from cluster.exit_status import Removed
-from cluster.identity import Identity, load_identity
-from cluster.lifeline import end_with_parent
+from cluster.bus.identity import Identity, load_identity
+from cluster.command_line.options import log_options
+from cluster.command_line.progress import progress_to_launcher
+from cluster.configuration.cluster_file import load_config
+from cluster.disk.data_lock import LOCK_FILE, DataLock, slave_lock
+from cluster.disk.open_files import allow_open_files
 from cluster.limits import THREAD_STACK_BYTES
 from cluster.local.sizing.huge_pages import use_huge_pages
-from cluster.logs import LogOptions, start_logging
 from cluster.migration.directory import migrate
-from cluster.open_files import allow_open_files
-from cluster.options import log_options
-from cluster.progress import progress_to_launcher
-from cluster.stop_signal import stop_signal
-from cluster.system_errors import explain
+from cluster.runtime import exit_status
+from cluster.runtime.exit_status import Removed
+from cluster.runtime.lifeline import end_with_parent
+from cluster.runtime.logs import LogOptions, start_logging
+from cluster.runtime.stop_signal import stop_signal
+from cluster.runtime.system_errors import explain
 from quarkparsec.errors import Incompatible, InvalidInput, QuarkparsecError
 
 SWITCH_INTERVAL_S: Final = 0.0005

@@ -1,8 +1,8 @@
 """The limits that an operator sets. They have geth's names where geth has them.
 
-`Limits` is the one table of them. Each field gives a flag of the launcher (cluster/local/limit_options.py), a member
-of `limits` in cluster.json, and a row in docs/reference/limits.md. Every process reads them from cluster.json when it
-starts. They decide nothing about blocks, so clusters of one chain may have different ones.
+`Limits` is the one table of them. Each field gives a flag of the launcher (cluster/local/options/limit_options.py), a
+member of `limits` in cluster.json, and a row in docs/reference/limits.md. Every process reads them from cluster.json
+when it starts. They decide nothing about blocks, so clusters of one chain may have different ones.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from typing import Annotated, Any, Final, NamedTuple, get_type_hints
 
 import msgspec
 
-from quarkparsec.cache import CACHES_BYTES, SHARDS_AT_EASE
-from quarkparsec.durations import duration_text, parse_duration_ms
+from quarkparsec.codec.durations import duration_text, parse_duration_ms
 from quarkparsec.errors import InvalidInput
+from quarkparsec.structures.cache import CACHES_BYTES, SHARDS_AT_EASE
 
 Written = bool | int | float | str
 """A value as a flag or cluster.json has it."""

@@ -9,8 +9,8 @@ from itertools import chain
 import hypothesis
 import pytest
 
-from cluster.engine import start_engine
-from cluster.open_files import allow_open_files
+from cluster.disk.open_files import allow_open_files
+from cluster.runtime.engine import start_engine
 from tests import needs, tiers
 from tests.settings import IS_QUICK, PART, setting
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.cache import CACHES_BYTES, SHARDS_AT_EASE, share_of_room
 from quarkparsec.errors import InvalidInput
 from quarkparsec.operator_limits import (
     DEFAULT_LIMITS,
@@ -15,6 +14,7 @@ from quarkparsec.operator_limits import (
     Written,
     read_limits,
 )
+from quarkparsec.structures.cache import CACHES_BYTES, SHARDS_AT_EASE, share_of_room
 
 
 @pytest.mark.parametrize(

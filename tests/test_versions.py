@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from cluster.commands.operating.repair import repair
-from cluster.config import load_config
+from cluster.configuration.cluster_file import load_config
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.errors import Incompatible
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.shard.failure import judge
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 from tests.cluster.one_loop import make_identity

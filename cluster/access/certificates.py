@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final, NoReturn
 
 from cluster.bus.tls import piped
-from cluster.config import Tls
+from cluster.configuration.cluster_file import Tls
 from cluster.disk.watched import Watched
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput

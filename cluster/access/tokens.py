@@ -21,7 +21,7 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from cluster.config import Authentication
+from cluster.configuration.cluster_file import Authentication
 from cluster.disk.durable import is_private, write_file
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.text import plain_text

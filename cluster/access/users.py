@@ -11,11 +11,11 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from cluster.config import Authentication
+from cluster.configuration.cluster_file import Authentication
 from cluster.disk.watched import Watched
-from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.users import TOKEN_PATH, Caller, Grant
+from quarkparsec.structures.cache import Cache
 
 RECHECK_MS: Final = 500
 """How often a gateway looks for withdrawals and new keys, and an open WebSocket at its token."""

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, Protocol
 
-from cluster.config import ClusterConfig, load_config
+from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.disk.watched import version_of
 from quarkparsec.errors import QuarkparsecError
 

@@ -35,7 +35,6 @@ from cluster.bus.credentials import Credentials as Credentials
 from cluster.bus.open_requests import OpenRequests
 from cluster.bus.port_probe import FarEnd, far_end
 from cluster.bus.tcp_counters import TcpCounters
-from cluster.driver import now_ms
 from cluster.limits import (
     BEAT_MS,
     CONNECTION_BUFFER_BYTES_MAX,
@@ -48,6 +47,7 @@ from cluster.limits import (
     SILENCE_MS,
     UNREAD_BYTES_MAX,
 )
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.root.failover.packet_loss import Packets
 from quarkparsec.versions import RELEASE, Versions

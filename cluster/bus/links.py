@@ -12,8 +12,8 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Final, NamedTuple
 
 from cluster.bus.connection import Connection, Credentials, stay_connected
-from cluster.driver import now_ms
 from cluster.limits import REQUEST_TIMEOUT_MS
+from cluster.runtime.driver import now_ms
 from quarkparsec.calls.messages import SandboxQuery
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.operator_limits import Limits

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.options import ValueType
+from cluster.command_line.options import ValueType
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.list_edits import LISTS, carried, withdrawn_by
 from quarkparsec.codec.quantities import data

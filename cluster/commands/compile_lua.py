@@ -10,8 +10,8 @@ import click
 import orjson
 
 from cluster import ROOT
-from cluster.command import Command
-from cluster.options import UserPath
+from cluster.command_line.command import Command
+from cluster.command_line.options import UserPath
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput, Rejected

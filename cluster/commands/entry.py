@@ -11,7 +11,7 @@ from typing import Final
 
 import click
 
-from cluster.command import Group
+from cluster.command_line.command import Group
 from quarkparsec.versions import RELEASE
 
 SUBCOMMANDS: Final = {

@@ -10,15 +10,15 @@ from typing import Any, Final
 import click
 import orjson
 
-from cluster.command import Command
+from cluster.bus.identity import load_identity
+from cluster.command_line.command import Command
+from cluster.command_line.options import UserPath, data_dir_option
+from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.fetching import fetched
+from cluster.configuration.genesis_file import read_genesis
 from cluster.disk.durable import write_file
 from cluster.disk.workspace import interruptible
-from cluster.genesis_file import read_genesis
-from cluster.identity import load_identity
-from cluster.local.layout import DataDirectory
-from cluster.options import UserPath, data_dir_option
-from cluster.progress import progress_bars
+from cluster.local.directory.layout import DataDirectory
 from quarkparsec.audit.exporting import Export
 from quarkparsec.chain.genesis.file import encode_file, plain_fields
 from quarkparsec.development.copies import commit_amendments

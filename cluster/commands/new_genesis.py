@@ -11,7 +11,14 @@ from typing import Any, Final
 
 import click
 
-from cluster.command import Command
+from cluster.command_line.command import Command
+from cluster.command_line.options import (
+    Account,
+    GenesisPath,
+    UserPath,
+    ValueType,
+    check_shards_max,
+)
 from cluster.commands.allow_lists import (
     EVERYBODY,
     allow_option,
@@ -29,18 +36,17 @@ from cluster.commands.role_contracts import (
     circulating,
     with_sender_role,
 )
-from cluster.disk.durable import write_file
-from cluster.following.keys import add_key, key_beside
-from cluster.gateway.page.faucet_key import faucet_key_beside
-from cluster.genesis_file import (
+from cluster.configuration.genesis_file import (
     check_timestamp,
     import_file,
     is_included,
     start_warnings,
     usual_template,
 )
-from cluster.local.rollback import Rollback
-from cluster.options import Account, GenesisPath, UserPath, ValueType, check_shards_max
+from cluster.disk.durable import write_file
+from cluster.following.keys import add_key, key_beside
+from cluster.gateway.page.faucet_key import faucet_key_beside
+from cluster.local.directory.rollback import Rollback
 from quarkparsec.chain.fees import TRANSACTION_GAS, lowest_base_fee
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address

@@ -15,9 +15,9 @@ from cluster.disk.shard_folders import ShardFolders, shard_folder
 from cluster.disk.splitting import DRAFT_SUFFIX, open_database
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 
 REVERTS_PER_FLUSH: Final = 200

@@ -12,9 +12,9 @@ from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected, answer
 from quarkparsec.index.indexer import Indexer
 from quarkparsec.index.steps import finish
 from quarkparsec.index.tracing import callees_in, query_for, untraced_blocks
+from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import INDEX_LOOK_MS
 from quarkparsec.shard.blocks.building import Callees
-from quarkparsec.store import Store
 from quarkparsec.types import Epoch
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.traces import Traces, TraceTransactions

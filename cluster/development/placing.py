@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import Final
 
-from cluster.driver import now_ms
+from cluster.runtime.driver import now_ms
 from quarkparsec.development.databases import DevDatabases
 from quarkparsec.errors import Rejected
 from quarkparsec.root.topology import Move, SlavePlace

@@ -7,8 +7,8 @@ import logging
 from typing import Final
 
 from cluster.bus.connection import Connection, Listener, listen
+from cluster.bus.identity import Identity
 from cluster.development.service import ChainService
-from cluster.identity import Identity
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.versions import ONLY_UPGRADED

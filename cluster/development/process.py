@@ -6,17 +6,17 @@ import asyncio
 import logging
 from contextlib import closing, suppress
 
+from cluster.bus.identity import Identity
+from cluster.command_line.progress import print_at_launcher
 from cluster.development.disks import FolderDisks, MemoryDisks
 from cluster.development.ports import keep_listening
 from cluster.development.service import ChainService
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
-from cluster.engine import start_engine, warn_of_fallbacks
-from cluster.exit_status import Removed
 from cluster.gateway.process import serve
-from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.master.process import until_one_ends
-from cluster.progress import print_at_launcher
+from cluster.runtime.engine import start_engine, warn_of_fallbacks
+from cluster.runtime.exit_status import Removed
 from quarkparsec.errors import InvalidInput
 
 log = logging.getLogger("master")

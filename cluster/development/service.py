@@ -13,15 +13,14 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Final
 
+from cluster.bus.identity import Identity
 from cluster.development.disks import FolderDisks, MemoryDisks
 from cluster.development.indexing import DevIndexing
 from cluster.development.placing import Placing
 from cluster.development.status import Status
-from cluster.driver import now_ms
-from cluster.identity import Identity
 from cluster.master.root_reads import read_root
+from cluster.runtime.driver import now_ms
 from cluster.slave.journal_file import JournalFile
-from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.codec import rlp
@@ -36,6 +35,7 @@ from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.shard.txpool.stranded import in_nonce_order
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, Stage
 from quarkparsec.wire import development as wire
 from quarkparsec.wire import queries

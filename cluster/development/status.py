@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
 from cluster.metrics.master_meter import MasterMeter
 from cluster.metrics.slave_meter import SlaveMeter
 from quarkparsec.broker.broker import TicketCounts

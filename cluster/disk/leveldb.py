@@ -45,8 +45,8 @@ from cluster.disk.range_cache import RangeCache
 from cluster.disk.recovery import recover
 from cluster.disk.short_rows import MARK, TABLES, expand, shorten
 from cluster.disk.write_log import WriteLog
-from quarkparsec.cache import share_of_room
 from quarkparsec.errors import Damaged, DiskFull, Incompatible, Unavailable
+from quarkparsec.structures.cache import share_of_room
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARKS, check_format
 
 STORE_CACHE_BYTES: Final = 32 * 2**20

@@ -13,7 +13,7 @@ from typing import Final, Protocol
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import DISK_LOOK_MS
-from quarkparsec.store import WriteBatch
+from quarkparsec.interfaces.store import WriteBatch
 
 REST_FACTOR: Final = 2
 """After each piece, the pruner rests this many times as long: blocks need the same interpreter."""

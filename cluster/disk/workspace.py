@@ -13,10 +13,10 @@ from pathlib import Path
 from typing import Final
 
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.open_files import allow_open_files
 from cluster.disk.shard_folders import shard_folder
-from cluster.open_files import allow_open_files
 from quarkparsec.errors import DiskFull
-from quarkparsec.store import WriteBatch
+from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.types import ShardId
 
 BACKUP_RESERVE_BYTES: Final = 256 * 2**20

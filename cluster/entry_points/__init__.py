@@ -12,7 +12,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 _NOT_TRIED = 2
-"""The exit status, as in cluster/exit_status.py."""
+"""The exit status, as in cluster/runtime/exit_status.py."""
 
 
 def name_clash() -> str:

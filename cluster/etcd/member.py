@@ -14,12 +14,12 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final, NoReturn
 
-from cluster.config import Endpoint, EtcdConfig, load_config
+from cluster.configuration.cluster_file import Endpoint, EtcdConfig, load_config
 from cluster.disk.durable import write_file
 from cluster.etcd.certificates import AUTHORITY, certify
 from cluster.etcd.joining import join
-from cluster.local.etcd_member import NEW_MARK, check_installed, has_data, member_names
-from cluster.local.hosts import answers, etcd_of_hosts, is_ours, members_here
+from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data, member_names
+from cluster.local.directory.hosts import answers, etcd_of_hosts, is_ours, members_here
 from cluster.master.etcd import Access, load_access
 from quarkparsec.errors import InvalidInput, Rejected
 

@@ -12,12 +12,12 @@ from typing import Annotated, Final
 import msgspec
 from msgspec.structs import replace
 
-from cluster.driver import Driver, now_ms
+from cluster.bus.identity import Identity
 from cluster.following.evidence_files import EvidenceFiles
 from cluster.following.fetching import Quantity
 from cluster.following.keys import MEMBER_KEY_FILE, KeyFile
 from cluster.following.source_client import SourceClient
-from cluster.identity import Identity
+from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import sign_text
@@ -29,12 +29,12 @@ from quarkparsec.following.attestation_exchange import (
     with_signers,
 )
 from quarkparsec.following.member_evidence import against_member
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.members.answers import certification, quorum_changes
 from quarkparsec.root.members.attester import ATTEST_MS, MaySign
 from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import Reader
 from quarkparsec.types import Recipient
 from quarkparsec.wire import members as wire
 from quarkparsec.wire.envelope import Message

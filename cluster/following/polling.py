@@ -12,13 +12,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.driver import Driver, clock_ahead_ms, now_ms
+from cluster.bus.identity import Identity
 from cluster.following.attesting import Attesting
 from cluster.following.evidence_files import EvidenceFiles
 from cluster.following.fetching import SourcePeer, explained, fetch
 from cluster.following.signing import Signing
 from cluster.following.source_client import SourceClient
-from cluster.identity import Identity
+from cluster.runtime.driver import Driver, clock_ahead_ms, now_ms
 from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.following.block_range import range_bytes_max
@@ -26,9 +26,9 @@ from quarkparsec.following.evidence import Evidence
 from quarkparsec.following.follower import Follower
 from quarkparsec.following.sources import NAME_BYTES, introduction, read_answer
 from quarkparsec.following.tenure_exchange import exchange, tell
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
-from quarkparsec.store import Reader
 from quarkparsec.types import Hash32
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import NetworkStatus

@@ -13,11 +13,11 @@ from typing import Final
 import msgspec
 
 from cluster.following.source_client import SourceClient
-from quarkparsec.cache import Cache
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import signer_of_text, with_usual_parity
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import shown_url
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 SIGNER_TIMEOUT_MS: Final = 3_000

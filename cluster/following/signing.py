@@ -9,10 +9,10 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final, Protocol, TypeVar
 
-from cluster.driver import Driver, now_ms
+from cluster.bus.identity import Identity
 from cluster.following.keys import KEY_FILE, KeyFile
 from cluster.following.remote_signer import NotSignedYet
-from cluster.identity import Identity
+from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
@@ -23,9 +23,9 @@ from quarkparsec.following.snap_sync import landmarks_page
 from quarkparsec.following.sources import PAUSE_MS_MAX, PROBE_MS
 from quarkparsec.following.tenure_exchange import pack_succession, read_succession
 from quarkparsec.following.urls import check_url
+from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire import network as wire
 from quarkparsec.wire.envelope import Message

@@ -19,7 +19,7 @@ import aiohttp
 import msgspec
 from aiohttp.helpers import proxies_from_env
 
-from cluster.rpc_client import Call, encode_batch, encode_call, post, refused_certificate
+from cluster.access.rpc_client import Call, encode_batch, encode_call, post, refused_certificate
 from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, read_typed_json
 from quarkparsec.errors import MALFORMED, Unavailable
 from quarkparsec.following.urls import HTTP_SCHEMES, shown_url, without_secrets

@@ -28,7 +28,6 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, NamedTuple
 
-from cluster.driver import now_ms
 from cluster.following.forwarding import Forwarder
 from cluster.gateway.pointer_post import PointerPost
 from cluster.gateway.router import Router
@@ -39,7 +38,7 @@ from cluster.limits import (
     ADMISSION_QUEUE_MAX,
     ADMISSION_THREADS,
 )
-from quarkparsec.cache import Cache
+from cluster.runtime.driver import now_ms
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import UNPROTECTED, Transaction, decode_transaction
 from quarkparsec.errors import QuarkparsecError, Rejected, TooManyResults, Unavailable
@@ -51,8 +50,10 @@ from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.limits import FRAME_BYTES_MAX, RESEND_MS, SHARDS_MAX
 from quarkparsec.queries.pool import ReadWaiting
 from quarkparsec.queries.table import read_response
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId
 from quarkparsec.wire.development import refusal_of
+from quarkparsec.wire.operations import PoolsCleared
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
 _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
@@ -189,7 +190,7 @@ class _Entrance:
 
 
 class Admission:
-    """Takes raw transactions, and acknowledges them or gives the reason for their refusal."""
+    """Takes raw transactions, and acknowledges them or gives the reason for their refusal; a `PoolListener`."""
 
     def __init__(
         self, router: Router, *, development: bool = False, takes_unprotected: bool = False
@@ -201,7 +202,7 @@ class Admission:
         self._threads: Final = ThreadPoolExecutor(ADMISSION_THREADS, "recover")
         self._alone: Final = _Entrance(self._admit_batch)
         self._in_batches: Final = _Entrance(
-            self._admit_batch if development else self._admit_in_turn, self._wanted_count
+            self._admit_batch if development else self._admit_when_room, self._wanted_count
         )
         self._pointers: Final = PointerPost(router.slaves)
         self._backpressure: Final = Backpressure()
@@ -211,10 +212,7 @@ class Admission:
         self._repeated: Final[set[asyncio.Task[None]]] = set()
         """Tasks that offer transactions again."""
         self.forwarder: Final = Forwarder(router.root, router.genesis.chain_id)
-        router.on_new_pools = self._resubmit
-        router.root.on_new_role = self._take_new_role
-        router.root.on_cleared = lambda cleared: self._local.forget_cleared(now_ms(), cleared)
-        router.on_way_back = self._local.clear
+        router.subscribe(self)
 
     async def submit(self, raws: Sequence[bytes]) -> list[Verdict]:
         """Add transactions to the pools of their shards. Returns an acknowledgement or an error for each."""
@@ -265,21 +263,26 @@ class Admission:
         self._pointers.close()
         self._threads.shutdown(wait=False, cancel_futures=True)
 
+    def on_new_pools(self, shards: Sequence[ShardId]) -> None:
+        self._local.forget_expired(now_ms(), self._router.limits.pool_lifetime_ms)
+        self._offer(self._local.of(shards))
+
+    def on_new_role(self) -> None:
+        self.on_new_pools(list(map(ShardId, range(SHARDS_MAX))))
+        if self.forwarder.is_needed:
+            self._begin(self._hand_on_pools())
+
+    def on_cleared(self, cleared: PoolsCleared) -> None:
+        self._local.forget_cleared(now_ms(), cleared)
+
+    def on_way_back(self) -> None:
+        self._local.clear()
+
     async def _forward(self, raws: Sequence[bytes]) -> list[Verdict]:
         valid, refused = self._decode_all(raws, 0, _ANYBODY)
         outcomes = await self.forwarder.submit([raws[each] for each in valid]) if valid else ()
         verdicts = refused | dict(zip(valid, outcomes, strict=True))
         return [verdicts[each] for each in range(len(raws))]
-
-    def _resubmit(self, shards: Sequence[ShardId]) -> None:
-        """The pools of these shards may lack the transactions that were waiting."""
-        self._local.forget_expired(now_ms(), self._router.limits.pool_lifetime_ms)
-        self._offer(self._local.of(shards))
-
-    def _take_new_role(self) -> None:
-        self._resubmit(list(map(ShardId, range(SHARDS_MAX))))
-        if self.forwarder.is_needed:
-            self._begin(self._hand_on_pools())
 
     async def _hand_on_pools(self) -> None:
         """Give the new producer what waits in this cluster's pools. The gateways remember only the latest."""
@@ -322,7 +325,7 @@ class Admission:
         except Unavailable:  # the batch will be refused
             return 0
 
-    async def _admit_in_turn(self, batch: _AdmissionBatch) -> None:
+    async def _admit_when_room(self, batch: _AdmissionBatch) -> None:
         router = self._router
         with contextlib.suppress(TimeoutError, Unavailable):  # without a head, it is refused below
             while pause_ms := self._backpressure.pause_ms(

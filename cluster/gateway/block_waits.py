@@ -14,10 +14,10 @@ import contextlib
 from collections.abc import Sequence
 from typing import Final
 
-from cluster.driver import now_ms
 from cluster.gateway.admission import Admission
 from cluster.gateway.router import Router
 from cluster.gateway.transaction_search import TransactionSearch
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX, NAMED_BLOCK_WAIT_MS, NAMED_BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.quotas import Shares

@@ -16,7 +16,7 @@ from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
-from cluster.driver import now_ms
+from cluster.bus.identity import Identity
 from cluster.following.forwarding import Forwarder
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
@@ -32,8 +32,8 @@ from cluster.gateway.tracing.remote_traces import RemoteTraces
 from cluster.gateway.tracing.revert_data import RevertData
 from cluster.gateway.transaction_search import TransactionSearch
 from cluster.gateway.workbench import Workbench
-from cluster.identity import Identity
 from cluster.limits import LARGE_PIECE_BYTES, LARGE_VIEW_ITEMS
+from cluster.runtime.driver import now_ms
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp

@@ -25,7 +25,10 @@ from msgspec.structs import replace
 
 from cluster.access.certificates import watch_certificate
 from cluster.access.users import Users
-from cluster.config import GatewayConfig
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import GatewayConfig
+from cluster.configuration.genesis_file import DEVNET_CHAIN_ID
+from cluster.disk.open_files import allow_open_files
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
 from cluster.gateway.in_process import LocalCluster
@@ -42,17 +45,14 @@ from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.gateway.port.shared_port import PortShare, inherited_share
 from cluster.gateway.router import Router
 from cluster.gateway.scrapes import Scrapes
-from cluster.genesis_file import DEVNET_CHAIN_ID
-from cluster.identity import Identity
 from cluster.limits import (
     ADMIN_CONNECTIONS_MAX,
     HTTP_CONNECTIONS_MAX,
     MASTER_RESTART_MS,
     REPORT_MS,
 )
-from cluster.logs import REPORT_BUG
 from cluster.metrics.gateway_meter import GatewayMeter
-from cluster.open_files import allow_open_files
+from cluster.runtime.logs import REPORT_BUG
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method
@@ -110,11 +110,14 @@ async def serve(
     `share`: this process's part in the public port, if several serve it.
     """
     name = config.process_names[share.scoreboard.column if share else 0]
-    router = Router(identity, identity.credentials(Role.GATEWAY, name), local)
     meter = GatewayMeter(name, is_in_master=config == identity.config.gateway_in_master)
-    router.root.measure = meter.measure
-    router.root.scoreboard = share.scoreboard if share else None
-    router.root.expects_other_gateways = len(identity.config.gateways) > 1
+    router = Router(
+        identity,
+        identity.credentials(Role.GATEWAY, name),
+        local,
+        measure=meter.measure,
+        scoreboard=share.scoreboard if share else None,
+    )
     async with open_node(
         identity, router, takes_unprotected=_takes_unprotected(identity, config)
     ) as node:

@@ -11,11 +11,11 @@ from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final
 
-from cluster.driver import now_ms
 from cluster.gateway.port.scoreboard import FOLLOWERS_MAX
 from cluster.gateway.router import Router
 from cluster.gateway.workbench import Workbench
 from cluster.limits import LARGE_PIECE_BYTES
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Unavailable
 from quarkparsec.following.range_assembly import read_range
 from quarkparsec.jsonrpc.quotas import Shares

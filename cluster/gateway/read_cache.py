@@ -20,7 +20,6 @@ from cluster.gateway.coalescing import Coalescer
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.router import Router
 from cluster.limits import KNOWN_RESPONSES_MAX
-from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.node import CallOutcome
@@ -30,6 +29,7 @@ from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import Account
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import QueryRequest, Response, SimpleCall

@@ -16,22 +16,22 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from cluster.bus.address_book import Place
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.lease_tracker import LeaseTracker
 from cluster.bus.masters import LeadingMaster
-from cluster.driver import awake_or_asleep_ms, now_ms
 from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.limits import MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
-from quarkparsec.cache import Cache
+from cluster.runtime.driver import awake_or_asleep_ms, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput, Unavailable, answer_of
 from quarkparsec.gateway.resubmission import that_returned
 from quarkparsec.limits import SUCCESSOR_POLL_MS
 from quarkparsec.root.health import NOBODY
 from quarkparsec.root.topology import Topology
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Message
@@ -63,6 +63,19 @@ _LEADERLESS: Final = (
 )
 
 
+class RootNotices(NamedTuple):
+    """What a tracker calls when its master reports something."""
+
+    on_block: Callable[[RootBlock], None] = lambda _: None
+    on_topology: Callable[[Topology], None] = lambda _: None
+    on_return: Callable[[list[ShardId]], None] = lambda _: None
+    """Gets the shards that take part in the epochs again."""
+    on_way_back: Callable[[RootBlock, Sequence[RemovedLogs]], None] = lambda *_: None
+    """Gets the last block and the removed logs, if a development chain has gone back there."""
+    on_new_role: Callable[[], None] = lambda: None
+    on_cleared: Callable[[PoolsCleared], None] = lambda _: None
+
+
 class RootTracker:
     """Follows the leading master; a `MasterHandler`."""
 
@@ -70,19 +83,21 @@ class RootTracker:
         self,
         masters: Sequence[Place],
         credentials: Credentials,
-        on_block: Callable[[RootBlock], None],
-        on_topology: Callable[[Topology], None],
-        on_return: Callable[[list[ShardId]], None],
-        on_way_back: Callable[[RootBlock, Sequence[RemovedLogs]], None] = lambda *_: None,
+        notices: RootNotices,
+        *,
+        measure: Callable[[], Iterable[Measurement]] = tuple,
+        scoreboard: Scoreboard | None = None,
+        expects_other_gateways: bool = False,
     ) -> None:
-        """`on_return` is called with shards that take part in the epochs again, and `on_way_back` with the last block
-        and the removed logs if a development chain has gone back there."""
-        self._on_way_back: Final = on_way_back
+        """`measure` returns this gateway's metrics, which the master passes on to the others. There is a `scoreboard`
+        if other processes serve the same port. `expects_other_gateways`: the configuration has other ports.
+        """
+        self._notices: Final = notices
+        self._measure: Final = measure
+        self._expects_other_gateways: Final = expects_other_gateways
+        self.scoreboard: Final = scoreboard
         self._masters: Final = masters
         self._credentials: Final = credentials
-        self._on_block: Final = on_block
-        self._on_topology: Final = on_topology
-        self._on_return: Final = on_return
         self._connection: Connection | None = None
         self.master = ""
         """The name of the last master that led."""
@@ -93,19 +108,11 @@ class RootTracker:
         """The shards that are away, if the master has said so since it was connected."""
         self.network = NetworkStatus()
         """The cluster's role and sources, according to the master's last report."""
-        self.on_new_role: Callable[[], None] = lambda: None
-        self.on_cleared: Callable[[PoolsCleared], None] = lambda _: None
         self.member_status = NOBODY
         """Who is there, according to the master's last report."""
-        self.measure: Callable[[], Iterable[Measurement]] = tuple
-        """The metrics of this gateway, which the master passes on to the others."""
         self._is_connected: Final = asyncio.Event()
         self._lease: Final = LeaseTracker(has_single_master=len(masters) == 1)
-        self.expects_other_gateways = False
-        """Whether the configuration has gateways with other ports."""
         self._head: RootBlock | None = None
-        self.scoreboard: Scoreboard | None = None
-        """Set if other processes serve the same port."""
         self._has_new_head = asyncio.Event()
         """Set and replaced for each new head."""
         self._missed = 0
@@ -254,7 +261,7 @@ class RootTracker:
 
     async def handle(self, connection: Connection, message: Message) -> Message:
         if isinstance(message, ReadMeasurements):
-            return Measurements(list(self.measure()))
+            return Measurements(list(self._measure()))
         raise InvalidInput(f"a gateway doesn't answer {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
@@ -269,7 +276,7 @@ class RootTracker:
         elif isinstance(message, WentBack):
             self._go_back(self._new_head(message.block), message.removed)
         elif isinstance(message, TopologyChanged):
-            self._on_topology(Topology.decode(message.topology))
+            self._notices.on_topology(Topology.decode(message.topology))
             self.upheaval.set()
         elif isinstance(message, TroubleChanged):
             self._take_trouble(message)
@@ -277,12 +284,12 @@ class RootTracker:
         elif isinstance(message, MemberStatus):
             self.member_status = message
         elif isinstance(message, PoolsCleared):
-            self.on_cleared(message)
+            self._notices.on_cleared(message)
         elif isinstance(message, NetworkStatus):
             before, self.network = self.network, message
             if before.follows != message.follows:
                 self.upheaval.set()
-                self.on_new_role()
+                self._notices.on_new_role()
 
     def lost(self, master: Connection) -> None:
         self._connection = self._away = None
@@ -303,7 +310,7 @@ class RootTracker:
     def _has_other_gateways(self) -> bool:
         """Whether a gateway with another port may have heard of a block first."""
         own_processes = 1 if self.scoreboard is None else self.scoreboard.processes
-        return self.expects_other_gateways or self._lease.gateways > own_processes
+        return self._expects_other_gateways or self._lease.gateways > own_processes
 
     def _lacks(self, number: int) -> bool:
         return number > (0 if self._head is None else self._head.number)
@@ -341,7 +348,7 @@ class RootTracker:
                 self.scoreboard.hear_of(block.number)
                 self._has_new_head.set()
                 self._has_new_head = asyncio.Event()
-            self._on_block(block)
+            self._notices.on_block(block)
 
     def _go_back(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
         """Forget everything after `block`. Answers that are still on their way end up in the old caches."""
@@ -353,13 +360,13 @@ class RootTracker:
         self._by_hash = Cache(ROOT_BLOCK_CACHE_MAX)
         self._head = block
         self._keep(block)
-        self._on_way_back(block, removed)
+        self._notices.on_way_back(block, removed)
 
     def _take_trouble(self, message: TroubleChanged) -> None:
         before, self._trouble, self._away = self._away, message, message.shards
         returned = that_returned(before, message.shards, self.head().shard_count)
         if returned:
-            self._on_return(returned)
+            self._notices.on_return(returned)
 
     def _keep(self, block: RootBlock) -> None:
         self._by_number.put(block.number, block)

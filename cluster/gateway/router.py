@@ -12,17 +12,18 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from cluster.bus.connection import Credentials
+from cluster.bus.identity import Identity
 from cluster.bus.links import SlaveLinks, timeout_ms_of
 from cluster.gateway.in_process import LocalCluster, LocalLinks, LocalRoot
-from cluster.gateway.root_tracker import RootTracker
+from cluster.gateway.port.scoreboard import Scoreboard
+from cluster.gateway.root_tracker import RootNotices, RootTracker
 from cluster.gateway.slaves import Slaves
 from cluster.gateway.start import Start
-from cluster.identity import Identity
 from cluster.limits import CONTRACT_FILTER_RETRY_MS
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.transaction import Transaction
@@ -41,6 +42,8 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
+from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.operations import PoolsCleared
 from quarkparsec.wire.queries import QueryRequest, Response, SearchQuery, Submission
 from quarkparsec.wire.root_queries import (
     FilterOfContracts,
@@ -65,16 +68,51 @@ class Arrangement(NamedTuple):
     """How often shards have returned that were away."""
 
 
+class PoolListener(Protocol):
+    """Is told what has happened to waiting transactions, so that it can offer them again, or forget them."""
+
+    def on_new_pools(self, shards: Sequence[ShardId]) -> None:
+        """The pools of these shards may be empty: they were away, or another replica leads them now."""
+
+    def on_new_role(self) -> None:
+        """The cluster has become the producer, or a follower."""
+
+    def on_cleared(self, cleared: PoolsCleared) -> None:
+        """An operator has emptied the pools."""
+
+    def on_way_back(self) -> None:
+        """A development chain has gone back."""
+
+
 class Router:
     """Finds the shard of an account and the slave of a shard."""
 
     def __init__(
-        self, identity: Identity, credentials: Credentials, local: LocalCluster | None = None
+        self,
+        identity: Identity,
+        credentials: Credentials,
+        local: LocalCluster | None = None,
+        *,
+        measure: Callable[[], Iterable[Measurement]] = tuple,
+        scoreboard: Scoreboard | None = None,
     ) -> None:
-        """`local`: the master and the slaves, if they are in this process."""
-        masters = identity.masters()
+        """`local`: the master and the slaves, if they are in this process. `RootTracker` explains the others."""
+        self._listeners: Final[list[PoolListener]] = []
+        notices = RootNotices(
+            self._take_block,
+            self._rearrange,
+            self._return,
+            self._go_back,
+            on_new_role=lambda: self._tell(lambda it: it.on_new_role()),
+            on_cleared=lambda cleared: self._tell(lambda it: it.on_cleared(cleared)),
+        )
         self.root: Final = (LocalRoot if local else RootTracker)(
-            masters, credentials, self._take_block, self._rearrange, self._return, self._go_back
+            identity.masters(),
+            credentials,
+            notices,
+            measure=measure,
+            scoreboard=scoreboard,
+            expects_other_gateways=len(identity.config.gateways) > 1,
         )
         self.start: Final = Start()
         self.limits: Final = identity.config.limits_in_force
@@ -84,16 +122,16 @@ class Router:
         self.genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
         self.filter_positions: Final = FilterPositions()
-        self.on_new_pools: Callable[[Sequence[ShardId]], None] = lambda _: None
-        """Called with shards whose pool may be empty: they were away, or another replica leads them now."""
-        self.on_way_back: Callable[[], None] = lambda: None
-        """Called when a development chain has gone back."""
         self._returns = 0
         self._needs_filter: Final = asyncio.Event()
         self.head_changed = asyncio.Event()
         """Set and replaced when there is a new block, or the arrangement changes."""
         if local and isinstance(self.root, LocalRoot):
             self.root.attach(local, identity.config.masters[0].name)
+
+    def subscribe(self, listener: PoolListener) -> None:
+        """Tell `listener` from now on what happens to waiting transactions."""
+        self._listeners.append(listener)
 
     async def run(self) -> None:
         """Stay connected to the master and all slaves until the task is cancelled."""
@@ -278,19 +316,23 @@ class Router:
     def _go_back(self, block: RootBlock, removed: Sequence[RemovedLogs]) -> None:
         self.placement.go_back(block)
         self.filter_positions.go_back(block.number, removed)
-        self.on_way_back()
+        self._tell(lambda it: it.on_way_back())
         self._signal_change()
 
     def _rearrange(self, topology: Topology) -> None:
         changed = self.slaves.follow(topology)
         self._signal_change()
         if changed:
-            self.on_new_pools(changed)
+            self._tell(lambda it: it.on_new_pools(changed))
 
     def _return(self, shards: Sequence[ShardId]) -> None:
         self._returns += 1
         self._signal_change()
-        self.on_new_pools(shards)
+        self._tell(lambda it: it.on_new_pools(shards))
+
+    def _tell(self, notice: Callable[[PoolListener], None]) -> None:
+        for listener in self._listeners:
+            notice(listener)
 
     def _signal_change(self) -> None:
         """Wake the queries that wait for a new arrangement."""

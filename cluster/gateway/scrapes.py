@@ -16,13 +16,13 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Final
 
-from cluster.driver import now_ms
 from cluster.gateway.range_server import RangeServer
 from cluster.gateway.router import Router
 from cluster.limits import SCRAPE_WAIT_MS
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.gateway_meter import GatewayMeter
 from cluster.metrics.measuring import measure_peer
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.service import check_budget

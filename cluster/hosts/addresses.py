@@ -17,10 +17,16 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from cluster.bus.address_book import hosts_of
-from cluster.config import ClusterConfig, Endpoint, ProcessConfig, load_config, save_config
-from cluster.identity import load_identity
+from cluster.bus.identity import load_identity
+from cluster.configuration.cluster_file import (
+    ClusterConfig,
+    Endpoint,
+    ProcessConfig,
+    load_config,
+    save_config,
+)
 from cluster.limits import ETCD_TIMEOUT_MS, REPORT_MS
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
 from cluster.master.etcd import Etcd, get, has_value, put, was_created
 from cluster.master.etcd_log import prefix_of
 from cluster.master.process import etcd_access

@@ -13,10 +13,10 @@ import zlib
 from pathlib import Path
 from typing import Final
 
-from cluster.config import CONFIG_FILE, load_secrets
+from cluster.configuration.cluster_file import CONFIG_FILE, load_secrets
 from cluster.disk.durable import is_private, make_folder, write_file
-from cluster.local.layout import DataDirectory
-from cluster.local.rollback import Rollback
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
 from quarkparsec.errors import InvalidInput, Rejected
 
 _PUBLIC: Final = r"genesis\.(json|summary)|withdrawn-tokens\.txt|etcd/(cert\.pem|[^/]+\.yml)"

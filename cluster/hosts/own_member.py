@@ -11,15 +11,15 @@ from typing import Final
 
 from rich.console import Console
 
-from cluster.config import ClusterConfig
+from cluster.configuration.cluster_file import ClusterConfig
 from cluster.disk.durable import delete_file, make_folder, write_file
 from cluster.etcd.member import Member, is_of_new_cluster
 from cluster.etcd.password import set_password
-from cluster.local.etcd_member import NEW_MARK, check_installed, has_data
-from cluster.local.hosts import members_here
-from cluster.local.layout import DataDirectory
-from cluster.local.ports import PortReservations
-from cluster.local.rollback import Rollback
+from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data
+from cluster.local.directory.hosts import members_here
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.ports import PortReservations
+from cluster.local.directory.rollback import Rollback
 from quarkparsec.errors import InvalidInput, Unavailable
 
 SUPERVISED: Final = "etcd/supervised"

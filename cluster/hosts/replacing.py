@@ -19,19 +19,24 @@ from typing import Final
 
 import aiohttp
 
+from cluster.access.rpc_client import RpcClient
 from cluster.bus.address_book import hosts_of
-from cluster.config import ALL_ADDRESSES, ClusterConfig, check_config, load_config
+from cluster.configuration.cluster_file import (
+    ALL_ADDRESSES,
+    ClusterConfig,
+    check_config,
+    load_config,
+)
 from cluster.disk.durable import delete_file
-from cluster.driver import now_ms
 from cluster.etcd.certificates import certified_name
 from cluster.hosts.addresses import Addresses, with_hosts
 from cluster.hosts.own_member import own_members
 from cluster.limits import REPORT_MS, SILENCE_MS
-from cluster.local.etcd_member import NEW_MARK, has_data
-from cluster.local.hosts import answers, is_ours
-from cluster.local.layout import DataDirectory
-from cluster.local.own_urls import public_url
-from cluster.rpc_client import RpcClient
+from cluster.local.directory.etcd_member import NEW_MARK, has_data
+from cluster.local.directory.hosts import answers, is_ours
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.own_urls import public_url
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.jsonrpc.policy import is_loopback
 

@@ -25,23 +25,34 @@ import msgspec
 from click.core import ParameterSource
 from rich.console import Console
 
-from cluster.command import Command
-from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
-from cluster.data_lock import DataLock, running_slaves
+from cluster.access.rpc_client import RpcClient
+from cluster.bus.identity import load_identity
+from cluster.command_line.command import Command
+from cluster.command_line.options import (
+    GenesisPath,
+    console_level_option,
+    data_dir_option,
+    follow_options,
+    log_options,
+    start_timeout_option,
+)
+from cluster.command_line.progress import progress_bars
+from cluster.configuration.cluster_file import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
+from cluster.configuration.genesis_file import is_large, load_genesis
+from cluster.disk.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
 from cluster.disk.own_files import delete_all, process_paths
-from cluster.engine import wanted_engine
-from cluster.freed_memory import return_small_objects
-from cluster.genesis_file import is_large, load_genesis
-from cluster.identity import load_identity
 from cluster.limits import REQUEST_TIMEOUT_MS
-from cluster.local.access_options import access_of, access_options
-from cluster.local.adding import add_slave
-from cluster.local.admin_port import admin_client
-from cluster.local.banner import banner, known_keys
-from cluster.local.block_lines import Block, follow_blocks
-from cluster.local.client_rules import rule_options, rules_of
-from cluster.local.etcd_member import check_installed, member_names
+from cluster.local.console.banner import banner, known_keys
+from cluster.local.console.block_lines import Block, follow_blocks
+from cluster.local.console.troubles import Troubles, View
+from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.etcd_member import check_installed, member_names
+from cluster.local.directory.layout import DataDirectory, Options, Plan, check_options
+from cluster.local.directory.own_urls import public_url
+from cluster.local.directory.ports import PortReservations, reserve_client_ports, reserve_ports
+from cluster.local.directory.rollback import Rollback
+from cluster.local.directory.shape import ADMIN_PORT, LOOPBACK
 from cluster.local.joining.chain import Joining, wait_for_source
 from cluster.local.joining.followers import (
     check_can_have_followers,
@@ -52,31 +63,20 @@ from cluster.local.joining.kept_ports import kept_ports
 from cluster.local.joining.members import announce_members
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
-from cluster.local.layout import DataDirectory, Options, Plan, check_options
-from cluster.local.limit_options import limit_options, limits_of
-from cluster.local.log_files import open_console
-from cluster.local.own_urls import public_url
-from cluster.local.ports import PortReservations, reserve_client_ports, reserve_ports
-from cluster.local.readiness import Readiness
-from cluster.local.rollback import Rollback
-from cluster.local.shape import ADMIN_PORT, LOOPBACK
+from cluster.local.options.access_options import access_of, access_options
+from cluster.local.options.client_rules import rule_options, rules_of
+from cluster.local.options.limit_options import limit_options, limits_of
 from cluster.local.sizing.choice import SLAVES_MAX, describe
 from cluster.local.sizing.cores import usable_cores
-from cluster.local.troubles import Troubles, View
-from cluster.local.watchdog import Child, Watchdog
-from cluster.logs import LogOptions
+from cluster.local.supervisor.adding import add_slave
+from cluster.local.supervisor.log_files import open_console
+from cluster.local.supervisor.readiness import Readiness
+from cluster.local.supervisor.watchdog import Child, Watchdog
 from cluster.migration.directory import migrate, needs_migration
-from cluster.options import (
-    GenesisPath,
-    console_level_option,
-    data_dir_option,
-    follow_options,
-    log_options,
-    start_timeout_option,
-)
-from cluster.progress import progress_bars
-from cluster.rpc_client import RpcClient
-from cluster.stop_signal import stop_signal
+from cluster.runtime.engine import wanted_engine
+from cluster.runtime.freed_memory import return_small_objects
+from cluster.runtime.logs import LogOptions
+from cluster.runtime.stop_signal import stop_signal
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 

@@ -15,8 +15,8 @@ from typing import Final
 
 from cluster.bus.connection import Credentials, connect
 from cluster.bus.links import PeerLink
-from cluster.driver import Driver, now_ms
 from cluster.limits import REPORT_MS
+from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.topology import SlavePlace

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple, NoReturn
 
 from cluster.bus.address_book import Place
-from cluster.config import EtcdConfig
+from cluster.configuration.cluster_file import EtcdConfig
 from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable

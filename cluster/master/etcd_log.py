@@ -22,6 +22,7 @@ from cluster.master.etcd import (
     was_created,
 )
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.interfaces.store import Reader, Store, WriteBatch
 from quarkparsec.root.failover.leader_transfer import (
     REACH,
     TRANSFEREE,
@@ -46,7 +47,6 @@ from quarkparsec.root.root_log import (
     read_entry,
     read_position,
 )
-from quarkparsec.store import Reader, Store, WriteBatch
 from quarkparsec.types import Hash32
 from quarkparsec.versions import FIRST_MARK, check_format
 

@@ -11,9 +11,9 @@ import logging
 from contextlib import closing
 from typing import Final
 
+from cluster.bus.identity import Identity
 from cluster.bus.links import SlaveLinks
-from cluster.genesis_file import is_large
-from cluster.identity import Identity
+from cluster.configuration.genesis_file import is_large
 from quarkparsec.errors import QuarkparsecError, answer_of
 from quarkparsec.root.topology import Topology, first_topology
 from quarkparsec.shard.blocks.genesis import first_root

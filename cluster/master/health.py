@@ -18,12 +18,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.bus.connection import Connection
-from cluster.config import ClusterConfig
-from cluster.driver import now_ms
+from cluster.configuration.cluster_file import ClusterConfig
 from cluster.limits import REPORT_MS, SCRAPE_RELAY_MS
 from cluster.master.etcd import Access, Etcd
 from cluster.master.loss_watch import LossWatch
 from cluster.metrics.measuring import measure_peer
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.leader_transfer import hosts_to_avoid
 from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId

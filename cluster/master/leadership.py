@@ -19,10 +19,10 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, Self, TypeVar
 
-from cluster.driver import awake_or_asleep_ms, now_ms
 from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS, LEASE_RENEWAL_MS
 from cluster.master.etcd import Access, Etcd, delete, get, put, was_created
 from cluster.master.etcd_log import Claim, Deposed
+from cluster.runtime.driver import awake_or_asleep_ms, now_ms
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.leader_transfer import (
     REACH,

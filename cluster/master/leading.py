@@ -20,12 +20,11 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
 from cluster.bus.connection import Connection, Credentials
+from cluster.bus.identity import Identity
 from cluster.disk.free_space import shortage
-from cluster.driver import Driver, now_ms
 from cluster.following.keys import KEY_FILE, read_keys
 from cluster.following.polling import SourcePoller
 from cluster.following.signing import Signing
-from cluster.identity import Identity
 from cluster.limits import DISK_LOOK_MS
 from cluster.master.addresses import SlaveAddresses
 from cluster.master.etcd_log import Deposed
@@ -38,10 +37,12 @@ from cluster.master.shard_failover import ShardFailover
 from cluster.master.timekeeping import Timekeeping
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
+from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
 from quarkparsec.following.urls import may_have_secret
 from quarkparsec.gateway.resubmission import Clearings
+from quarkparsec.interfaces.store import Store
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
@@ -64,7 +65,6 @@ from quarkparsec.root.states import (
 )
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message

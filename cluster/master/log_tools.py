@@ -8,8 +8,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from typing import Final
 
+from cluster.bus.identity import Identity
 from cluster.disk.leveldb import LevelDBStore
-from cluster.identity import Identity
 from cluster.master.etcd import Access, Etcd
 from cluster.master.etcd_log import EtcdLog
 from cluster.master.leadership import Leadership

@@ -13,9 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final
 
-from cluster.driver import now_ms
 from cluster.limits import REPORT_MS
 from cluster.master.etcd import Access, Etcd
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.leader_transfer import is_own_loss
 from quarkparsec.root.failover.packet_loss import PacketLoss

@@ -14,9 +14,9 @@ from typing import Any, Final
 
 from cluster.bus.connection import Credentials, connect
 from cluster.bus.links import PeerLink
-from cluster.driver import Driver, now_ms
-from quarkparsec.effects import Tick, WakeAt
+from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.interfaces.effects import Tick, WakeAt
 from quarkparsec.moving.mover import Mover
 from quarkparsec.moving.plan import next_to_grow
 from quarkparsec.moving.states import (

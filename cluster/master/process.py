@@ -13,13 +13,12 @@ from contextlib import closing, suppress
 from typing import Any, NamedTuple
 
 from cluster.bus.connection import Listener, listen
+from cluster.bus.identity import Identity
 from cluster.disk.durable import put_aside
 from cluster.disk.free_space import wait_for_room
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.pruning import Pruning
-from cluster.driver import now_ms
 from cluster.gateway.process import serve
-from cluster.identity import Identity
 from cluster.master.etcd import Access, Etcd, load_access
 from cluster.master.etcd_log import Deposed, EtcdLog, LogStore
 from cluster.master.first_roots import first_roots
@@ -29,13 +28,14 @@ from cluster.master.leading import Master
 from cluster.master.loss_watch import LossWatch
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Damaged, DiskFull, InvalidInput
+from quarkparsec.interfaces.store import Store
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer
 from quarkparsec.root.failover.master_failover import check_alone
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.retention.pruner import RootPruner
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import Store
 from quarkparsec.wire.session import Role
 
 log = logging.getLogger("master")

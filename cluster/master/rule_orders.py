@@ -12,8 +12,8 @@ import logging
 from typing import Any, Final
 
 from cluster.bus.connection import Connection, Credentials
-from cluster.config import ClusterConfig
-from cluster.driver import Driver, now_ms
+from cluster.configuration.cluster_file import ClusterConfig
+from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import is_outdated
 from quarkparsec.chain.rules import ChainRules, RuleChange

@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from cluster.bus.connection import Connection
-from cluster.driver import Driver, now_ms
 from cluster.master.moves import MasterMoves
+from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_change import Inquiry, LeaderChanges

@@ -7,13 +7,13 @@ from typing import Final
 
 from cluster.bus.connection import Credentials
 from cluster.bus.links import SlaveLinks
-from cluster.driver import now_ms
 from cluster.limits import REPORT_MS
 from cluster.master.loss_watch import LossWatch
+from cluster.runtime.driver import now_ms
+from quarkparsec.interfaces.store import Store
 from quarkparsec.root.failover.leader_transfer import Reach, reach_of
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Store
 
 CLOSE_BEATS: Final = 10
 """Packets between two looks on the host of etcd's leader. If a fifth is lost, nine of ten looks then see that.

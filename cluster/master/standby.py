@@ -27,11 +27,10 @@ from functools import partial
 from typing import Final, TypeVar
 
 from cluster.bus.connection import Connection
+from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
 from cluster.disk.free_space import shortage
 from cluster.disk.leveldb import LevelDBStore
-from cluster.driver import awake_or_asleep_ms, now_ms
-from cluster.identity import Identity
 from cluster.limits import REPORT_MS
 from cluster.master.etcd import Access, Etcd
 from cluster.master.etcd_log import EtcdLog
@@ -39,6 +38,7 @@ from cluster.master.leadership import Leadership
 from cluster.master.loss_watch import LossWatch
 from cluster.master.slave_probe import SlaveProbe
 from cluster.metrics.master_meter import MasterMeter
+from cluster.runtime.driver import awake_or_asleep_ms, now_ms
 from quarkparsec.errors import DiskFull, InvalidInput, Rejected, Unavailable, answer_of
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee
 from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait

@@ -6,8 +6,8 @@ import logging
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from cluster.driver import Driver, awake_or_asleep_ms, clock_ahead_ms, now_ms
 from cluster.metrics.catalogue import Metric
+from cluster.runtime.driver import Driver, awake_or_asleep_ms, clock_ahead_ms, now_ms
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import ClockRead
 from quarkparsec.wire.member_status import Measurement

@@ -16,11 +16,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from cluster.driver import is_fault
-from cluster.engine import start_engine
-from cluster.logs import REPORT_BUG
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.measuring import measure_disk, measure_process
+from cluster.runtime.driver import is_fault
+from cluster.runtime.engine import start_engine
+from cluster.runtime.logs import REPORT_BUG
 from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.shard.events import BlockCommitted, RoundFailed, RunsUndone
 from quarkparsec.shard.txpool.pool import Pool

@@ -20,11 +20,12 @@ from cluster.disk.shard_folders import shard_folder
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.chain.genesis import Genesis, parse_genesis, with_first_block
+from quarkparsec.chain.genesis.format_2 import old_gas_limit
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
+from quarkparsec.interfaces.progress import Track
 from quarkparsec.migration.databases import convert_root_chain, convert_shard
-from quarkparsec.migration.files import MASTER, OLD_MASTER, old_gas_limit
+from quarkparsec.migration.files import MASTER, OLD_MASTER
 from quarkparsec.migration.transition import JoinedContract, MigrationBlock
-from quarkparsec.progress import Track
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId

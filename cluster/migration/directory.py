@@ -21,13 +21,13 @@ from typing import Final
 
 import msgspec
 
-from cluster.config import CONFIG_FILE, ClusterConfig, load_config, save_config
+from cluster.command_line.progress import progress_bars
+from cluster.configuration.cluster_file import CONFIG_FILE, ClusterConfig, load_config, save_config
+from cluster.configuration.genesis_file import read_genesis
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
 from cluster.disk.json_files import read_json_text
 from cluster.disk.own_files import process_paths
 from cluster.disk.topology_file import TOPOLOGY_FILE
-from cluster.genesis_file import read_genesis
-from cluster.progress import progress_bars
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected
 from quarkparsec.migration.files import MASTER, OLD_MASTER, is_old_config

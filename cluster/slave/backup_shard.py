@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.driver import Driver
+from cluster.runtime.driver import Driver
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.queries.shard import Shard

@@ -33,8 +33,8 @@ from quarkparsec.calls.messages import (
 )
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Unavailable, answer_of
+from quarkparsec.interfaces.store import Source
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
-from quarkparsec.store import Source
 from quarkparsec.wire.envelope import Message, raise_failure
 from quarkparsec.wire.queries import QueryRequest, ReadOnlyCall, Response
 

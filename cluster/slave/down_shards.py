@@ -16,8 +16,8 @@ from typing import Final, NamedTuple
 
 from cluster.disk.free_space import shortage
 from cluster.disk.shard_folders import ShardFolders
-from cluster.driver import now_ms
 from cluster.limits import DISK_LOOK_MS
+from cluster.runtime.driver import now_ms
 from quarkparsec.shard.failure import ShardFailure, judge
 from quarkparsec.types import ShardId
 

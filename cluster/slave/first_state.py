@@ -14,12 +14,12 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final
 
+from cluster.bus.identity import Identity
+from cluster.configuration.genesis_file import is_large
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
-from cluster.freed_memory import return_small_objects
-from cluster.genesis_file import is_large
-from cluster.identity import Identity
+from cluster.runtime.freed_memory import return_small_objects
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.shard.blocks.genesis import open_shard

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from cluster.disk.durable import append_file, delete_file, write_file
-from cluster.driver import clock_ahead_ms, now_ms
+from cluster.runtime.driver import clock_ahead_ms, now_ms
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.shard.candidate import Kind, kind_of
 from quarkparsec.shard.txpool.journal import Journal, JournalWrite, Waiting

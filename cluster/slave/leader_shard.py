@@ -14,12 +14,12 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final, Protocol
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.driver import Driver, clock_ahead_ms, now_ms
 from cluster.metrics.slave_meter import SlaveMeter
+from cluster.runtime.driver import Driver, clock_ahead_ms, now_ms
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.effects import Tick
 from quarkparsec.errors import Unavailable
+from quarkparsec.interfaces.effects import Tick
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.queries.shard import Shard
 from quarkparsec.replication.leader import Regrouped, lead

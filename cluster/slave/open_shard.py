@@ -18,8 +18,8 @@ from typing import Final, TypeVar
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.splitting import split_database
-from cluster.driver import Driver
 from cluster.limits import HEAVY_QUERIES_MAX
+from cluster.runtime.driver import Driver
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Elsewhere, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS

@@ -19,7 +19,7 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
-from cluster.driver import now_ms
+from cluster.runtime.driver import now_ms
 from cluster.slave.journal_file import JournalFile
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.pooled import to_pooled, to_stranded

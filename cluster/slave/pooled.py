@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from cluster.driver import now_ms
+from cluster.runtime.driver import now_ms
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.journal import Waiting

@@ -21,13 +21,13 @@ from inspect import isawaitable
 from typing import Any, Final
 
 from cluster.bus.connection import Connection, listen
+from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
 from cluster.disk.free_space import check_room, shortage
-from cluster.driver import clock_ahead_ms, now_ms
-from cluster.engine import start_engine, warn_of_fallbacks
-from cluster.exit_status import Removed
-from cluster.identity import Identity
 from cluster.limits import REPORT_MS
+from cluster.runtime.driver import clock_ahead_ms, now_ms
+from cluster.runtime.engine import start_engine, warn_of_fallbacks
+from cluster.runtime.exit_status import Removed
 from cluster.slave.calls import Calls
 from cluster.slave.first_state import FirstStates
 from cluster.slave.lane_links import LaneLinks

@@ -34,7 +34,6 @@ import msgspec
 import psutil
 
 from cluster import ROOT
-from cluster.engine import start_engine
 from cluster.limits import (
     ASKING_TIMEOUT_MS,
     FORK_ORDER_BYTES,
@@ -45,6 +44,7 @@ from cluster.limits import (
     START_TIMEOUT_MS,
     STARVING_MS,
 )
+from cluster.runtime.engine import start_engine
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
@@ -65,6 +65,7 @@ from quarkparsec.calls.messages import (
 from quarkparsec.calls.remote_reader import DutyCycle, asking_ms
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import FRAME_BYTES_MAX, READ_AHEAD_MS, SCANNED_ROWS_MIN
 from quarkparsec.state.tables import (
     EPOCH_BYTES,
@@ -76,7 +77,6 @@ from quarkparsec.state.tables import (
     decode_epoch,
 )
 from quarkparsec.state.view import StateView
-from quarkparsec.store import Reader
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 from quarkparsec.wire.envelope import Message, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
@@ -281,7 +281,7 @@ class ForkServerLink:
         """Load the EVM, and start the process as a copy of this one. That takes less time and memory than `start`.
 
         Call it before this process has threads, an event loop or locked files, which the copy would inherit.
-        Except on Linux, it does nothing: there a thread runs from the start (cluster/lifeline.py).
+        Except on Linux, it does nothing: there a thread runs from the start (cluster/runtime/lifeline.py).
         """
         from cluster.slave import sandbox_process
 

@@ -29,9 +29,9 @@ from typing import Any, Final, NoReturn
 
 import msgspec
 
-from cluster.engine import start_engine
-from cluster.lifeline import end_with
 from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
+from cluster.runtime.engine import start_engine
+from cluster.runtime.lifeline import end_with
 from quarkparsec.calls.dispatch import CallQuery, run_query, time_ms_of
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,

@@ -21,11 +21,11 @@ from collections.abc import Callable, Coroutine, Iterator
 from functools import partial
 from typing import Any, Final
 
+from cluster.bus.identity import Identity
 from cluster.disk.durable import make_folder
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
-from cluster.identity import Identity
 from cluster.metrics.slave_meter import SlaveMeter
 from cluster.slave.down_shards import DownShards
 from cluster.slave.first_state import open_filled, takes_long

@@ -16,7 +16,7 @@ from typing import Final
 
 from cluster import ROOT
 from cluster.disk.leveldb import LevelDBStore
-from cluster.lifeline import end_with_parent, tied_environment
+from cluster.runtime.lifeline import end_with_parent, tied_environment
 from quarkparsec.audit.tables import TableAudit
 from quarkparsec.errors import Corrupt, QuarkparsecError
 from quarkparsec.state.stored import read_head, read_place, read_sweep

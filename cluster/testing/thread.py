@@ -13,20 +13,26 @@ from typing import Final, TypeVar
 import click
 import uvloop
 
-from cluster.config import ClusterConfig, Endpoint, GatewayConfig, MasterConfig, SlaveConfig
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import (
+    ClusterConfig,
+    Endpoint,
+    GatewayConfig,
+    MasterConfig,
+    SlaveConfig,
+)
+from cluster.configuration.genesis_file import DEVNET
 from cluster.development.disks import MemoryDisks
 from cluster.development.service import ChainService
-from cluster.engine import start_engine
 from cluster.gateway.process import serve
-from cluster.genesis_file import DEVNET
-from cluster.identity import Identity
 from cluster.limits import THREAD_STACK_BYTES
-from cluster.local.chosen_chain import new_chain
+from cluster.local.directory.chosen_chain import new_chain
+from cluster.runtime.engine import start_engine
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import Rejected, answer_of
+from quarkparsec.interfaces.progress import untracked
 from quarkparsec.jsonrpc.methods.development.signing import keys
 from quarkparsec.limits import SNAPSHOTS_MAX
-from quarkparsec.progress import untracked
 from quarkparsec.types import Recipient
 from quarkparsec.wire import development as wire
 from quarkparsec.wire.envelope import Message

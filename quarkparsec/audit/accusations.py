@@ -32,12 +32,12 @@ from quarkparsec.errors import (
 from quarkparsec.following.block_range import BlockRange, authenticate, range_bytes_max, vouch
 from quarkparsec.following.evidence import Evidence, common_signer, invalid_block, two_histories
 from quarkparsec.following.producers import Producers
-from quarkparsec.progress import Track
+from quarkparsec.interfaces.progress import Track
+from quarkparsec.interfaces.store import Reader, Store
 from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.following.importer import root_fault
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.store import Reader, Store
 from quarkparsec.types import Epoch, Recipient, ShardId
 
 

@@ -7,13 +7,13 @@ from functools import partial
 from itertools import groupby
 from typing import Final, NamedTuple
 
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.history import table_as_of
 from quarkparsec.state.spreading import PREFIX_BYTES, gather, prefix_of
 from quarkparsec.state.stored import decode_account, decode_word, read_code, read_place
 from quarkparsec.state.tables import ACCOUNT, STORAGE, storage_prefix
 from quarkparsec.state.visibility import is_contract
-from quarkparsec.store import Reader
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Recipient, ShardId, ShardKey, Slot, home_key
 
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES

@@ -46,7 +46,8 @@ from quarkparsec.audit.tables import TableAudit, is_shown
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, PrunedHistory, ReportFinding
-from quarkparsec.progress import Track, untracked
+from quarkparsec.interfaces.progress import Track, untracked
+from quarkparsec.interfaces.store import Store
 from quarkparsec.root.block_rows import EMPTY
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.following.successor import fees_credited, is_successor
@@ -54,7 +55,6 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_first_kept, read_head
-from quarkparsec.store import Store
 from quarkparsec.types import Epoch, ShardId, Wei
 
 

@@ -13,13 +13,13 @@ from quarkparsec.audit.replaying import replay_block
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import ReportFinding
+from quarkparsec.interfaces.store import Store
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import block_batch
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import read_place
-from quarkparsec.store import Store
 from quarkparsec.types import Epoch, ShardId
 
 

@@ -31,14 +31,14 @@ from quarkparsec.chain.genesis.values import COMMENT, read_address
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, rules_in_force
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
-from quarkparsec.progress import Track
+from quarkparsec.interfaces.progress import Track
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.account import Account, Spread, is_portable
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.history import value_as_of
 from quarkparsec.state.stored import decode_account, read_code
 from quarkparsec.state.tables import account_key
-from quarkparsec.store import Reader
 from quarkparsec.types import (
     Address,
     Recipient,

@@ -23,6 +23,7 @@ from quarkparsec.audit.money import Sums
 from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, ExecutionFault, InvalidBlock, InvalidInput, ReportFinding
+from quarkparsec.interfaces.store import Reader, Store, write_in_pieces
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.following.importer import root_fault
 from quarkparsec.root.store import RootStore
@@ -36,7 +37,6 @@ from quarkparsec.state.account import Account
 from quarkparsec.state.first_state import copy_state, first_accounts, first_codes
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state
-from quarkparsec.store import Reader, Store, write_in_pieces
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 
 

@@ -21,7 +21,8 @@ from quarkparsec.audit.tables import TableAudit, oldest_shown
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, PrunedHistory
-from quarkparsec.progress import Track
+from quarkparsec.interfaces.progress import Track
+from quarkparsec.interfaces.store import Reader, Store, prefix_stop, write_in_pieces
 from quarkparsec.root.blocks import undivided
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -31,7 +32,6 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import is_created
 from quarkparsec.state.stored import read_head, read_place, read_sweep
 from quarkparsec.state.tables import FIRST_STATE, JOINED_KEY
-from quarkparsec.store import Reader, Store, prefix_stop, write_in_pieces
 from quarkparsec.sync.adoption import adopt_state, origin_batch
 from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, Hash32, ShardId

@@ -21,6 +21,7 @@ from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, PrunedHistory, Rejected
+from quarkparsec.interfaces.store import Store, WriteBatch, prefix_stop
 from quarkparsec.root import store as root_rows
 from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.directory import Directory
@@ -32,7 +33,6 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rewinding import rewind_shard
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.store import Store, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch, ShardId
 
 

@@ -23,6 +23,7 @@ from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import ReportFinding
+from quarkparsec.interfaces.store import Reader, prefix_stop
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.account import Account, plain_user
 from quarkparsec.state.history import table_as_of
@@ -44,7 +45,6 @@ from quarkparsec.state.tables import (
     storage_node_prefix,
 )
 from quarkparsec.state.visibility import seen_in
-from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.trie.building import Visit, rebuild
 from quarkparsec.trie.checking import pair_hash, sum_of_leaves
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId, Wei

@@ -11,10 +11,10 @@ from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.simulation import simulate
 from quarkparsec.calls.storage_range import answer_storage
 from quarkparsec.calls.tracing import trace_again, trace_call
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import SHARED_CALLS_MS
 from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.trial import OutOfTime
-from quarkparsec.store import Reader
 from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import StorageQuery, TraceCall, TraceTransactions

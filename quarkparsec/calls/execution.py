@@ -12,6 +12,7 @@ from quarkparsec.calls.past_shard import AskAny, PastShards
 from quarkparsec.calls.remote_reader import RemoteReader
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
 from quarkparsec.errors import Elsewhere, NeedsMoreGas, Rejected
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import CALL_OUTPUT_BYTES_MAX
 from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.block_context import BlockContext
@@ -26,7 +27,6 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
 from quarkparsec.state.view import ShardView, StateView
-from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Gas, Hash32, ShardId, Wei
 from quarkparsec.wire import queries
 from quarkparsec.wire.amounts import from_amount

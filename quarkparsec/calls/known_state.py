@@ -19,7 +19,6 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final
 
-from quarkparsec.cache import Cache
 from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import KNOWN_ROWS_MAX, LENT_AT_ONCE_MAX
@@ -27,6 +26,7 @@ from quarkparsec.queries.accounts import Lend, LendMany, ReadChangedKeys
 from quarkparsec.state.account import Account
 from quarkparsec.state.copies import account_of
 from quarkparsec.state.tables import ACCOUNT, STORAGE
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Epoch,

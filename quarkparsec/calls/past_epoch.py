@@ -10,12 +10,12 @@ from quarkparsec.calls.messages import ChainParameters, environment_in
 from quarkparsec.calls.past_shard import AskAny, PastShard, PastShards
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.copies import account_of
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Hash32, ShardId, ShardKey
 from quarkparsec.wire.traces import ReplayStorage, TraceTransactions
 

@@ -19,7 +19,6 @@ from typing import Any, Final
 
 from msgspec import msgpack
 
-from quarkparsec.cache import Cache
 from quarkparsec.calls.known_state import KnownState
 from quarkparsec.calls.messages import (
     Get,
@@ -53,6 +52,7 @@ from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.runners.prediction import Predictor
 from quarkparsec.shard.blocks.rows import ROOT, epoch_of
 from quarkparsec.state.tables import ACCOUNT, CODE, HEAD_KEY, PLACE_KEY, STORAGE
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes

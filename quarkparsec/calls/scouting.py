@@ -25,6 +25,7 @@ from quarkparsec.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.remote_reader import RemoteShards
 from quarkparsec.errors import QuarkparsecError
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import (
     LENT_AT_ONCE_MAX,
     SCOUTED_CODE_BYTES_MAX,
@@ -36,7 +37,6 @@ from quarkparsec.limits import (
 from quarkparsec.queries.accounts import Lend, LendMany
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.runners.trial import OutOfTime
-from quarkparsec.store import Reader
 from quarkparsec.types import ShardId, Slot, shard_of
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.queries import EstimateGas, ReadOnlyCall

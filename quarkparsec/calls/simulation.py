@@ -41,6 +41,7 @@ from quarkparsec.chain.transaction import (
 )
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import (
     SIMULATED_BLOCKS_MAX,
     SIMULATED_BYTES_MAX,
@@ -63,7 +64,6 @@ from quarkparsec.state.history_contract import (
     HISTORY_NONCE,
     slot_of_block,
 )
-from quarkparsec.store import Reader
 from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import Epoch, Gas, Hash32, ShardKey, Wei
 from quarkparsec.wire.amounts import from_amount

@@ -12,18 +12,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from quarkparsec.cache import Cache
 from quarkparsec.calls.batch import run_calls
 from quarkparsec.calls.execution import Scene
 from quarkparsec.calls.gas_budget import OverBudget, on_budget
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.remote_reader import request_for
+from quarkparsec.interfaces.store import MemoryStore, Reader
 from quarkparsec.limits import SMALL_INPUT_BYTES_MAX
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.table import read_response
 from quarkparsec.shard.blocks.rows import ROOT
 from quarkparsec.state.tables import CODE, HEAD_KEY, OLDEST_KEY, PLACE_KEY
-from quarkparsec.store import MemoryStore, Reader
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import SELECTOR_BYTES, Recipient, ShardKey, shard_of
 from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import CallResponse, CallResponses, QueryRequest, ReadOnlyCall

@@ -23,12 +23,12 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import TicketLeg
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.runners.evm import world
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import Reader
 from quarkparsec.types import Epoch, Lane
 from quarkparsec.wire.traces import Cut, ListStorage, ReplayStorage, StorageWords, Word
 

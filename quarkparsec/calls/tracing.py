@@ -37,6 +37,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import NONCE_MAX
 from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.accounts import Lend
@@ -52,7 +53,6 @@ from quarkparsec.runners.validity import GasTerms, check
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.store import Reader
 from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.borrowing import EntryCopy

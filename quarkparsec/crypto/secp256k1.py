@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from quarkparsec.libraries import OptionalLibrary
+from quarkparsec.interfaces.libraries import OptionalLibrary
 
 Signer = Callable[[bytes], bytes]
 """Signs a 32-byte hash (RFC 6979, low s)."""

@@ -13,12 +13,12 @@ import msgspec
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, malformed_as
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.root.store import AMENDMENT
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.tables import account_key, code_key, storage_key
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Address, Nonce, ShardKey, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.development import AccountChange

@@ -32,6 +32,7 @@ from quarkparsec.development.pools import Pools
 from quarkparsec.development.record import Record, Snapshot, changed, read_record
 from quarkparsec.development.sequencer import Sealed, Sequencer
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.store import Overlay, WriteBatch
 from quarkparsec.jsonrpc.next_block import next_rules, plan_after
 from quarkparsec.limits import BLOCK_HASH_WINDOW, CHOSEN_TIME_S_MAX, MINED_BLOCKS_MAX, SUPPLY_MAX
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
@@ -49,7 +50,6 @@ from quarkparsec.state.readers.shard import StateSource
 from quarkparsec.state.spreading import by_part
 from quarkparsec.state.view import StateView
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import Overlay, WriteBatch
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey, home_key, shard_of
 from quarkparsec.wire import development as wire
 from quarkparsec.wire.amounts import from_amount

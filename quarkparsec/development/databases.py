@@ -14,13 +14,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final, Protocol
 
 from quarkparsec.audit.catching_up import catch_up
-from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.development.amendments import later_keys
 from quarkparsec.development.record import read_record
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.interfaces.store import Store, WriteBatch
 from quarkparsec.root import store as root_rows
 from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.directory import Directory
@@ -35,7 +35,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.shard_state import ShardState, is_created
 from quarkparsec.state.stored import StateHead, read_head, read_place
 from quarkparsec.state.tables import CODE
-from quarkparsec.store import Store, WriteBatch
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Round
 

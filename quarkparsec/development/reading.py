@@ -19,6 +19,7 @@ from quarkparsec.development.state_dump import dump_state
 from quarkparsec.errors import Elsewhere, InvalidInput, InvariantBroken
 from quarkparsec.index.searching import search
 from quarkparsec.index.steps import finish
+from quarkparsec.interfaces.store import Overlay, Reader, WriteBatch
 from quarkparsec.limits import SEARCH_PAGE_MS
 from quarkparsec.queries.activity import SumBalances
 from quarkparsec.queries.query import KeyQuery, Query, Result
@@ -28,7 +29,6 @@ from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.transaction_status import find_transaction, furthest, settled_status
 from quarkparsec.state.view import AmendedReader
-from quarkparsec.store import Overlay, Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32, ShardId, shard_of
 from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message

@@ -14,7 +14,7 @@ import orjson
 from quarkparsec.audit.all_accounts import AllAccounts
 from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.store import Reader
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.types import Epoch, ShardId
 
 

@@ -19,13 +19,13 @@ from quarkparsec.following.evidence import Evidence, invalid_block
 from quarkparsec.following.missing_signatures import MissingSignatures
 from quarkparsec.following.signed_chain import SignedChain
 from quarkparsec.following.sources import Answer, Pauses, Request, Sources, nearest
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.clock.warnings import FOLLOWER_WAITS
 from quarkparsec.root.following.importer import QUEUED_RANGES_MAX, Importer
 from quarkparsec.root.following.role import RESUME, Role
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Effect, Refuted
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import Reader
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.network import NetworkStatus, TenureStatus
 

@@ -15,10 +15,10 @@ from quarkparsec.chain.signed import BlockSignature, is_appointed
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.block_range import BlockRange, vouch
 from quarkparsec.following.sources import Pauses
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.following.tenures import Appointment
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import Reader
 from quarkparsec.types import Epoch
 
 

@@ -25,11 +25,11 @@ from quarkparsec.chain.signed import (
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory, Unavailable
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import RANGE_BLOCKS_MAX, RANGE_UNSIGNED_MAX, SUCCESSIONS_AT_ONCE
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.following.role import RESUME, Role
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import Reader
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.network import SignedRoots
 

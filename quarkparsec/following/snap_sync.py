@@ -34,6 +34,7 @@ from quarkparsec.errors import (
 from quarkparsec.following.block_range import inflate
 from quarkparsec.following.producers import Producers
 from quarkparsec.following.signed_chain import SignedChain
+from quarkparsec.interfaces.store import Reader, Store, WriteBatch, write_in_pieces
 from quarkparsec.limits import FRAME_BYTES_MAX, HISTORY_WINDOW, STATE_PAGE_ROWS
 from quarkparsec.queries.state_pages import is_state_row
 from quarkparsec.root import store as root_rows
@@ -44,7 +45,6 @@ from quarkparsec.state.first_state import settle_state
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import is_created
 from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY
-from quarkparsec.store import Reader, Store, WriteBatch, write_in_pieces
 from quarkparsec.sync.adoption import adopt_state, origin_batch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK

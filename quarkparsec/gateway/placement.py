@@ -31,7 +31,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
-from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.contract_keys import ContractKeys, listed
 from quarkparsec.chain.creation import create_address, requested_key
@@ -45,6 +44,7 @@ from quarkparsec.root.contract_filter import ContractFilter
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of, is_portable
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import Submission
 from quarkparsec.wire.root_queries import Location

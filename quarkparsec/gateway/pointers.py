@@ -12,9 +12,9 @@ from __future__ import annotations
 import struct
 from typing import Final
 
-from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.topology import Topology
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Hash32, ShardKey, shard_of
 
 POINTERS_MAX: Final = 400_000

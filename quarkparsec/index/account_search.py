@@ -18,9 +18,9 @@ from quarkparsec.index.segments import Segment, SegmentBlocks, look_up
 from quarkparsec.index.skimming import skim, skim_logs, whole_rows
 from quarkparsec.index.steps import Steps
 from quarkparsec.index.terms import account_clauses
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.stored import read_oldest
-from quarkparsec.store import Reader
 from quarkparsec.wire.queries import FindInvolved, Involved, InvolvedBlock
 
 _Block = tuple[int, Iterable[tuple[int, bytes]], bool]

@@ -11,9 +11,9 @@ from pyroaring import BitMap
 
 from quarkparsec.errors import Corrupt
 from quarkparsec.index.segments import Segment, SegmentBlocks, is_valid, read_segments
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.store import Reader
 from quarkparsec.types import Epoch
 
 WINDOW_ROWS: Final = 64

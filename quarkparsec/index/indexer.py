@@ -37,11 +37,11 @@ from quarkparsec.index.segments import (
 from quarkparsec.index.skimming import skim, skim_logs, whole_rows
 from quarkparsec.index.steps import Steps
 from quarkparsec.index.terms import ACCOUNT, EVENT, LATER_TOPIC, LOG_ADDRESS
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.building import Callees
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import encode_epoch
-from quarkparsec.store import Reader, WriteBatch
 
 BATCH_POSTINGS_MIN: Final = 1_024
 """Fewer aren't worth a row in every bucket. A search scans their 512 transactions at most in about 2 ms."""

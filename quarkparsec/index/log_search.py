@@ -24,10 +24,10 @@ from quarkparsec.index.candidates import (
 from quarkparsec.index.segments import SegmentBlocks, look_up
 from quarkparsec.index.steps import Steps
 from quarkparsec.index.terms import log_clauses, rarest_first
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import LOG_PAGE_BYTES
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.stored import read_first_kept
-from quarkparsec.store import Reader
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.wire.queries import LogRow, LogsResponse, ReadLogs
 

@@ -9,9 +9,9 @@ from quarkparsec.index import indexer
 from quarkparsec.index.candidates import own_epochs, stretches
 from quarkparsec.index.segments import SegmentBlocks
 from quarkparsec.index.tracing import first_to_trace
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.stored import read_head
-from quarkparsec.store import Reader
 
 
 class IndexProgress(NamedTuple):

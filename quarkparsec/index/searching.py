@@ -7,7 +7,7 @@ from collections.abc import Callable
 from quarkparsec.index.account_search import find_involved
 from quarkparsec.index.log_search import find_logs
 from quarkparsec.index.steps import Steps
-from quarkparsec.store import Reader
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.wire.queries import Involved, LogsResponse, ReadLogs, SearchQuery
 
 

@@ -28,8 +28,8 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, malformed_as
 from quarkparsec.index.steps import Steps
 from quarkparsec.index.terms import Clauses
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.shard.blocks import rows
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 
 INDEX: Final = b"i"
 """What all keys of the index begin with."""

@@ -8,10 +8,10 @@ from typing import Final
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.index.candidates import own_epochs
 from quarkparsec.index.segments import TRIED, SegmentBlocks, anchor_of, is_valid, read_segments
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.shard.blocks.building import Callees
 from quarkparsec.state.stored import read_oldest, read_place
 from quarkparsec.state.tables import decode_epoch
-from quarkparsec.store import Reader
 from quarkparsec.types import Recipient
 from quarkparsec.wire.traces import PastBlock, TraceOptions, Traces, TraceTransactions
 

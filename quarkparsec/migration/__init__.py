@@ -1,18 +1,19 @@
-"""Migration from data format 2, which release 505ee707 wrote. Only this package knows that format.
+"""Migration from data format 2, which release 505ee707 wrote.
 
 Old blocks stay as they are, with their hashes, but today's rules can't execute them. So the migration adds one block,
 the *migration block*, which brings the state into today's form. It has no transactions, and replays begin after it
 (`Genesis.first_block`).
 
-    files        genesis files and cluster.json in their old form
+    files        cluster.json in its old form
     blocks       old blocks in today's encoding, and what their legs said
     edits        changes of a shard's state that no transaction makes
     stubs        what a shard kept of other shards' contracts
-    parts        where a well-known contract kept its state for each shard key
     last_block   completes a block that was committed, but not applied, when the old node stopped
     joining      one state for each well-known contract, from one for each shard key
     databases    converts the rows of the root chain and of a shard
     transition   makes the migration block
 
-`cluster.migration` has the files, the verification, and the order that makes it safe to interrupt.
+`cluster.migration` has the files, the verification, and the order that makes it safe to interrupt. Running nodes need
+two things of that format, which therefore lie lower: quarkparsec/chain/genesis/format_2.py reads its genesis files,
+and quarkparsec/state/well_known_parts.py finds the state of its well-known contracts.
 """

@@ -12,9 +12,10 @@ from quarkparsec.chain.genesis import Entries, Genesis, edited_since
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, malformed_as
+from quarkparsec.interfaces.progress import Track
+from quarkparsec.interfaces.store import Store, prefix_stop, write_in_pieces
 from quarkparsec.migration import blocks
 from quarkparsec.migration.last_block import complete
-from quarkparsec.progress import Track
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import HEAD_ROW, TOPOLOGY_ROW, RootStore, topology_batch
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
@@ -24,7 +25,6 @@ from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY, code_key
-from quarkparsec.store import Store, prefix_stop, write_in_pieces
 from quarkparsec.types import Hash32, ShardId, ShardKey
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, MIGRATED_MARK
 

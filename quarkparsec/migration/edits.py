@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.state import history
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import EntryChange
@@ -21,7 +22,6 @@ from quarkparsec.state.tables import (
     storage_key,
     storage_prefix,
 )
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardKey, Slot, Wei
 

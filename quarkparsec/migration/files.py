@@ -1,8 +1,4 @@
-"""Translates a genesis file and a cluster.json of data format 2 into today's fields.
-
-A chain may begin from an old genesis file today, and its data directory keeps that file as it is. So the translation
-is part of such a chain's hash, and must never change.
-"""
+"""Translates a cluster.json of data format 2 into today's fields."""
 
 from __future__ import annotations
 
@@ -10,103 +6,13 @@ from typing import Any, Final
 
 import msgspec
 
-from quarkparsec.codec.json_text import genesis_limits, read_typed_json
-from quarkparsec.codec.quantities import parse_data, parse_quantity
-from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import MALFORMED, InvalidInput, malformed_as
+from quarkparsec.chain.genesis.format_2 import members_of
+from quarkparsec.codec.json_text import read_typed_json
 
 OLD_MASTER: Final = "master"
 """The folder of the root chain in format 2."""
 MASTER: Final = "master-0"
 """The name that the only master gets."""
-
-_GAS_LIMIT_MAX: Final = 100_000_000
-"""The highest gas limit today. Format 2 had no such limit."""
-
-_STATELESS: Final = frozenset(
-    map(
-        bytes.fromhex,
-        (
-            "2fa86add0aed31f33a762c9d88e807c475bd51d0f52bd0955754b2608f7e4989",  # both deployment proxies
-            "d5c15df687b16f2ff992fc8d767b4216323184a2bbc6ee2f9c398c318e770891",  # Multicall3
-            "283c9d14378f5f4c4e24045b87d621d48443fa5b4af7dd7180a599b3756a7689",  # the EntryPoint's SenderCreator
-        ),
-    )
-)
-"""The hashes of well-known codes that use no storage. Format 2 didn't say which those are."""
-
-EARLIER_RULES: Final[tuple[dict[str, Any], ...]] = (
-    {"fork": "prague"},
-    {"fork": "prague", "transaction_gas_limit": 30_000_000},
-)
-"""How earlier versions of the included genesis files differ from today's, as fields of `Genesis`."""
-
-ADDED_CONTRACTS: Final = frozenset(
-    map(
-        bytes.fromhex,
-        ("ba5ed099633d3b313e4d5f7bdc1305d3c28ba5ed", "1820a4b7618bde71dce8cdc73aab6c95905fad24"),
-    )
-)
-"""The well-known contracts that all those versions lack: CreateX and the ERC-1820 registry."""
-
-
-def _fields(text: bytes) -> dict[str, msgspec.Raw]:
-    """The members of a JSON object, still encoded. Anything else has none, and its parser will say why."""
-    try:
-        return read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
-    except MALFORMED:
-        return {}
-
-
-# --- genesis files
-
-
-class _OldGenesis(msgspec.Struct):
-    """The fields that have changed, or that new ones follow from."""
-
-    gas_limit: str
-    min_epoch_ms: int
-    history: int
-    universal: dict[str, dict[str, str]]
-
-
-def current_genesis(text: bytes) -> bytes:
-    """A genesis file with today's fields. Only one of format 2 changes. Raises InvalidInput."""
-    fields = _fields(text)
-    if "universal" not in fields or "well_known" in fields:
-        return text
-    with malformed_as(InvalidInput, "genesis"):
-        old = read_typed_json(text, _OldGenesis, genesis_limits(text))
-    gas_limit = hex(min(old_gas_limit(text), _GAS_LIMIT_MAX))
-    del fields["history"], fields["universal"]
-    added = {
-        "transaction_gas_limit": gas_limit,  # a transaction could fill a block
-        "history_ms": old.history * max(1, old.min_epoch_ms),
-        "contract_calls": "any_key",
-        "well_known": {name: _well_known(each) for name, each in old.universal.items()},
-    }
-    return msgspec.json.encode({**added, **fields, "gas_limit": gas_limit})
-
-
-def old_gas_limit(text: bytes) -> int:
-    """The gas limit as a genesis file of format 2 has it. Raises InvalidInput."""
-    try:
-        return parse_quantity(
-            read_typed_json(text, _OldGenesis, genesis_limits(text)).gas_limit, bits=63
-        )
-    except (InvalidInput, *MALFORMED) as error:
-        raise InvalidInput(f"genesis: gas_limit: {error}") from error
-
-
-def _well_known(contract: dict[str, str]) -> dict[str, Any]:
-    try:
-        is_stateless = keccak(parse_data(contract.get("code", ""))) in _STATELESS
-    except InvalidInput:  # the parser will name the field
-        is_stateless = False
-    return {**contract, "has_storage": not is_stateless}
-
-
-# --- cluster.json
 
 
 class _OldConfig(msgspec.Struct):
@@ -120,7 +26,7 @@ class _OldConfig(msgspec.Struct):
 
 def is_old_config(text: bytes) -> bool:
     """Whether a cluster.json has the fields of format 2."""
-    fields = _fields(text)
+    fields = members_of(text)
     return "master" in fields and "masters" not in fields
 
 
@@ -129,7 +35,9 @@ def current_config(text: bytes) -> bytes:
     if not is_old_config(text):
         return text
     old = read_typed_json(text, _OldConfig)
-    kept = {name: raw for name, raw in _fields(text).items() if name not in old.__struct_fields__}
+    kept = {
+        name: raw for name, raw in members_of(text).items() if name not in old.__struct_fields__
+    }
     gateway = {"name": "gateway-0", **old.gateway, "admin": old.admin}
     if not old.gateway_in_master:
         gateway["own_process"] = True

@@ -21,9 +21,9 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Authorization, Transaction, decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Corrupt, Incompatible, InvariantBroken, Rejected
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.migration.blocks import Endowment, OldCall, OldClaim, OldPayment, old_legs
 from quarkparsec.migration.edits import StateEdits, blank_account
-from quarkparsec.migration.parts import part_of
 from quarkparsec.migration.stubs import swept
 from quarkparsec.runners.block_context import STUB, STUB_HASH
 from quarkparsec.runners.dispatch import the_evm
@@ -39,8 +39,8 @@ from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.entry import EntryChange
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_sweep
+from quarkparsec.state.well_known_parts import part_of
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.trie.lists import ordered_root
 from quarkparsec.types import (
     Hash32,

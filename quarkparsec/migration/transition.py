@@ -21,12 +21,12 @@ from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS
 from quarkparsec.chain.log import EMPTY_BLOOM, Log
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
+from quarkparsec.interfaces.progress import Track
+from quarkparsec.interfaces.store import Store, prefix_stop
 from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.migration.edits import StateEdits, blank_account
 from quarkparsec.migration.joining import JoinedSlot, join
-from quarkparsec.migration.parts import part_of
 from quarkparsec.migration.stubs import swept
-from quarkparsec.progress import Track
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
@@ -38,7 +38,7 @@ from quarkparsec.state.account import Account
 from quarkparsec.state.first_state import save_first_state
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT, DIFF, JOINED_KEY, encode_epoch
-from quarkparsec.store import Store, prefix_stop
+from quarkparsec.state.well_known_parts import part_of
 from quarkparsec.types import (
     Address,
     Epoch,

@@ -23,8 +23,8 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from typing import Any, Final, get_args
 
-from quarkparsec.effects import Tick, WakeAt
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Tick, WakeAt
 from quarkparsec.moving.plan import Fleet, check_drain, check_move, next_of_drain
 from quarkparsec.moving.states import (
     AwaitingArrival,

@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from typing import NamedTuple, Union
 
-from quarkparsec.effects import Tick, WakeAt
+from quarkparsec.interfaces.effects import Tick, WakeAt
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import Move
 from quarkparsec.types import Hash32, ShardId

@@ -8,6 +8,7 @@ from typing import Final
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Elsewhere, PrunedHistory
 from quarkparsec.index.progress import IndexProgress, read_progress
+from quarkparsec.interfaces.store import Source
 from quarkparsec.limits import CHANGED_BLOCKS_MAX, CHANGED_KEYS_BYTES_MAX
 from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks.store import BlockStore
@@ -16,7 +17,6 @@ from quarkparsec.state.history import changed_lists, changes_bytes
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import StateHead, read_oldest, read_place
 from quarkparsec.state.view import StateView
-from quarkparsec.store import Source
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Slot
 
 

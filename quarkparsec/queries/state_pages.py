@@ -8,11 +8,11 @@ from itertools import groupby
 from typing import Final
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.interfaces.store import Reader, prefix_stop
 from quarkparsec.limits import STATE_PAGE_ROWS
 from quarkparsec.state.first_state import SLOT_START, garbage_in
 from quarkparsec.state.history import changed_keys, value_as_of
 from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE, code_key
-from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.types import SLOT_BYTES, Epoch
 
 STATE_PAGE_BYTES: Final = 2**21

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.state.tables import PLACE_KEY
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.replication import AppliedPosition, ReplicaState
 

@@ -12,12 +12,12 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.errors import invariant
+from quarkparsec.interfaces.effects import Effects, Persisted, Tick
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.replication.applied_position import applied_position_after, read_applied_position
 from quarkparsec.shard.blocks.rows import FOLLOWED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import (
     AppliedPosition,

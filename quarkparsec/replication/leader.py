@@ -16,15 +16,15 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.effects import Machine, Persist, Persisted
 from quarkparsec.errors import Unavailable, invariant
+from quarkparsec.interfaces.effects import Machine, Persist, Persisted
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.stream import Progress, WriteStream
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Seal
 from quarkparsec.wire.replication import AppliedPosition, StreamId, StreamReport

@@ -16,9 +16,9 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from quarkparsec.errors import invariant
+from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.replication.applied_position import applied_position_after
-from quarkparsec.store import WriteBatch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.replication import (
     AppliedPosition,

@@ -16,10 +16,10 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import EMPTY_BLOOM
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
+from quarkparsec.interfaces.store import Store, WriteBatch
 from quarkparsec.root.store import RootStore, block_batch, topology_batch
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.shard.blocks.genesis import genesis_header
-from quarkparsec.store import Store, WriteBatch
 from quarkparsec.types import Epoch, Gas, Hash32, ShardId, Wei
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW, check_format
 

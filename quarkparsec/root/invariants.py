@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.effects import Persisted, Send
 from quarkparsec.errors import Corrupt, invariant
+from quarkparsec.interfaces.effects import Persisted, Send
 from quarkparsec.root.states import (
     AwaitingLane,
     AwaitingSeals,

@@ -32,8 +32,9 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import SignedBlock
-from quarkparsec.effects import Effects, Persisted, Tick
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.interfaces.effects import Effects, Persisted, Tick
+from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.root import invariants
 from quarkparsec.root import store as rows
@@ -77,7 +78,6 @@ from quarkparsec.root.states import (
 )
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Move, SlavePlace, Topology
-from quarkparsec.store import Store
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working

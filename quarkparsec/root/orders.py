@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.chain.rules import RUNS_ANYWHERE, encode_rules
-from quarkparsec.effects import Effects
+from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import DORMANT_BLOCKS_MAX
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.membership import Hold, Member, Membership

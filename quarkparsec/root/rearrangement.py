@@ -20,14 +20,14 @@ from __future__ import annotations
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.membership import NO_JOIN_ATTEMPT, Hold, Member, Membership
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.store import topology_batch
 from quarkparsec.root.topology import Move, SlavePlace, Topology
-from quarkparsec.store import WriteBatch
 from quarkparsec.types import ShardId
 
 

@@ -33,6 +33,7 @@ import msgspec
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import MALFORMED, Corrupt, malformed_as
+from quarkparsec.interfaces.store import Overlay, Reader, WriteBatch
 from quarkparsec.root.store import (
     HEAD_ROW,
     POSITION_ROW,
@@ -42,7 +43,6 @@ from quarkparsec.root.store import (
     state_rows,
 )
 from quarkparsec.root.topology import Topology
-from quarkparsec.store import Overlay, Reader, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 

@@ -24,12 +24,12 @@ from quarkparsec.chain.rules import (
     RuleChange,
     with_change,
 )
-from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.following.role import Role
 from quarkparsec.root.store import RootStore, upgrade_batch
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch
 from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FORMAT_ROW
 

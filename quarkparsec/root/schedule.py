@@ -46,7 +46,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import is_outdated
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import RUNS_ANYWHERE
-from quarkparsec.effects import Effects
+from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch

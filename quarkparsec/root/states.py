@@ -19,12 +19,12 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Any, NamedTuple, TypeGuard, Union, get_args
 
-from quarkparsec import effects as effect
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import ListRoots, list_roots
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import SignedBlock
-from quarkparsec.effects import Persisted, Tick
+from quarkparsec.interfaces import effects as effect
+from quarkparsec.interfaces.effects import Persisted, Tick
 from quarkparsec.root.blocks import block_load, build_root_block, coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, paid_shard
 from quarkparsec.root.members.attester import MaySign

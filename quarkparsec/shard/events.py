@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import NamedTuple, Union
 
-from quarkparsec import effects as effect
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.effects import JobDone, Persisted, Tick
+from quarkparsec.interfaces import effects as effect
+from quarkparsec.interfaces.effects import JobDone, Persisted, Tick
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.state.journal import Fault
 from quarkparsec.types import Epoch, Hash32, ShardId

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from quarkparsec.effects import Effects
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.sealed_record import SealedRecord

@@ -35,8 +35,9 @@ from typing import Any, Final, get_args
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.effects import STOPPED, Effects, Job, JobDone, Persisted, Tick
 from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.interfaces.effects import STOPPED, Effects, Job, JobDone, Persisted, Tick
+from quarkparsec.interfaces.store import Store
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.runners.validity import check_target
 from quarkparsec.shard import invariants
@@ -87,7 +88,6 @@ from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.rules import check_admissible, check_roles, rules_of
 from quarkparsec.shard.work_report import WorkReport
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Hash32, Lane, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.lanes import LaneMessages

@@ -14,6 +14,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH
 from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.errors import Corrupt, invariant
+from quarkparsec.interfaces.store import Reader, Store, WriteBatch
 from quarkparsec.shard.blocks.building import BuiltBlock
 from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.blocks.replay import replay
@@ -34,7 +35,6 @@ from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state.history_contract import HistoryContract, oldest_in_history
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import Reader, Store, WriteBatch
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from quarkparsec.chain.block import SWEPT
-from quarkparsec.effects import Effects
+from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.shard.shard_chain import ShardChain
 from quarkparsec.shard.txpool.pool import Pool

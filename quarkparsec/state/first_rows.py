@@ -11,7 +11,7 @@ from typing import Final
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.progress import Track, track_if_many
+from quarkparsec.interfaces.progress import Track, track_if_many
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.tables import (

@@ -16,6 +16,7 @@ from typing import Final
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import Reader, Store, prefix_stop, write_in_pieces
 from quarkparsec.state.account import is_portable
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.history import table_as_of
@@ -36,7 +37,6 @@ from quarkparsec.state.tables import (
     code_key,
     encode_epoch,
 )
-from quarkparsec.store import Reader, Store, prefix_stop, write_in_pieces
 from quarkparsec.trie.building import rebuild
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, Slot
 from quarkparsec.versions import FORMAT_ROW

@@ -16,6 +16,7 @@ from itertools import islice
 from typing import Final
 
 from quarkparsec.codec import rlp
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.state.stored import decode_flat_keys, read_oldest
 from quarkparsec.state.tables import (
     CHANGED,
@@ -28,7 +29,6 @@ from quarkparsec.state.tables import (
     diff_range,
     encode_epoch,
 )
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch
 
 PRUNED_EPOCHS_MAX: Final = 16

@@ -16,10 +16,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from quarkparsec.cache import Cache
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.copies import account_of
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import LockType, Recipient, Slot
 from quarkparsec.wire.borrowing import EntryCopy, Need, is_code
 

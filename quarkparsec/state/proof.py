@@ -16,13 +16,13 @@ from typing import Final, NamedTuple
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, Damaged, PrunedHistory
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.state.account import Account
 from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.rewinding import NoWayBack, earlier_nodes
 from quarkparsec.state.saved_tries import SavedNodes, saved_roots
 from quarkparsec.state.stored import StateHead, decode_account, read_head, read_place
 from quarkparsec.state.tables import ACCOUNT_NODE, storage_node_prefix
-from quarkparsec.store import Reader
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import Hash32, Recipient, Slot

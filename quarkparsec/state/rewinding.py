@@ -20,6 +20,7 @@ from collections.abc import Mapping
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, PrunedHistory
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.state.history import changed_lists, value_as_of
 from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
 from quarkparsec.state.sealing import node_reader
@@ -35,7 +36,6 @@ from quarkparsec.state.tables import (
     diff_keys,
     storage_node_prefix,
 )
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.trie.trie import Trie
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import (
@@ -29,7 +30,6 @@ from quarkparsec.state.tables import (
     decode_epoch,
     encode_epoch,
 )
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache, Reference, hash_reference
 from quarkparsec.trie.update import Replaced
 from quarkparsec.types import Epoch, Hash32

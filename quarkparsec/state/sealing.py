@@ -19,6 +19,7 @@ from typing import Final
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import EntryChange
 from quarkparsec.state.saved_tries import OldNodes
@@ -31,7 +32,6 @@ from quarkparsec.state.tables import (
     storage_node_prefix,
     storage_prefix,
 )
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.trie.nodes import NodeCache, Read
 from quarkparsec.trie.trie import Trie
 from quarkparsec.trie.update import Replaced

@@ -22,10 +22,10 @@ from collections.abc import Iterable, Mapping
 from itertools import islice
 from typing import Final, NamedTuple
 
-from quarkparsec.cache import Cache, share_of_room
 from quarkparsec.errors import Corrupt, invariant
+from quarkparsec.interfaces.progress import Track, untracked
+from quarkparsec.interfaces.store import Reader, Store, WriteBatch, prefix_stop, write_in_pieces
 from quarkparsec.limits import CODE_CACHE_MAX, TRIE_CACHE_NODES_MAX
-from quarkparsec.progress import Track, untracked
 from quarkparsec.state import history
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.state.entry import EntryChange, GenesisEntry
@@ -66,7 +66,7 @@ from quarkparsec.state.tables import (
 from quarkparsec.state.view import StateView
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import Reader, Store, WriteBatch, prefix_stop, write_in_pieces
+from quarkparsec.structures.cache import Cache, share_of_room
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import (
     Address,

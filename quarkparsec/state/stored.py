@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import (
@@ -21,7 +22,6 @@ from quarkparsec.state.tables import (
     decode_epoch,
     encode_epoch,
 )
-from quarkparsec.store import Reader
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32
 from quarkparsec.versions import FORMAT_ROW, check_format
 

@@ -13,12 +13,12 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final, NamedTuple
 
+from quarkparsec.interfaces.store import Reader, prefix_stop
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import decode_account, read_code
 from quarkparsec.state.tables import ACCOUNT, account_key
 from quarkparsec.state.visibility import seen_in
-from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 SWEEP_ENTRIES_MAX: Final = 256

@@ -11,8 +11,8 @@ from itertools import chain, islice
 from typing import Final, Protocol
 
 from quarkparsec.errors import PrunedHistory, Rejected
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.limits import STORAGE_ROWS_MAX
-from quarkparsec.migration.parts import part_of
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.history import (
     changed_keys,
@@ -32,7 +32,7 @@ from quarkparsec.state.stored import (
 )
 from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, code_key, storage_key
 from quarkparsec.state.visibility import seen_in
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.state.well_known_parts import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardKey, Slot, home_key
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from quarkparsec.interfaces.store import Store, WriteBatch
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import BORN, header_batch, root_batch
 from quarkparsec.state.tables import encode_epoch
-from quarkparsec.store import Store, WriteBatch
 from quarkparsec.types import Epoch, ShardId
 
 

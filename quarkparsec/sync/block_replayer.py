@@ -14,6 +14,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.errors import Corrupt, invariant
+from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import HISTORY_WINDOW
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import replay
@@ -22,7 +23,6 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.shard.shard_chain import commit_batch
 from quarkparsec.state.stored import read_place
-from quarkparsec.store import Store
 from quarkparsec.types import Epoch, Hash32, ShardId
 
 

@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import Store, WriteBatch, prefix_stop
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
-from quarkparsec.store import Store, WriteBatch, prefix_stop
 from quarkparsec.sync.adoption import adopt_state
 from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, ShardId

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.store import WriteBatch
+from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.moves import MoveId

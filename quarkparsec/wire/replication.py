@@ -20,7 +20,7 @@ import msgspec
 from msgspec import Struct
 
 from quarkparsec.errors import Corrupt, InvalidInput, malformed_as
-from quarkparsec.store import WriteBatch
+from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import PooledTransaction
 from quarkparsec.wire.epoch import CountField, HashField

@@ -8,7 +8,7 @@ from typing import Final
 
 import click
 
-from cluster.command import Group
+from cluster.command_line.command import Group
 
 COMMANDS: Final = {
     "against-anvil": "anvil.command:against_anvil",

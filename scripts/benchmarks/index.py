@@ -23,9 +23,9 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.index.indexer import Indexer
 from quarkparsec.index.segments import INDEX, read_segments
 from quarkparsec.index.steps import finish
+from quarkparsec.interfaces.store import Reader, prefix_stop
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.tables import CHANGED, DIFF
-from quarkparsec.store import Reader, prefix_stop
 
 LOADS: Final = ("payment", "token", "v2")
 

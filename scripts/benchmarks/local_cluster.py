@@ -21,16 +21,16 @@ import uvloop
 from benchmarks.cpu_time import cpu_meter, cpu_times_s
 from benchmarks.results import console, describe_flaws
 from cluster import ROOT
+from cluster.access.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.commands.loadtest.command import funded_wallets, run
 from cluster.commands.loadtest.placement import settle
 from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.signing import Wallet, wallets
 from cluster.commands.loadtest.workload import Workload
-from cluster.genesis_file import DEVNET
-from cluster.local.ports import PortReservations
-from cluster.local.watchdog import STOP_TIMEOUT_MS
-from cluster.rpc_client import CALLS_PER_BATCH, RpcClient
+from cluster.configuration.genesis_file import DEVNET
+from cluster.local.directory.ports import PortReservations
+from cluster.local.supervisor.watchdog import STOP_TIMEOUT_MS
 from quarkparsec.codec.quantities import data
 from quarkparsec.development.chain import CHAINED_BLOCKS_MAX
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable

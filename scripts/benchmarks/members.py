@@ -23,11 +23,11 @@ from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark
 from benchmarks.rounds import summary
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.payments import Transfers
 from cluster.commands.members.add_key import main as add_key_command
+from cluster.configuration.genesis_file import DEVNET
 from cluster.following.keys import add_key
-from cluster.genesis_file import DEVNET
-from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
 

@@ -21,9 +21,9 @@ from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark
 from benchmarks.rounds import ratio
 from cluster.commands.loadtest.payments import Transfers
+from cluster.configuration.genesis_file import load_genesis
 from cluster.following.fetching import fetch
 from cluster.following.source_client import SourceClient
-from cluster.genesis_file import load_genesis
 from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.errors import Unavailable

@@ -6,8 +6,8 @@ from typing import Final
 
 import click
 
+from cluster.command_line.options import UserPath
 from cluster.commands.loadtest.options import Decorator, number_option
-from cluster.options import UserPath
 
 
 def count_option(

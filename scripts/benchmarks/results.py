@@ -17,8 +17,8 @@ from rich.console import Console
 from rich.table import Table
 
 from benchmarks.options import json_option
-from cluster import exit_status
 from cluster.commands.loadtest.report import Latency, LoadReport
+from cluster.runtime import exit_status
 
 console: Final = Console(highlight=False)
 

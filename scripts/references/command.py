@@ -8,7 +8,7 @@ from typing import Final
 import click
 
 from cluster import ROOT
-from cluster.command import Command
+from cluster.command_line.command import Command
 from references import commands, files, methods, monitoring
 from references.markdown import with_parts
 from references.python_names import python_names

@@ -10,7 +10,7 @@ from itertools import pairwise
 import msgspec
 
 from cluster import ROOT
-from cluster.config import (
+from cluster.configuration.cluster_file import (
     Authentication,
     ClusterConfig,
     EtcdConfig,

@@ -13,11 +13,11 @@ from quarkparsec.audit.findings import Finding
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.legs import ExecutionLeg, WriteSet
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import HEADER, epoch_of
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import read_oldest
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.types import Epoch, ShardId
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults

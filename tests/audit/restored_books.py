@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from quarkparsec.audit.restoring import Restoration
-from quarkparsec.progress import untracked
+from quarkparsec.interfaces.progress import untracked
+from quarkparsec.interfaces.store import MemoryStore, Reader
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import MemoryStore, Reader
 from quarkparsec.types import ShardId
 from tests.audit import split_books
 from tests.audit.books import Books, books

@@ -8,7 +8,8 @@ from cluster.commands.export_genesis import export_text
 from quarkparsec.audit.exporting import Export
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.errors import Corrupt, PrunedHistory
-from quarkparsec.progress import untracked
+from quarkparsec.interfaces.progress import untracked
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root import store as root_rows
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.retention.pruner import RootPruner
@@ -18,7 +19,6 @@ from quarkparsec.shard.blocks.expiry import ShardPruner
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import decode_account, read_code, read_place
 from quarkparsec.state.tables import ACCOUNT, CHANGED, DIFF, STORAGE
-from quarkparsec.store import MemoryStore
 from tests.audit.books import alter, put, rows
 from tests.audit.restored_books import BOOKS, restore
 from tests.chain.genesis_text import fields

@@ -8,7 +8,7 @@ from cluster.commands.export_genesis import export_text
 from quarkparsec.audit.exporting import Export
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.development.chain import DevChain
-from quarkparsec.progress import untracked
+from quarkparsec.interfaces.progress import untracked
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.state.history_contract import HISTORY_CODE

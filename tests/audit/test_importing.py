@@ -10,11 +10,11 @@ import pytest
 
 from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.replaying import ClusterReplay
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.store import block_batch
 from quarkparsec.shard.blocks.rows import body_batch
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.store import MemoryStore
 from tests.audit.books import Books
 from tests.simulation.clusters.forger import Epoch, honest
 from tests.simulation.clusters.forgeries import FORGERIES

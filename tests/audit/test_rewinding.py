@@ -8,12 +8,12 @@ from msgspec.structs import replace
 from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state import tables
-from quarkparsec.store import prefix_stop
 from tests.simulation.clusters.cluster import Cluster, Stage
 from tests.simulation.clusters.forger import Script, honest, honest_block
 from tests.simulation.clusters.node import address_of, key_of

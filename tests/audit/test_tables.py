@@ -8,12 +8,12 @@ from quarkparsec.audit.tables import TableAudit
 from quarkparsec.chain.block import SWEPT
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import create_state
 from quarkparsec.state.sweeping import FIRST
 from quarkparsec.state.tables import GARBAGE_STORAGE, PLACE_KEY, SWEEP_KEY, code_key
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, ShardKey
 from tests.audit.books import put
 from tests.state.words import PLACE, slot

@@ -13,8 +13,8 @@ from quarkparsec.broker.ticket_machine import (
     numbers,
 )
 from quarkparsec.errors import InvariantBroken, Rejected, Unavailable
+from quarkparsec.interfaces.store import MemoryStore, WriteBatch
 from quarkparsec.root.store import RootStore, term_batch, tickets_batch
-from quarkparsec.store import MemoryStore, WriteBatch
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Tickets
 

@@ -14,11 +14,11 @@ from quarkparsec.calls.messages import SandboxResponse, parameters_of
 from quarkparsec.calls.remote_reader import KnownRows, RemoteShards
 from quarkparsec.calls.scouting import StartTimer, answer_call
 from quarkparsec.chain.genesis import Genesis, parse_genesis
+from quarkparsec.interfaces.store import MemoryStore, Store
 from quarkparsec.queries.shard import Shard
 from quarkparsec.queries.table import decode_query, encode_response
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.view import StateView
-from quarkparsec.store import MemoryStore, Store
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import (

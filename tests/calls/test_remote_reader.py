@@ -9,10 +9,10 @@ import pytest
 from quarkparsec.calls.messages import Get, SandboxRead, SandboxTask, Scan, Scanned, Value
 from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards, asking_ms
 from quarkparsec.errors import InvalidInput
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.limits import ASKING_MS, SCANNED_ROWS_MAX
 from quarkparsec.queries.accounts import Lend
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY, account_key, code_key, storage_key
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Slot
 from quarkparsec.wire.queries import QueryRequest, Response
 from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions

@@ -7,7 +7,7 @@ import pytest
 
 from cluster import ROOT
 from cluster.commands.operating import change_rules, overview
-from cluster.genesis_file import load_genesis
+from cluster.configuration.genesis_file import load_genesis
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.genesis.fields import FIELDS
 from quarkparsec.chain.members.quorum import ChainMember

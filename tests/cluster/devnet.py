@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from cluster.genesis_file import read_genesis
-from cluster.local.layout import Options
+from cluster.configuration.genesis_file import read_genesis
+from cluster.local.directory.layout import Options
 from quarkparsec.chain.genesis import parse_genesis
 
 DEVNET = Path(__file__).parents[2] / "genesis" / "devnet.json"

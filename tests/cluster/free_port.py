@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from itertools import chain, cycle
 from typing import Final
 
-from cluster.local.shape import BUS_PORT_OFFSET
+from cluster.local.directory.shape import BUS_PORT_OFFSET
 
 
 def _own(ports: range) -> Iterator[int]:

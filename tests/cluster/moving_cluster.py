@@ -7,10 +7,10 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
 from cluster.bus.connection import listen
+from cluster.bus.identity import Identity
 from cluster.disk.leveldb import LevelDBStore
 from cluster.gateway.admission import Admission
 from cluster.gateway.router import Router
-from cluster.identity import Identity
 from cluster.master.leading import Master
 from cluster.metrics.master_meter import MasterMeter
 from cluster.slave.process import run_slave

@@ -11,11 +11,16 @@ from typing import Any
 import orjson
 import pytest
 
-from cluster.config import ClusterConfig, MasterConfig, SlaveConfig, save_config
+from cluster.bus.identity import Identity, load_identity
+from cluster.configuration.cluster_file import (
+    ClusterConfig,
+    MasterConfig,
+    SlaveConfig,
+    save_config,
+)
 from cluster.gateway.admission import Admission
 from cluster.gateway.router import Router
-from cluster.identity import Identity, load_identity
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
 from cluster.master.process import run_master
 from cluster.slave.process import run_slave
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of

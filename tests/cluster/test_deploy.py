@@ -13,7 +13,7 @@ import yaml
 from cluster import ROOT
 from cluster.commands.entry import main
 from cluster.local import launcher
-from cluster.local.watchdog import STOP_TIMEOUT_MS
+from cluster.local.supervisor.watchdog import STOP_TIMEOUT_MS
 
 DEPLOY: Final = ROOT / "cluster" / "deploy"
 

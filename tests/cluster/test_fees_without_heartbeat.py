@@ -8,9 +8,9 @@ from contextlib import asynccontextmanager
 import pytest
 from msgspec.structs import replace
 
-from cluster.config import save_config
+from cluster.bus.identity import load_identity
+from cluster.configuration.cluster_file import save_config
 from cluster.gateway.cluster_node import ClusterNode
-from cluster.identity import load_identity
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected

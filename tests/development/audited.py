@@ -9,8 +9,8 @@ from unittest import mock
 from cluster.testing import start_chain
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.development.chain import DevChain
-from quarkparsec.progress import untracked
-from quarkparsec.store import MemoryStore
+from quarkparsec.interfaces.progress import untracked
+from quarkparsec.interfaces.store import MemoryStore
 
 
 @contextmanager

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from quarkparsec.store import MemoryStore
+from quarkparsec.interfaces.store import MemoryStore
 
 
 class Write(NamedTuple):

@@ -4,8 +4,8 @@ import pytest
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.snap_sync import ShardDownload, pack_rows
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.queries.state_pages import state_page
-from quarkparsec.store import MemoryStore
 from quarkparsec.sync.block_replayer import BlockReplayer
 from tests.simulation.clusters.forger import honest
 

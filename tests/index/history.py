@@ -15,11 +15,11 @@ from quarkparsec.index.indexer import Indexer
 from quarkparsec.index.searching import search
 from quarkparsec.index.steps import finish
 from quarkparsec.index.tracing import untraced_blocks
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.expiry import ShardPruner
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import HEAD_KEY, KEPT_KEY, OLDEST_KEY, encode_epoch
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.wire.queries import FindInvolved, ReadLogs
 from tests.chain.blocks import header
 from tests.serializability.violation import require

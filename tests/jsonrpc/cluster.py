@@ -30,6 +30,7 @@ from quarkparsec.errors import PrunedHistory, QuarkparsecError, Rejected
 from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.index.searching import search
 from quarkparsec.index.steps import finish
+from quarkparsec.interfaces.store import MemoryStore, Overlay
 from quarkparsec.jsonrpc.key_node import KeyNode
 from quarkparsec.jsonrpc.method import Client, Method, Subscriber
 from quarkparsec.jsonrpc.methods.table import METHODS
@@ -67,7 +68,6 @@ from quarkparsec.shard.blocks.rows import body_batch
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.state.account import Account
 from quarkparsec.state.tables import KEPT_KEY, OLDEST_KEY, encode_epoch
-from quarkparsec.store import MemoryStore, Overlay
 from quarkparsec.types import (
     Address,
     Epoch,

@@ -5,10 +5,11 @@ from dataclasses import replace
 import pytest
 
 from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.chain.genesis.format_2 import old_gas_limit
 from quarkparsec.errors import Incompatible
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.migration import blocks
 from quarkparsec.migration.databases import convert_root_chain
-from quarkparsec.migration.files import old_gas_limit
 from quarkparsec.migration.last_block import complete
 from quarkparsec.runners.block_context import STUB
 from quarkparsec.shard.blocks import rows
@@ -18,7 +19,6 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import create_state
 from quarkparsec.state.stored import read_head, read_place
-from quarkparsec.store import MemoryStore
 from tests.releases.stored import FORMAT_2, rows_of, unpack
 
 

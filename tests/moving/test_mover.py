@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from quarkparsec.effects import Tick, WakeAt
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Tick, WakeAt
 from quarkparsec.moving.mover import (
     MOVE_HANDOVER_MS,
     MOVE_LEADERS_MAX,

@@ -4,7 +4,7 @@ from eth_abi import encode
 from eth_account import Account
 from eth_utils import keccak, to_checksum_address
 
-from cluster.local.banner import known_keys
+from cluster.local.console.banner import known_keys
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from tests.releases.stored import MULTICALL

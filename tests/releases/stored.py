@@ -48,7 +48,7 @@ from contextlib import closing
 from pathlib import Path
 
 from cluster.disk.leveldb import LevelDBStore
-from quarkparsec.store import MemoryStore
+from quarkparsec.interfaces.store import MemoryStore
 
 FOLDER = Path(__file__).parent
 FORMAT_2 = ("505ee70", "505ee70-killed")

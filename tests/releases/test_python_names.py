@@ -20,7 +20,7 @@ GROWN = {
 }
 """The tuples that a release has made longer, and their new fields. Undoing that would break later programs.
 
-Add none: `quarkparsec.named_only` gives a tuple a field without a position.
+Add none: `quarkparsec.structures.named_only` gives a tuple a field without a position.
 """
 
 MODULES = {

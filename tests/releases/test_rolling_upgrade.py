@@ -12,9 +12,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.config import load_config
+from cluster.configuration.cluster_file import load_config
 from cluster.disk.checkpoint import is_database
-from cluster.exit_status import INCOMPATIBLE
+from cluster.runtime.exit_status import INCOMPATIBLE
 from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.versions import DATA_FORMAT, RELEASE
 from tests.conformance.blocks import readers
@@ -44,7 +44,7 @@ CHANGE = {"gasLimit": hex(20_000_000)}
 PREPARE = """
 import sys
 from pathlib import Path
-from cluster.local.layout import DEVNET, DataDirectory, Options
+from cluster.local.directory.layout import DEVNET, DataDirectory, Options
 port = int(sys.argv[2])
 DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1, 100, 3))
 """

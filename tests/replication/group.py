@@ -6,8 +6,9 @@ from __future__ import annotations
 from random import Random
 from typing import Any, Final
 
-from quarkparsec.effects import Persist, Persisted, Send, Tick, WakeAt
 from quarkparsec.errors import Unavailable
+from quarkparsec.interfaces.effects import Persist, Persisted, Send, Tick, WakeAt
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
 from quarkparsec.replication.leader import Leader, ReplicaSaid
@@ -15,7 +16,6 @@ from quarkparsec.replication.stream import ToReplica
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import StreamId, StreamReport
 from tests.replication.scribe import (

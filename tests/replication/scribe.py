@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.effects import Effects, Persisted
+from quarkparsec.interfaces.effects import Effects, Persisted
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.shard.blocks import rows
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch
 
 

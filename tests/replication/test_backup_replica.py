@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from quarkparsec.effects import Persist, Persisted, Send
+from quarkparsec.interfaces.effects import Persist, Persisted, Send
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.shard.events import DatabaseSplit
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.replication import Attached, SplitWrite, StreamId, Write, pack_batch
 

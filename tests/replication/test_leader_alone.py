@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from quarkparsec.effects import Tick
 from quarkparsec.errors import Unavailable
+from quarkparsec.interfaces.effects import Tick
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.leader import MAJORITY_TIMEOUT_MS, Leader, ReplicaSaid
 from quarkparsec.shard.blocks.rows import SEALED

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from quarkparsec.effects import Effects, Tick
+from quarkparsec.interfaces.effects import Effects, Tick
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.leader import Leader, ReplicaSaid
 from quarkparsec.shard.blocks.rows import SEALED

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from quarkparsec.effects import Tick
 from quarkparsec.errors import InvariantBroken
+from quarkparsec.interfaces.effects import Tick
+from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.replication import backup_replica, leader
 from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.stream import WriteStream
-from quarkparsec.store import WriteBatch
 from quarkparsec.wire.replication import Reached, StreamReport
 from tests.plants import SEEDS, Symptom, expect
 from tests.replication.group import ATTEMPT_MS, NAMES, Group

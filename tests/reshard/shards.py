@@ -20,6 +20,7 @@ from quarkparsec.chain.log import Log
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings
@@ -45,7 +46,6 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT, storage_prefix
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.types import (
     Address,
     Epoch,

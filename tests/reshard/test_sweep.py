@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.shard.blocks import pruning
 from quarkparsec.shard.blocks.pruning import GARBAGE_ROWS_MAX
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -27,7 +28,6 @@ from quarkparsec.state.tables import (
     code_key,
     storage_prefix,
 )
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, Slot
 from tests.reshard.scenery import CONTRACTS, RICH, at, entries
 from tests.reshard.shards import GENESIS_HASH, Shards

@@ -1,9 +1,9 @@
 """Drives a root machine through blocks and changes of rules."""
 
 from quarkparsec.chain.rules import RuleChange
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import term_batch
-from quarkparsec.store import MemoryStore
 from quarkparsec.versions import FORMAT_ROW
 from quarkparsec.wire import epoch as wire
 from tests.root.two_shards import GENESIS, HOME, OTHER, SLAVES, Driven

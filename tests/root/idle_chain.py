@@ -2,12 +2,12 @@
 
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.chain.rules import RuleChange
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import plan_epoch
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import block_batch
 from quarkparsec.root.topology import SlavePlace
-from quarkparsec.store import MemoryStore
 from quarkparsec.wire.epoch import Round
 from tests.chain.genesis_text import text
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from quarkparsec.interfaces.store import MemoryStore, WriteBatch
 from quarkparsec.root.failover.master_failover import (
     BeginLog,
     CatchUp,
@@ -23,7 +24,6 @@ from quarkparsec.root.root_log import (
     read_entry,
     read_position,
 )
-from quarkparsec.store import MemoryStore, WriteBatch
 from tests.root.two_shards import GENESIS, SLAVES
 
 

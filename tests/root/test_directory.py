@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.chain.genesis import parse_genesis, sum_up
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.directory import Directory
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Address, Recipient, ShardKey, home_key
 from quarkparsec.wire.root_queries import Location
 from tests.chain.blocks import root_block, summary

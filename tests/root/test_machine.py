@@ -7,8 +7,8 @@ from typing import Any, get_args
 import pytest
 
 from quarkparsec.chain.block import SWEEP_BEGINS
-from quarkparsec.effects import Tick
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.effects import Tick
 from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
 from quarkparsec.root import states
 from quarkparsec.root.machine import TRANSITIONS

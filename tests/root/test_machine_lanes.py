@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.broker.ticket_machine import TICKETS_RESERVED, numbers
-from quarkparsec.effects import Tick
+from quarkparsec.interfaces.effects import Tick
 from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
 from quarkparsec.root.schedule import TICKETS_PER_ROUND
 from quarkparsec.root.states import LinkDown

@@ -2,7 +2,7 @@
 
 import pytest
 
-from quarkparsec.effects import Tick
+from quarkparsec.interfaces.effects import Tick
 from quarkparsec.limits import DORMANT_BLOCKS_MAX, RESEND_MS, RESPONSE_TIMEOUT_MS
 from quarkparsec.root.states import LinkDown, LinkUp
 from quarkparsec.wire import epoch as wire

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT
-from quarkparsec.effects import Persisted, Tick
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Persisted, Tick
 from quarkparsec.root.membership import REJOIN_MS
 from quarkparsec.root.states import LinkDown, LinkUp, Rearranged
 from quarkparsec.root.store import RootStore

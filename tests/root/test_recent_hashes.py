@@ -9,13 +9,13 @@ import pytest
 from cluster.master.root_reads import read_root
 from cluster.slave.shard_copy import ShardCopy
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.jsonrpc.next_block import empty_block, plan_after
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.recent_hashes import RecentHashes
 from quarkparsec.root.store import RootStore, block_batch
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import root_batch
-from quarkparsec.store import MemoryStore
 from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch
 from quarkparsec.wire.development import Settings

@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import MemoryStore, WriteBatch
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.root_log import (
     LAST,
@@ -25,7 +26,6 @@ from quarkparsec.root.root_log import (
 )
 from quarkparsec.root.store import block_batch, term_batch, tickets_batch, topology_batch
 from quarkparsec.root.topology import Move, first_topology
-from quarkparsec.store import MemoryStore, WriteBatch
 from quarkparsec.types import ShardId
 from tests.chain.blocks import root_block, summary
 from tests.root.two_shards import GENESIS, SLAVES

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.gaps import Gap
 from quarkparsec.root.genesis import genesis_root_block, open_root_chain
 from quarkparsec.root.store import RootStore, block_batch, gap_batch, term_batch
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32
 from tests.root.two_shards import GENESIS, SLAVES
 

@@ -15,12 +15,12 @@ from quarkparsec.chain.log import EMPTY_BLOOM
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import decode_rules
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.effects import Persist, Persisted, Send
+from quarkparsec.interfaces.effects import Persist, Persisted, Send
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import EpochCommitted, Excluded, Held, Rearranged
 from quarkparsec.root.topology import SlavePlace, Topology
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Demand, Epoch, Gas, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount, to_amount

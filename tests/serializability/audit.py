@@ -8,11 +8,11 @@ from typing import Final
 from quarkparsec.audit.legs import EpochLegs
 from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.interfaces.store import MemoryStore, Reader
 from quarkparsec.root.store import RootStore
 from quarkparsec.runners.trial import is_given_up
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.store import MemoryStore, Reader
 from quarkparsec.types import Epoch, ShardId
 from tests.serializability.comparison import Comparison
 from tests.serializability.conflicts import ConflictGraph, find_cycle

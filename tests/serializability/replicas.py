@@ -8,6 +8,7 @@ from typing import Final
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import Watch
 from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
@@ -17,7 +18,6 @@ from quarkparsec.shard.lanes.opening import BlockHash, open_block_again
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.spreading import prefix_of
 from quarkparsec.state.tables import ACCOUNT, storage_prefix
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.types import (
     WORD_MAX,
     Epoch,

@@ -11,13 +11,13 @@ from quarkparsec.chain.block import ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.effects import STOPPED, JobDone, Persist, Persisted, Run, Send
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import STOPPED, JobDone, Persist, Persisted, Run, Send
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import BlockCommitted, HandOver, RoundFailed, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, ShardId, ShardKey
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import to_amount

@@ -18,6 +18,7 @@ from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings
 from quarkparsec.shard.blocks.replay import replay
@@ -39,7 +40,6 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
 from quarkparsec.state.spreading import part_of
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import (
     Epoch,
     Gas,

@@ -6,14 +6,14 @@ from typing import get_args
 
 import pytest
 
-from quarkparsec.effects import Persist, Run
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.effects import Persist, Run
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.shard import states
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import Event, RunsUndone
 from quarkparsec.shard.machine import TRANSITIONS, ShardMachine
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, ShardId, ShardKey
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount, to_amount

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.chain.legs import Credit, CreditsFrom
-from quarkparsec.effects import Run, Tick
+from quarkparsec.interfaces.effects import Run, Tick
 from quarkparsec.limits import RESEND_MS
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.tickets.turn import Turn

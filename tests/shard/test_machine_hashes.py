@@ -6,9 +6,9 @@ import pytest
 
 from quarkparsec.chain.rules import encode_rules
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.rows import root_batch
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import to_amount

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT
-from quarkparsec.effects import Persist
 from quarkparsec.errors import Corrupt, InvariantBroken
+from quarkparsec.interfaces.effects import Persist
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.splitting import child_batch
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.state.stored import read_place
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire
 from tests.shard.cluster_of_one import TERM, Driven, summary_of

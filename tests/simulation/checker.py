@@ -20,13 +20,13 @@ from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import InDoubt, Storing
-from quarkparsec.store import Reader
 from quarkparsec.types import (
     Epoch,
     Hash32,

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from random import Random
 
-from quarkparsec.store import MemoryStore
+from quarkparsec.interfaces.store import MemoryStore
 
 
 class Disk:

@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Final
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
 from quarkparsec.gateway.placement import Placement
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.directory import Directory
 from quarkparsec.shard.candidate import Candidate, candidates_of
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.queries import Submission
 from quarkparsec.wire.root_queries import Location

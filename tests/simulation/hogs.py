@@ -11,7 +11,7 @@ from random import Random
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.effects import STOPPED, Stopwatch
+from quarkparsec.interfaces.effects import STOPPED, Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN
 from quarkparsec.types import ShardId, home_key, shard_of

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from quarkparsec.chain.block import SWEPT, RootBlock
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root import states as root_states
 from quarkparsec.root import store as rows
 from quarkparsec.root.blocks import build_root_block
@@ -27,7 +28,6 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.tables import SWEEP_KEY
 from quarkparsec.state.visibility import CodeOf, seen_in
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch, Nonce, ShardId, ShardKey, Wei, shard_of
 from tests.simulation import halves
 from tests.simulation.sabotage import Root, Shard

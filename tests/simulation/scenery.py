@@ -7,12 +7,12 @@ from typing import Final
 
 from quarkparsec.chain.genesis import Genesis, Shuffle, sum_up
 from quarkparsec.chain.genesis.definition import USUAL_CONFIRMATIONS
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Gas, Recipient, ShardId, ShardKey, Wei, home_key
 from tests.simulation.contracts import (
     DEPLOYER,

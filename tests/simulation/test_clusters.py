@@ -20,11 +20,11 @@ from quarkparsec.chain.signed import appointment_text
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import ExecutionFault, InvariantBroken, Rejected, Unavailable
 from quarkparsec.following.evidence import Evidence, invalid_block
-from quarkparsec.progress import untracked
+from quarkparsec.interfaces.progress import untracked
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.states import AllUpgraded
 from quarkparsec.root.store import term_batch
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Demand
 from tests.settings import amount
 from tests.simulation.clusters.cluster import Cluster, Stage, first_disks

@@ -5,8 +5,8 @@ import pytest
 from quarkparsec.broker import lock_table
 from quarkparsec.broker.lock_table import LockTable
 from quarkparsec.broker.ticket_states import TicketState
-from quarkparsec.effects import JobDone, Persisted
 from quarkparsec.errors import InvariantBroken
+from quarkparsec.interfaces.effects import JobDone, Persisted
 from quarkparsec.root import machine as root
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import AwaitingLane

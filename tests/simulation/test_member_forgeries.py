@@ -13,8 +13,8 @@ from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.following.evidence import Evidence
-from quarkparsec.progress import untracked
-from quarkparsec.store import MemoryStore
+from quarkparsec.interfaces.progress import untracked
+from quarkparsec.interfaces.store import MemoryStore
 from tests.simulation.clusters.cluster import Cluster, Stage
 from tests.simulation.clusters.consortium import Consortium, members_named, signed_by
 from tests.simulation.clusters.forger import Script

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, ShardId, Wei, home_key
 from tests.chain.blocks import root_block, summary
 from tests.serializability.violation import Violation

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
+from quarkparsec.interfaces.store import MemoryStore, Store, prefix_stop
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import MemoryStore, Store, prefix_stop
 from quarkparsec.types import (
     Epoch,
     Recipient,

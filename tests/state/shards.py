@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TypeVar
 
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Address,

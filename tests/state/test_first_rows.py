@@ -8,7 +8,8 @@ import pytest
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import DiskFull
-from quarkparsec.progress import untracked
+from quarkparsec.interfaces.progress import untracked
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.state import shard_state
 from quarkparsec.state.account import Account
 from quarkparsec.state.entry import EntryChange, GenesisEntry
@@ -16,7 +17,6 @@ from quarkparsec.state.first_rows import put_first_rows
 from quarkparsec.state.sealing import Sealing
 from quarkparsec.state.shard_state import create_state, is_created
 from quarkparsec.state.tables import code_key
-from quarkparsec.store import MemoryStore
 from quarkparsec.trie import building
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import Recipient, ShardKey

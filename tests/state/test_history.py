@@ -5,6 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.state.history import (
     prune,
     record,
@@ -21,7 +22,6 @@ from quarkparsec.state.tables import (
     encode_epoch,
     storage_key,
 )
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.types import Epoch, Recipient
 from tests.state.words import slot
 

@@ -7,11 +7,11 @@ import rlp
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Corrupt, PrunedHistory
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.state.account import Account
 from quarkparsec.state.proof import Proof, prove
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import ACCOUNT_NODE, storage_node_prefix
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Recipient, home_key
 from tests.state.model import Model, ModelEntry, fresh_store
 from tests.state.opening import open_state, rows, working_on

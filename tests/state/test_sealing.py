@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.state.sealing import Sealing
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import STORAGE_NODE, account_key, storage_key, storage_node_prefix
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.trie.nodes import NodeCache
 from quarkparsec.types import home_key
 from quarkparsec.wire.borrowing import EntryCopy

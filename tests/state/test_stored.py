@@ -6,6 +6,7 @@ import pytest
 
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.state.stored import (
     StateHead,
     decode_account,
@@ -16,7 +17,6 @@ from quarkparsec.state.stored import (
     read_oldest,
 )
 from quarkparsec.state.tables import HEAD_KEY, OLDEST_KEY, encode_epoch
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, ShardKey
 from tests.state.words import new_account
 

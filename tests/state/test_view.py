@@ -1,7 +1,7 @@
 """A view lists its accounts in pages, and finds the parts that a migration has joined."""
 
-from quarkparsec.migration.parts import part_of
 from quarkparsec.state.tables import JOINED_KEY, encode_epoch
+from quarkparsec.state.well_known_parts import part_of
 from quarkparsec.types import home_key
 from tests.state.model import ModelEntry, fresh_store
 from tests.state.opening import commit, open_state, transact

@@ -9,10 +9,10 @@ import pytest
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, HEAD_KEY
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, Hash32, ShardId
 from tests.shard.cluster_of_one import ALICE, GENESIS, Driven, summary_of

@@ -6,10 +6,10 @@ import pytest
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.store import RootStore, head_batch
 from quarkparsec.shard.blocks.rows import FOLLOWED, ROOT, epoch_key
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.store import MemoryStore
 from quarkparsec.sync.consistent_cut import advance, detach
 from quarkparsec.types import Epoch, ShardId
 from tests.audit.books import Books, blocks_of, books, early_shards, put

@@ -31,7 +31,7 @@ BROAD_EXCEPT_FILES: Final = {
     "quarkparsec/runners/lua/bridge.py",  # no exception passes through Lua: it goes around
     "quarkparsec/shard/blocks/replay.py",  # a bug of ours must never make a block look invalid
     "quarkparsec/shard/lanes/faults.py",  # a round that fails is dropped, and the shard goes on
-    "cluster/driver.py",  # a broken machine stops alone
+    "cluster/runtime/driver.py",  # a broken machine stops alone
     "cluster/slave/shard_registry.py",  # a shard that can't be opened doesn't stop the others
     "cluster/development/service.py",  # a chain whose memory and disk may disagree stops
     "cluster/testing/thread.py",  # the error of a start is raised in the thread that waits for it
@@ -40,10 +40,10 @@ BROAD_EXCEPT_FILES: Final = {
 DURABLE_WRITERS: Final = {"cluster/disk/durable.py", "cluster/disk/write_log.py"}
 SCRATCH_WRITERS: Final = {
     "cluster/disk/checkpoint.py": {"open", "copytree"},  # a lock, and temporary copies
-    "cluster/data_lock.py": {"open"},  # a lock ends with its process
-    "cluster/local/layout.py": {"mkdir"},  # the folders for logs and process ids
-    "cluster/local/log_files.py": {"copyfile"},  # an old log
-    "cluster/local/watchdog.py": {"open", "write_text"},  # logs and process ids
+    "cluster/disk/data_lock.py": {"open"},  # a lock ends with its process
+    "cluster/local/directory/layout.py": {"mkdir"},  # the folders for logs and process ids
+    "cluster/local/supervisor/log_files.py": {"copyfile"},  # an old log
+    "cluster/local/supervisor/watchdog.py": {"open", "write_text"},  # logs and process ids
 }
 """The calls that may write without syncing, by file."""
 WRITING_METHODS: Final = {

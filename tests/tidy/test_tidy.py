@@ -74,7 +74,7 @@ def test_the_modules_that_a_package_lists_exist() -> None:
         ("cluster/x.py", "os.open(path, os.O_CREAT)", "power cut"),
         ("cluster/x.py", "path.replace(other)", "power cut"),
         ("cluster/x.py", "shutil.move(a, b)", "power cut"),
-        ("cluster/local/layout.py", "path.write_bytes(a)", "power cut"),
+        ("cluster/local/directory/layout.py", "path.write_bytes(a)", "power cut"),
         ("cluster/x.py", "a = fork in ('prague', 'osaka')", "feature"),
         ("tests/x.py", 'a = 1\n"""Those of a block."""', "neighbour"),
         ("tests/x.py", "from tests.trie.test_proof import KEYS", "file of tests"),

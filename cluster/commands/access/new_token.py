@@ -9,12 +9,12 @@ from typing import Final
 import click
 
 from cluster.access.tokens import TOKEN_CHARACTERS_MAX, create_key, make_token
-from cluster.command import Command
-from cluster.config import Authentication, load_config
-from cluster.local.layout import DataDirectory
-from cluster.local.rollback import Rollback
-from cluster.options import Names, data_dir_option
-from quarkparsec.durations import parse_duration_ms
+from cluster.command_line.command import Command
+from cluster.command_line.options import Names, data_dir_option
+from cluster.configuration.cluster_file import Authentication, load_config
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
+from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.users import EVERYTHING, check_permission, check_user_name
 

@@ -22,15 +22,15 @@ import click
 
 from cluster.bus.connection import Connection, connect
 from cluster.bus.credentials import Credentials
-from cluster.command import Command
-from cluster.config import SECRETS_MAX, SlaveConfig, load_secrets
+from cluster.bus.identity import Identity, load_identity
+from cluster.command_line.command import Command
+from cluster.command_line.options import UserPath, data_dir_option
+from cluster.configuration.cluster_file import SECRETS_MAX, SlaveConfig, load_secrets
 from cluster.disk.durable import is_private, write_file
 from cluster.gateway.port.admin import load_token_secrets
-from cluster.identity import Identity, load_identity
-from cluster.local.hosts import is_ours, other_hosts
-from cluster.local.layout import DataDirectory
-from cluster.local.rollback import Rollback
-from cluster.options import UserPath, data_dir_option
+from cluster.local.directory.hosts import is_ours, other_hosts
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.wire.envelope import Message

@@ -11,12 +11,12 @@ from pathlib import Path
 import click
 
 from cluster.access.tokens import load_issuers, load_withdrawals, verify
-from cluster.command import Command
-from cluster.config import Authentication, load_config
+from cluster.command_line.command import Command
+from cluster.command_line.options import data_dir_option
+from cluster.configuration.cluster_file import Authentication, load_config
 from cluster.disk.durable import write_file
-from cluster.local.hosts import other_hosts
-from cluster.local.layout import DataDirectory
-from cluster.options import data_dir_option
+from cluster.local.directory.hosts import other_hosts
+from cluster.local.directory.layout import DataDirectory
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.users import check_user_name, token_withdrawal, user_withdrawal

@@ -13,16 +13,16 @@ import orjson
 from rich.console import Console, Group, RenderableType
 from rich.table import Table
 
-from cluster import exit_status
-from cluster.command import Command
+from cluster.command_line.command import Command
+from cluster.command_line.options import data_dir_option
+from cluster.command_line.progress import progress_bars
 from cluster.commands.auditing.opening import opened
-from cluster.engine import start_engine
-from cluster.options import data_dir_option
-from cluster.progress import progress_bars
+from cluster.runtime import exit_status
+from cluster.runtime.engine import start_engine
 from quarkparsec.audit.auditor import Auditor, Databases
 from quarkparsec.audit.findings import Finding
 from quarkparsec.audit.money import Money
-from quarkparsec.progress import Track
+from quarkparsec.interfaces.progress import Track
 from quarkparsec.types import Epoch
 
 _EPOCHS = re.compile(r"([0-9]{1,18})(?:-([0-9]{1,18}))?")

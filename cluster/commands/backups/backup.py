@@ -14,7 +14,10 @@ from typing import Any, Final
 
 import click
 
-from cluster.command import Command, NotTried
+from cluster.bus.identity import Identity, load_identity
+from cluster.command_line.command import Command, NotTried
+from cluster.command_line.options import UserPath, data_dir_option
+from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.backup_file import (
     SUMMARISED_BYTES_MIN,
     Description,
@@ -25,16 +28,13 @@ from cluster.commands.backups.backup_file import (
 )
 from cluster.commands.backups.fetching import fetched
 from cluster.commands.backups.unpacking import describe, genesis_of, unpack
+from cluster.configuration.genesis_file import load_summary
 from cluster.disk.durable import rename
 from cluster.disk.workspace import interruptible
-from cluster.genesis_file import load_summary
-from cluster.identity import Identity, load_identity
-from cluster.local.layout import DataDirectory
-from cluster.options import UserPath, data_dir_option
-from cluster.progress import progress_bars
-from cluster.system_errors import explain
+from cluster.local.directory.layout import DataDirectory
+from cluster.runtime.system_errors import explain
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
-from quarkparsec.progress import Track
+from quarkparsec.interfaces.progress import Track
 from quarkparsec.root.following.role import without_urls
 from quarkparsec.root.store import RootStore, portable_rows
 

@@ -5,8 +5,8 @@
     sections                the genesis file, the rows of the root chain, and the rows of each shard
     checksum                SHA-256 of everything before it
 
-In version 2, the summary of the genesis file (cluster/genesis_file.py) follows that file as a further section. Only
-large genesis files have one, so that nobody has to hold all their accounts in memory.
+In version 2, the summary of the genesis file (cluster/configuration/genesis_file.py) follows that file as a further
+section. Only large genesis files have one, so that nobody has to hold all their accounts in memory.
 
 A section is a series of pieces, and ends with the length 0. A piece is its length in four bytes, then data compressed
 by zlib. The file names no paths, so it can't choose where anything is written. It has no files of LevelDB either,
@@ -32,9 +32,9 @@ from typing import Annotated, BinaryIO, Final
 
 import msgspec
 
+from cluster.configuration.genesis_file import Summary
 from cluster.disk.durable import write_file
 from cluster.disk.workspace import leave_room
-from cluster.genesis_file import Summary
 from cluster.limits import COPIED_ROWS_BYTES
 from quarkparsec.codec.json_text import GENESIS_LIMITS, read_typed_json
 from quarkparsec.errors import MALFORMED, Corrupt, Incompatible, InvalidInput

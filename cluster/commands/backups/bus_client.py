@@ -11,8 +11,8 @@ import threading
 from typing import Final, TypeVar
 
 from cluster.bus.connection import Connection, connect
-from cluster.config import MasterConfig
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import MasterConfig
 from quarkparsec.errors import InvalidInput, Unavailable, answer_of
 from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.types import ShardId

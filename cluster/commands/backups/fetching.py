@@ -27,25 +27,25 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
+from cluster.bus.identity import Identity
 from cluster.commands.auditing.opening import opened
 from cluster.commands.backups.bus_client import BusClient
-from cluster.data_lock import is_in_use
+from cluster.disk.data_lock import is_in_use
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.workspace import new_databases, put
-from cluster.identity import Identity
 from cluster.limits import BACKUP_SNAPSHOTS_MAX, FOLLOW_INTERVAL_MS
-from cluster.local.hosts import names_here
+from cluster.local.directory.hosts import names_here
 from quarkparsec.audit.auditor import Databases
 from quarkparsec.audit.catching_up import catch_up
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, Unavailable
+from quarkparsec.interfaces.progress import Track
+from quarkparsec.interfaces.store import MemoryStore, Store
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
-from quarkparsec.progress import Track
 from quarkparsec.root.following.role import without_urls
 from quarkparsec.root.store import RootStore, copied_batch, copied_signatures, pruning_rows
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
-from quarkparsec.store import MemoryStore, Store
 from quarkparsec.sync.consistent_cut import advance
 from quarkparsec.sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, ShardId

@@ -19,29 +19,29 @@ from typing import Any, Final, NamedTuple
 import click
 from msgspec.structs import replace
 
-from cluster.command import Command
+from cluster.bus.identity import load_identity
+from cluster.command_line.command import Command
+from cluster.command_line.options import UserPath, data_dir_option
+from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
 from cluster.commands.backups.unpacking import genesis_of, unpack
-from cluster.config import ClusterConfig, load_config, save_config
-from cluster.data_lock import LOCK_FILE
+from cluster.configuration.cluster_file import ClusterConfig, load_config, save_config
+from cluster.configuration.genesis_file import save_summary, summary_of
+from cluster.disk.data_lock import LOCK_FILE
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.workspace import ROOT_FOLDER, interruptible, put
 from cluster.following.keys import KEY_FILE, give_key
 from cluster.gateway.page.faucet_key import FAUCET_FILE
-from cluster.genesis_file import save_summary, summary_of
-from cluster.identity import load_identity
-from cluster.local.distribution import distribute
-from cluster.local.hosts import names_here
-from cluster.local.layout import DataDirectory
-from cluster.local.ports import PortReservations
-from cluster.local.rollback import Rollback
-from cluster.local.shape import Replicas, RpcPorts, new_config
-from cluster.options import UserPath, data_dir_option
-from cluster.progress import progress_bars
+from cluster.local.directory.distribution import distribute
+from cluster.local.directory.hosts import names_here
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.ports import PortReservations
+from cluster.local.directory.rollback import Rollback
+from cluster.local.directory.shape import Replicas, RpcPorts, new_config
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.progress import Track
+from quarkparsec.interfaces.progress import Track
 from quarkparsec.root.following.role import restored_batch
 
 RPC_PORT: Final = 8545

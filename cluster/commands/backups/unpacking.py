@@ -18,9 +18,9 @@ from quarkparsec.chain.rules import data_format_of
 from quarkparsec.development.amendments import read_amendments
 from quarkparsec.development.record import read_record
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
-from quarkparsec.progress import Track
+from quarkparsec.interfaces.progress import Track
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.store import RootStore, portable_batch
-from quarkparsec.store import MemoryStore
 from quarkparsec.sync.consistent_cut import detach
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW

@@ -11,15 +11,15 @@ from typing import Any, Final
 
 import click
 
-from cluster.command import Command, confirm
+from cluster.bus.identity import load_identity
+from cluster.command_line.command import Command, confirm
+from cluster.command_line.options import Account, Url, UserPath, data_dir_option
 from cluster.commands.members.approving import read_signature, write_proposal
 from cluster.commands.members.options import edited_members, member_edits
 from cluster.following.keys import read_one_key
-from cluster.identity import load_identity
-from cluster.local.admin_port import ask_admin
+from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import ask_network
-from cluster.local.layout import DataDirectory
-from cluster.options import Account, Url, UserPath, data_dir_option
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import Rejected, Unavailable

@@ -8,17 +8,17 @@ from pathlib import Path
 
 import click
 
-from cluster.command import Command, confirm
-from cluster.data_lock import DataLock, slave_lock
+from cluster.bus.identity import Identity, load_identity
+from cluster.command_line.command import Command, confirm
+from cluster.command_line.options import data_dir_option
 from cluster.disk.checkpoint import is_database
+from cluster.disk.data_lock import DataLock, slave_lock
 from cluster.disk.durable import sync_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.following.keys import KEY_FILE, add_key, read_keys
-from cluster.identity import Identity, load_identity
-from cluster.local.layout import DataDirectory
-from cluster.local.rollback import Rollback
-from cluster.options import data_dir_option
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
 from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak

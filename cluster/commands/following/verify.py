@@ -13,7 +13,10 @@ from typing import Any, Final
 import click
 import msgspec
 
-from cluster.command import Command
+from cluster.bus.identity import load_identity
+from cluster.command_line.command import Command
+from cluster.command_line.options import Account, GenesisPath, Url, UserPath, data_dir_option
+from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.fetching import fetched
 from cluster.commands.following.proofs import LightClient, ProvenReceipt, SavedReceipt
 from cluster.disk.durable import write_file
@@ -23,11 +26,8 @@ from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import interruptible
 from cluster.following.fetching import highest_tenure
 from cluster.following.source_client import SourceClient
-from cluster.identity import load_identity
+from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import begun_chain
-from cluster.local.layout import DataDirectory
-from cluster.options import Account, GenesisPath, Url, UserPath, data_dir_option
-from cluster.progress import progress_bars
 from quarkparsec.audit.accusations import Accusations
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.genesis.values import read_number
@@ -47,7 +47,7 @@ from quarkparsec.following.evidence import Evidence
 from quarkparsec.following.member_evidence import MemberEvidence
 from quarkparsec.following.producers import Producers
 from quarkparsec.following.urls import check_url
-from quarkparsec.store import Store
+from quarkparsec.interfaces.store import Store
 from quarkparsec.types import Hash32, Recipient, ShardId
 
 _OFFLINE: Final[dict[str, type[SavedReceipt | MemberEvidence]]] = {

@@ -12,8 +12,7 @@ import uvloop
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 
-from cluster import exit_status
-from cluster.command import Command
+from cluster.command_line.command import Command
 from cluster.commands.loadtest.options import (
     backlog_option,
     batch_option,
@@ -31,7 +30,8 @@ from cluster.commands.loadtest.report import LoadReport, render
 from cluster.commands.loadtest.session import run_load_test
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Workload
-from cluster.options import url_options
+from cluster.commands.url_options import url_options
+from cluster.runtime import exit_status
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 

@@ -12,9 +12,9 @@ import itertools
 import time
 from typing import Any
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.progress import Tally
 from cluster.commands.sending.asking import wait_for_receipt
-from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 
 BLOCKS_PER_BATCH = 50

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from itertools import count
 from typing import Any
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.signing import CREATION, Wallet
 from cluster.commands.loadtest.workload import (
     TRANSFER_GAS,
@@ -20,7 +21,6 @@ from cluster.commands.loadtest.workload import (
     unsigned,
 )
 from cluster.commands.sending.asking import wait_for_receipt
-from cluster.rpc_client import RpcClient
 from quarkparsec.chain.creation import create_address
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected

@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.rpc_client import CALLS_PER_BATCH
+from cluster.access.rpc_client import CALLS_PER_BATCH
 
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 

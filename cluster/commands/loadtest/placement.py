@@ -11,8 +11,8 @@ import random
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.signing import Wallet
-from cluster.rpc_client import RpcClient
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import (
     RECIPIENT_BYTES,

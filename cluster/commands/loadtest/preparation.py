@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 from rich.progress import Progress
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest import placement
 from cluster.commands.loadtest.fees import Fees, choose_fees
 from cluster.commands.loadtest.funding import carry_out, contract_gas, fund, set_up
@@ -31,7 +32,6 @@ from cluster.commands.loadtest.workload import (
     sign_streams,
 )
 from cluster.commands.sending.asking import ask_base_fee
-from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId

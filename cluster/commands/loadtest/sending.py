@@ -11,11 +11,11 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.progress import Tally
 from cluster.commands.loadtest.signing import Signed
 from cluster.commands.loadtest.workload import Stream
 from cluster.commands.sending.asking import wait_for_receipt
-from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 

@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 import aiohttp
 from rich.progress import Progress
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.following import follow
 from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.preparation import ChainInfo, Load, ask_chain, prepare
@@ -18,7 +19,6 @@ from cluster.commands.loadtest.report import LoadReport, measure_latency
 from cluster.commands.loadtest.sending import probe, send_streams
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Stream
-from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.following.urls import shown_url

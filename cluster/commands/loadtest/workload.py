@@ -11,6 +11,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypeVar
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.fees import Fees
 from cluster.commands.loadtest.placement import spread
 from cluster.commands.loadtest.signing import (
@@ -20,7 +21,6 @@ from cluster.commands.loadtest.signing import (
     Wallet,
     sign_all,
 )
-from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient, ShardId
 

@@ -11,7 +11,8 @@ from typing import Any, Final
 
 import click
 
-from cluster.command import Command, confirm
+from cluster.command_line.command import Command, confirm
+from cluster.command_line.options import Account, Url, UserPath, data_dir_option
 from cluster.following.keys import (
     KEY_FILE,
     MEMBER_KEY_FILE,
@@ -21,10 +22,9 @@ from cluster.following.keys import (
     read_one_key,
 )
 from cluster.following.remote_signer import RemoteKey, SignerSettings
-from cluster.local.admin_port import ask_admin
-from cluster.local.layout import DataDirectory
-from cluster.local.rollback import Rollback
-from cluster.options import Account, Url, UserPath, data_dir_option
+from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.following.urls import check_url

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from cluster.options import ValueType
+from cluster.command_line.options import ValueType
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.members.quorum import ChainMember, usual_threshold
 from quarkparsec.errors import InvalidInput

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from cluster.rpc_client import RpcClient
+from cluster.access.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
 from quarkparsec.root.topology import SlavePlace, Topology, alone
 

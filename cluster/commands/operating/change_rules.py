@@ -10,7 +10,8 @@ from typing import Any, Final
 
 import click
 
-from cluster.command import Command
+from cluster.command_line.command import Command
+from cluster.command_line.options import Account, UserPath, ValueType, data_dir_option
 from cluster.commands.allow_lists import (
     EVERYBODY,
     NOBODY,
@@ -33,9 +34,8 @@ from cluster.commands.operating.fee_options import (
 )
 from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.following.keys import KEY_FILE, add_key, read_keys
-from cluster.local.admin_port import ask_admin
-from cluster.local.rollback import Rollback
-from cluster.options import Account, UserPath, ValueType, data_dir_option
+from cluster.local.directory.admin_port import ask_admin
+from cluster.local.directory.rollback import Rollback
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import data

@@ -8,9 +8,9 @@ from typing import Final
 
 import click
 
-from cluster.command import Command, confirm
-from cluster.local.admin_port import ask_admin
-from cluster.options import data_dir_option
+from cluster.command_line.command import Command, confirm
+from cluster.command_line.options import data_dir_option
+from cluster.local.directory.admin_port import ask_admin
 
 _SHOWN_S_MAX: Final = 2**37
 """Later times have no date that every platform can print."""

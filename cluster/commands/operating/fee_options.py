@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.options import ValueType
+from cluster.command_line.options import ValueType
 from quarkparsec.chain.rules import PRICE_MAX, USUAL_DOUBLING_S
 
 FEE_RULES: Final = {

@@ -8,7 +8,7 @@ from typing import Any, Final
 from rich.console import Console
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeElapsedColumn
 
-from cluster.rpc_client import RpcClient
+from cluster.access.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
 from quarkparsec.root.topology import Move
 from quarkparsec.wire.moves import MoveStage

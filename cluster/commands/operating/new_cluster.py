@@ -11,22 +11,32 @@ import click
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from cluster.command import Command
-from cluster.config import EtcdConfig, check_config, save_config, with_retention
+from cluster.command_line.command import Command
+from cluster.command_line.options import GenesisPath, UserPath, data_dir_option, follow_options
+from cluster.command_line.progress import progress_bars
+from cluster.configuration.cluster_file import (
+    EtcdConfig,
+    check_config,
+    save_config,
+    with_retention,
+)
 from cluster.disk.durable import make_folder, write_file
 from cluster.etcd.certificates import create_authority
 from cluster.etcd.member import Member
 from cluster.following.keys import KEY_FILE, add_key
 from cluster.hosts.bundle import pack
-from cluster.local.access_options import access_of, access_options, give_token_key, with_access
-from cluster.local.hosts import config_of_hosts
+from cluster.local.directory.hosts import config_of_hosts
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
+from cluster.local.directory.shape import RpcPorts
 from cluster.local.joining.chain import begun_chain, check_followable
-from cluster.local.layout import DataDirectory
-from cluster.local.limit_options import limit_options, limits_of, with_limits
-from cluster.local.rollback import Rollback
-from cluster.local.shape import RpcPorts
-from cluster.options import GenesisPath, UserPath, data_dir_option, follow_options
-from cluster.progress import progress_bars
+from cluster.local.options.access_options import (
+    access_of,
+    access_options,
+    give_token_key,
+    with_access,
+)
+from cluster.local.options.limit_options import limit_options, limits_of, with_limits
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
 

@@ -11,12 +11,12 @@ import click
 from rich.console import Console
 from rich.table import Table
 
-from cluster.command import Command
+from cluster.command_line.command import Command
+from cluster.command_line.options import data_dir_option
 from cluster.commands.operating.burden import look
 from cluster.commands.operating.moving import do_moves, drain
-from cluster.local.admin_port import admin_client
-from cluster.local.layout import DataDirectory
-from cluster.options import data_dir_option
+from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.layout import DataDirectory
 from quarkparsec.errors import Rejected
 from quarkparsec.moving.plan import carried, level
 from quarkparsec.root.topology import Move, Topology

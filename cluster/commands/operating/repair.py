@@ -18,7 +18,10 @@ from typing import Final
 
 import click
 
-from cluster.command import Command
+from cluster.bus.identity import load_identity
+from cluster.command_line.command import Command
+from cluster.command_line.options import UserPath, data_dir_option
+from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.unpacking import unpack_shard
 from cluster.disk.binding import plyvel
 from cluster.disk.checkpoint import copy_to_inspect, is_database, still
@@ -26,15 +29,12 @@ from cluster.disk.durable import rename
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import interruptible
-from cluster.engine import start_engine
-from cluster.identity import load_identity
-from cluster.local.layout import DataDirectory
-from cluster.local.rollback import Rollback
-from cluster.options import UserPath, data_dir_option
-from cluster.progress import progress_bars
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
+from cluster.runtime.engine import start_engine
 from quarkparsec.audit.restoring import Restoration
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.progress import Track
+from quarkparsec.interfaces.progress import Track
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, ShardId

@@ -11,12 +11,12 @@ import click
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeElapsedColumn
 
-from cluster.command import Command
+from cluster.access.rpc_client import RpcClient
+from cluster.command_line.command import Command
+from cluster.command_line.options import data_dir_option
 from cluster.commands.operating.burden import look
 from cluster.commands.operating.moving import do_moves
-from cluster.local.admin_port import admin_client
-from cluster.options import data_dir_option
-from cluster.rpc_client import RpcClient
+from cluster.local.directory.admin_port import admin_client
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.moving.plan import level

@@ -13,8 +13,15 @@ import aiohttp
 import click
 from rich.console import Console
 
-from cluster.command import Command
-from cluster.config import Authentication, ClusterConfig, load_config
+from cluster.access.rpc_client import RpcClient
+from cluster.command_line.command import Command
+from cluster.command_line.options import (
+    UserPath,
+    console_level_option,
+    data_dir_option,
+    log_options,
+)
+from cluster.configuration.cluster_file import Authentication, ClusterConfig, load_config
 from cluster.disk.watched import version_of
 from cluster.etcd.member import Member
 from cluster.hosts import own_member
@@ -22,23 +29,21 @@ from cluster.hosts.addresses import Addresses
 from cluster.hosts.bundle import pack, unpack
 from cluster.hosts.replacing import take_over
 from cluster.limits import REPORT_MS
-from cluster.local.access_options import check_access
-from cluster.local.admin_port import admin_client
-from cluster.local.banner import banner
-from cluster.local.etcd_member import check_installed
-from cluster.local.hosts import names_here
+from cluster.local.console.banner import banner
+from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.etcd_member import check_installed
+from cluster.local.directory.hosts import names_here
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.own_urls import public_url
+from cluster.local.directory.rollback import Rollback
 from cluster.local.launcher import processes, watch
-from cluster.local.layout import DataDirectory
-from cluster.local.log_files import open_console
-from cluster.local.own_urls import public_url
-from cluster.local.readiness import Readiness
-from cluster.local.rollback import Rollback
-from cluster.local.watchdog import Watchdog
-from cluster.logs import LogOptions
+from cluster.local.options.access_options import check_access
+from cluster.local.supervisor.log_files import open_console
+from cluster.local.supervisor.readiness import Readiness
+from cluster.local.supervisor.watchdog import Watchdog
 from cluster.master.process import until_one_ends
-from cluster.options import UserPath, console_level_option, data_dir_option, log_options
-from cluster.rpc_client import RpcClient
-from cluster.stop_signal import stop_signal
+from cluster.runtime.logs import LogOptions
+from cluster.runtime.stop_signal import stop_signal
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 
 START_S: Final = 15.0

@@ -11,27 +11,27 @@ from pathlib import Path
 import click
 from rich.console import Console
 
-from cluster.command import Command
-from cluster.config import SlaveConfig
-from cluster.data_lock import DataLock, running_slaves, slave_lock
-from cluster.hosts.addresses import Addresses
-from cluster.local.adding import add_slave
-from cluster.local.admin_port import admin_client
-from cluster.local.layout import DataDirectory
-from cluster.local.log_files import open_console
-from cluster.local.ports import PortReservations
-from cluster.local.rollback import Rollback
-from cluster.local.shape import LOOPBACK
-from cluster.local.start_progress import StartProgress
-from cluster.local.watchdog import Child, Watchdog
-from cluster.logs import LogOptions
-from cluster.options import (
+from cluster.command_line.command import Command
+from cluster.command_line.options import (
     console_level_option,
     data_dir_option,
     log_options,
     start_timeout_option,
 )
-from cluster.stop_signal import stop_signal
+from cluster.configuration.cluster_file import SlaveConfig
+from cluster.disk.data_lock import DataLock, running_slaves, slave_lock
+from cluster.hosts.addresses import Addresses
+from cluster.local.console.start_progress import StartProgress
+from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.ports import PortReservations
+from cluster.local.directory.rollback import Rollback
+from cluster.local.directory.shape import LOOPBACK
+from cluster.local.supervisor.adding import add_slave
+from cluster.local.supervisor.log_files import open_console
+from cluster.local.supervisor.watchdog import Child, Watchdog
+from cluster.runtime.logs import LogOptions
+from cluster.runtime.stop_signal import stop_signal
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.scalars import parse_slave_name
 

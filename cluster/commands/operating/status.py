@@ -17,16 +17,16 @@ import orjson
 from rich.console import Console, RenderableType
 from rich.live import Live
 
-from cluster import exit_status
-from cluster.command import Command
+from cluster.access.rpc_client import RpcClient
+from cluster.command_line.command import Command
+from cluster.command_line.options import Url, data_dir_option
 from cluster.commands.operating.diagnosis import diagnose, weigh
 from cluster.commands.operating.overview import overview
-from cluster.config import load_config
+from cluster.configuration.cluster_file import load_config
 from cluster.limits import MASTER_RESTART_MS
-from cluster.local.layout import DataDirectory
-from cluster.local.own_urls import public_url
-from cluster.options import Url, data_dir_option
-from cluster.rpc_client import RpcClient
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.own_urls import public_url
+from cluster.runtime import exit_status
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.following.urls import shown_url
 from quarkparsec.jsonrpc.policy import is_loopback

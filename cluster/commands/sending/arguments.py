@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 import click
 
-from cluster.options import ValueType
+from cluster.command_line.options import ValueType
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.crypto.checksum import is_mistyped
 from quarkparsec.errors import InvalidInput

@@ -6,7 +6,7 @@ import asyncio
 import time
 from typing import Any
 
-from cluster.rpc_client import RpcClient
+from cluster.access.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 

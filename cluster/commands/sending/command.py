@@ -15,13 +15,13 @@ import click
 from rich.console import Console
 from rich.table import Table
 
-from cluster import exit_status
-from cluster.command import Command, NotTried
+from cluster.access.rpc_client import RpcClient
+from cluster.command_line.command import Command, NotTried
 from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
 from cluster.commands.sending.asking import wait_for_receipt
 from cluster.commands.sending.order import Order, SignedOrder, ask_cluster, sign_order
-from cluster.options import url_options
-from cluster.rpc_client import RpcClient
+from cluster.commands.url_options import url_options
+from cluster.runtime import exit_status
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.keccak import keccak

@@ -10,9 +10,9 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.sending.arguments import Destination
 from cluster.commands.sending.asking import ask_base_fee
-from cluster.rpc_client import RpcClient
 from quarkparsec.chain.chain_ids import split_chain_id
 from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee, sign_native
 from quarkparsec.codec.quantities import data, quantity

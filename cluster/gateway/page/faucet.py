@@ -9,7 +9,7 @@ import asyncio
 from collections import Counter, deque
 from typing import Any, Final
 
-from cluster.driver import now_ms
+from cluster.runtime.driver import now_ms
 from quarkparsec.chain.signer import Unsigned, sign_dynamic_fee
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import QuarkparsecError, Rejected

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from cluster.config import GatewayConfig
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import GatewayConfig
 from quarkparsec.chain.genesis.values import read_data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.signatures import is_private_key

@@ -11,9 +11,9 @@ from typing import Any, Final
 
 import aiohttp
 
-from cluster.config import GatewayConfig
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import GatewayConfig
 from cluster.gateway.port.admin import watch_token_secrets
-from cluster.identity import Identity
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.json_web_token import make_token

@@ -13,12 +13,12 @@ from typing import Final
 import orjson
 from aiohttp import web
 
-from cluster.config import GatewayConfig
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import GatewayConfig
 from cluster.gateway.page.faucet import GIFT_WEI
 from cluster.gateway.page.faucet_key import load_faucet_key
 from cluster.gateway.page.playground import funded_test_keys, split_token
 from cluster.gateway.port.admin import SPLIT_PATH
-from cluster.identity import Identity
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
 

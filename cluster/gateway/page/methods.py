@@ -18,7 +18,6 @@ import orjson
 
 from cluster.disk.durable import make_folder, write_file
 from cluster.disk.json_files import read_json_text
-from cluster.driver import now_ms
 from cluster.gateway.port.observation import LiveNode, read_activity
 from cluster.limits import (
     HISTORY_GLANCED_BLOCKS,
@@ -27,6 +26,7 @@ from cluster.limits import (
     SOURCES_BYTES_MAX,
     SOURCES_MAX,
 )
+from cluster.runtime.driver import now_ms
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.gateway.solidity_metadata import find_sources, metadata_hash

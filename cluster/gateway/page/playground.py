@@ -14,9 +14,9 @@ from __future__ import annotations
 import hmac
 from typing import Final
 
-from cluster.config import GatewayConfig
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import GatewayConfig
 from cluster.gateway.port.admin import load_token_secret
-from cluster.identity import Identity
 from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
 from quarkparsec.jsonrpc.policy import is_loopback
 from quarkparsec.jsonrpc.users import TOKEN_PATH

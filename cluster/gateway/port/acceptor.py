@@ -14,8 +14,8 @@ import socket
 from collections.abc import Callable
 from typing import Final
 
-from cluster.driver import now_ms
 from cluster.gateway.port.shared_port import PortShare
+from cluster.runtime.driver import now_ms
 
 ACCEPT_PATIENCE_MS: Final = 100
 """Longer than a busy process takes for one turn of its event loop."""

@@ -27,8 +27,6 @@ from aiohttp import HttpVersion11, web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from cluster.access.users import Users
-from cluster.driver import now_ms
-from cluster.freed_memory import return_freed_memory
 from cluster.gateway.port import tokens
 from cluster.gateway.port.acceptor import Acceptor
 from cluster.gateway.port.encryption import TlsLayer
@@ -53,7 +51,8 @@ from cluster.limits import (
     SOCKET_READ_BYTES,
     UNCOLLECTED_CONNECTIONS_MAX,
 )
-from quarkparsec.cache import Cache
+from cluster.runtime.driver import now_ms
+from cluster.runtime.freed_memory import return_freed_memory
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc.key_node import parse_path
 from quarkparsec.jsonrpc.limits import (
@@ -76,6 +75,7 @@ from quarkparsec.jsonrpc.protocol import encode_error
 from quarkparsec.jsonrpc.quotas import MemoryBudget, RateLimiter, ResponseBytes
 from quarkparsec.jsonrpc.streams import Reply
 from quarkparsec.jsonrpc.users import is_unauthorized, unauthorized
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import ShardKey
 from quarkparsec.wire.connection_limiter import ConnectionLimiter
 

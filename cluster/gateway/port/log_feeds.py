@@ -17,7 +17,7 @@ from weakref import WeakValueDictionary
 
 from cluster.gateway.port.outbox import NotificationPace, Outbox
 from cluster.limits import LOG_BACKLOG_BYTES_MAX, REPEATED_LOGS_MAX
-from cluster.logs import REPORT_BUG
+from cluster.runtime.logs import REPORT_BUG
 from quarkparsec.chain.log import LogFilter
 from quarkparsec.jsonrpc.pubsub.kinds import Logs
 from quarkparsec.jsonrpc.pubsub.log_pages import MatchingPages

@@ -12,7 +12,6 @@ from typing import Any, Final, Protocol
 
 import orjson
 
-from cluster.driver import now_ms
 from cluster.limits import (
     ACTIVITY_GLANCED_BLOCKS,
     ACTIVITY_PAUSE_MS,
@@ -21,6 +20,7 @@ from cluster.limits import (
     GLANCE_TIMEOUT_MS,
     QUERY_PAUSE_MS,
 )
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.pubsub.activity import (

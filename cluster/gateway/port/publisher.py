@@ -23,7 +23,7 @@ from cluster.limits import (
     WATCH_MS_MAX,
     WATCH_MS_MIN,
 )
-from cluster.logs import REPORT_BUG
+from cluster.runtime.logs import REPORT_BUG
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.json_text import to_json
 from quarkparsec.errors import PrunedHistory, QuarkparsecError

@@ -15,7 +15,7 @@ import tempfile
 from contextlib import ExitStack
 from typing import Final, NamedTuple
 
-from cluster.config import GatewayConfig
+from cluster.configuration.cluster_file import GatewayConfig
 from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
 from cluster.limits import HTTP_BACKLOG_MAX
 from quarkparsec.errors import InvalidInput, Unavailable

@@ -13,18 +13,18 @@ from typing import Final, Literal, NamedTuple
 
 import click
 
+from cluster.configuration.genesis_file import DEVNET, read_genesis
 from cluster.following.fetching import ClusterView, NetworkView
 from cluster.following.source_client import SourceClient, printable
-from cluster.genesis_file import DEVNET, read_genesis
-from cluster.local.chosen_chain import new_chain
+from cluster.local.directory.chosen_chain import new_chain
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.file import raw_fields
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.producers import Producers
 from quarkparsec.following.urls import shown_url
+from quarkparsec.interfaces.progress import Track
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
-from quarkparsec.progress import Track
 from quarkparsec.types import Recipient
 
 SOURCE_RETRY_S: Final = 1.0

@@ -9,16 +9,16 @@ from __future__ import annotations
 from contextlib import ExitStack
 from typing import Final
 
-from cluster.config import ClusterConfig
-from cluster.local.access_options import Access
+from cluster.configuration.cluster_file import ClusterConfig
+from cluster.local.directory.layout import DataDirectory, Options, Plan
+from cluster.local.directory.own_urls import public_url
+from cluster.local.directory.ports import PortReservations, reserve_client_ports, reserve_ports
+from cluster.local.directory.rollback import Rollback
+from cluster.local.directory.shape import LOOPBACK, RpcPorts
 from cluster.local.joining.chain import Joining, check_followable
-from cluster.local.layout import DataDirectory, Options, Plan
-from cluster.local.own_urls import public_url
-from cluster.local.ports import PortReservations, reserve_client_ports, reserve_ports
-from cluster.local.rollback import Rollback
-from cluster.local.shape import LOOPBACK, RpcPorts
+from cluster.local.options.access_options import Access
 from quarkparsec.errors import InvalidInput
-from quarkparsec.progress import untracked
+from quarkparsec.interfaces.progress import untracked
 
 PORT_STEP: Final = 10
 """A cluster with five replicas has ten ports for clients."""

@@ -11,7 +11,7 @@ from pathlib import Path
 import click
 from click.core import ParameterSource
 
-from cluster.config import CONFIG_FILE, load_config
+from cluster.configuration.cluster_file import CONFIG_FILE, load_config
 from quarkparsec.errors import QuarkparsecError
 
 

@@ -12,8 +12,8 @@ from typing import Any, Final
 from rich.console import Console
 
 from cluster.following.keys import MEMBER_KEY_FILE, add_key, read_keys
-from cluster.local.admin_port import admin_client
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.admin_port import admin_client
+from cluster.local.directory.layout import DataDirectory
 from quarkparsec.chain.members.quorum import usual_threshold
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable

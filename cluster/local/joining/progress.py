@@ -10,7 +10,7 @@ from typing import Final
 
 from rich.console import Console
 
-from cluster.progress import Bars, StageProgress
+from cluster.command_line.progress import Bars, StageProgress
 
 LINE_INTERVAL_S: Final = 10.0
 POLL_S: Final = 0.25

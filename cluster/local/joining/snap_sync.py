@@ -17,18 +17,18 @@ from typing import Final
 import msgspec
 from rich.console import Console
 
+from cluster.bus.identity import Identity
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.open_files import allow_open_files
 from cluster.disk.own_files import delete_all, process_paths
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import ROOT_FOLDER, leave_room
 from cluster.following.fetching import highest_tenure, learn_producers
 from cluster.following.proving import prove_block
 from cluster.following.source_client import SourceClient
-from cluster.identity import Identity
-from cluster.local.distribution import distribute
+from cluster.local.directory.distribution import distribute
 from cluster.local.joining.progress import SyncProgress
-from cluster.open_files import allow_open_files
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import DiskFull, PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.following.producers import Producers

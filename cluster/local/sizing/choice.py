@@ -10,8 +10,8 @@ import math
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from cluster.config import GATEWAY_PROCESSES_MAX, ClusterConfig
-from cluster.local.shape import SLAVES
+from cluster.configuration.cluster_file import GATEWAY_PROCESSES_MAX, ClusterConfig
+from cluster.local.directory.shape import SLAVES
 
 SLAVES_MAX: Final = 64
 """The slaves of a new cluster on one machine. Each slave has a connection to every other one."""

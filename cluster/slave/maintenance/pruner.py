@@ -12,11 +12,11 @@ from cluster.disk.pruning import Pruner, Pruning
 from cluster.limits import DISK_LOOK_MS
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.errors import Unavailable
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.shard.blocks.expiry import ShardPruner
 from quarkparsec.shard.blocks.proof_window import ProofWindow
 from quarkparsec.state.saved_tries import copying_epochs
 from quarkparsec.state.stored import read_first_kept
-from quarkparsec.store import Reader
 
 PROOF_WINDOW_LOOK_MS: Final = 10_000
 """How often saved tries are looked at. Their window is minutes long."""

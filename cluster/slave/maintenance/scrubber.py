@@ -16,11 +16,11 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
-from cluster.driver import now_ms
 from cluster.limits import DISK_LOOK_MS
+from cluster.runtime.driver import now_ms
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.errors import Unavailable
-from quarkparsec.store import Reader
+from quarkparsec.interfaces.store import Reader
 
 SCRUB_PAUSE_MS: Final = 24 * 3_600_000
 """The pause between two scrubs. Each replica reads its whole database after it was opened, and once a day."""

@@ -15,7 +15,7 @@ from functools import partial
 from typing import Final
 from weakref import WeakSet
 
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
 from cluster.slave.calls import Calls
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.searching.time_slices import TimeSlices
@@ -25,9 +25,9 @@ from quarkparsec.errors import Corrupt, PrunedHistory, Rejected, Unavailable, an
 from quarkparsec.index.indexer import Indexer
 from quarkparsec.index.steps import Steps
 from quarkparsec.index.tracing import callees_in, query_for, untraced_blocks
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.limits import INDEX_LOOK_MS
 from quarkparsec.shard.blocks.building import Callees
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch
 from quarkparsec.wire.queries import Encoded
 from quarkparsec.wire.root_queries import ReadRootBlock

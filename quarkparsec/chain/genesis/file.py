@@ -31,6 +31,7 @@ from quarkparsec.chain.genesis.definition import (
     edited_since,
 )
 from quarkparsec.chain.genesis.fields import FIELDS
+from quarkparsec.chain.genesis.format_2 import current_genesis
 from quarkparsec.chain.genesis.values import (
     COMMENT,
     Fields,
@@ -52,8 +53,7 @@ from quarkparsec.codec.json_text import genesis_limits, read_typed_json
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
-from quarkparsec.migration.files import current_genesis
-from quarkparsec.progress import Track, untracked
+from quarkparsec.interfaces.progress import Track, untracked
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import (
     RECIPIENT_BYTES,

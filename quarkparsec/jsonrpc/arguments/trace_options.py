@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.durations import parse_duration_ms
+from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.members import Members, as_list, optional

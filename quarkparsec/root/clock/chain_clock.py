@@ -27,13 +27,13 @@ from msgspec.structs import replace
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.json_text import read_typed_json
-from quarkparsec.effects import Effects
 from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.clock import warnings
 from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.states import ClockRead
 from quarkparsec.root.store import CLOCK_ROW
-from quarkparsec.store import Reader
 from quarkparsec.wire.operations import ClockStatus
 
 STEP_MS_MAX: Final = 30_000

@@ -16,9 +16,9 @@ from __future__ import annotations
 from typing import Final, NamedTuple, Union
 
 from quarkparsec.errors import Corrupt, Rejected
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.failover.leader_transfer import Reach, Transferee
 from quarkparsec.root.root_log import Position, beginning, read_position
-from quarkparsec.store import Reader
 
 REFILL: Final = "quarkparsec log refill"
 LEAVE: Final = "quarkparsec log leave"

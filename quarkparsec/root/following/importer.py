@@ -24,8 +24,9 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_bound
 from quarkparsec.codec import rlp
-from quarkparsec.effects import Effects
 from quarkparsec.errors import InvalidInput
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import EpochPlan
@@ -33,7 +34,6 @@ from quarkparsec.root.following.successor import check_successor, plan_of, state
 from quarkparsec.root.membership import Membership
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
 from quarkparsec.root.store import block_batch, copied_signatures, signature_batch
-from quarkparsec.store import WriteBatch
 from quarkparsec.types import ShardId, Wei
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.epoch import Down, GivenBlock, Round, Tickets

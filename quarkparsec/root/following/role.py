@@ -40,15 +40,15 @@ from quarkparsec.chain.signed import (
 )
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
-from quarkparsec.effects import Effects
 from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import MemoryStore, Reader, WriteBatch
 from quarkparsec.limits import RANGE_UNSIGNED_MAX
 from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.following.tenures import Tenures
 from quarkparsec.root.members.attester import Attester
 from quarkparsec.root.members.certifier import Certifier
 from quarkparsec.root.store import ROLE_ROW, RootStore
-from quarkparsec.store import MemoryStore, Reader, WriteBatch
 from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.network import SourceStatus
 

@@ -35,9 +35,9 @@ from quarkparsec.chain.signed import (
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.store import TENURE_ROW, RootStore
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32, Recipient
 
 

@@ -18,12 +18,12 @@ import msgspec
 
 from quarkparsec.chain.members.attestations import Statement
 from quarkparsec.codec.quantities import data
-from quarkparsec.effects import Effects
 from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.members.certifier import Certifier
 from quarkparsec.root.members.pool import roundings
 from quarkparsec.root.store import ATTESTED_ROW
-from quarkparsec.store import Reader
 from quarkparsec.types import Recipient
 
 ATTEST_MS: Final = 330

@@ -20,9 +20,9 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.root.following.tenures import successions_of
 from quarkparsec.root.store import CERTIFIED_ROW, CHECKPOINT, HANDOFFS_ROW
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch
 
 CHECKPOINT_BLOCKS: Final = 1_024

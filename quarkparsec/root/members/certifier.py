@@ -12,18 +12,18 @@ from collections import deque
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.cache import Cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import Attestation, Certificate, Statement
 from quarkparsec.chain.members.quorum import ChainMember, Quorum
 from quarkparsec.chain.signed import SignedBlock, is_succession
-from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root.members.certificates import CHECKPOINT_BLOCKS, Certificates
 from quarkparsec.root.members.pool import AttestationPool
 from quarkparsec.root.store import HANDOFFS_ROW, RootStore
-from quarkparsec.store import Reader, WriteBatch
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.members import MemberProgress
 

@@ -10,10 +10,10 @@ from itertools import islice
 from typing import Final
 
 from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
 from quarkparsec.root import block_rows
 from quarkparsec.root.store import RootStore, expire_batch, prune_batch
-from quarkparsec.store import Reader, WriteBatch
 
 
 class RootPruner:

@@ -18,8 +18,8 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput
+from quarkparsec.interfaces.store import Overlay, Reader, WriteBatch
 from quarkparsec.root.store import RootStore, kept_batch
-from quarkparsec.store import Overlay, Reader, WriteBatch
 from quarkparsec.types import Epoch
 
 HEARTBEAT_S_MAX: Final = 60

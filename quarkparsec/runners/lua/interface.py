@@ -14,11 +14,11 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from quarkparsec.cache import Cache
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SIGNATURES_MAX
 from quarkparsec.runners.lua.abi import AbiType, type_named
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Hash32
 
 LINE_BYTES_MAX: Final = 1_000

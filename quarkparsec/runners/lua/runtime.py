@@ -9,7 +9,6 @@ from __future__ import annotations
 from functools import partial
 from typing import Any, Final
 
-from quarkparsec.cache import Cache
 from quarkparsec.limits import PROGRAMS_LOADED_MAX
 from quarkparsec.runners.lua.bridge import Bridge
 from quarkparsec.runners.lua.failures import Mistake, ProgramReverted, error_data
@@ -18,6 +17,7 @@ from quarkparsec.runners.lua.prices import FIRST_PRICES, PRICES, Prices
 from quarkparsec.runners.lua.running import Running
 from quarkparsec.runners.lua.spares import Spares
 from quarkparsec.runners.lua.values import LuaValue
+from quarkparsec.structures.cache import Cache
 
 
 class Runtime:

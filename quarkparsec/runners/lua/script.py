@@ -12,7 +12,6 @@ from __future__ import annotations
 from functools import partial
 from typing import Final, NamedTuple
 
-from quarkparsec.cache import Cache
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SCRIPTS_MAX
 from quarkparsec.runners.evm.faults import OutOfGas
@@ -30,6 +29,7 @@ from quarkparsec.runners.lua.prices import (
     prices_in,
 )
 from quarkparsec.runners.lua.spares import Spares
+from quarkparsec.structures.cache import Cache
 
 
 class Script(NamedTuple):

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Final
 
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.limits import PRUNED_ROWS_MAX
 from quarkparsec.shard.blocks.rows import (
     BLOOM,
@@ -22,7 +23,6 @@ from quarkparsec.shard.blocks.rows import (
 )
 from quarkparsec.state.stored import decode_flat_keys, read_first_kept, read_head
 from quarkparsec.state.tables import CHANGED, diff_keys
-from quarkparsec.store import Reader, WriteBatch
 
 
 class ShardPruner:

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import Final
 
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.limits import PRUNED_ROWS_MAX
 from quarkparsec.shard.blocks.rows import HEADER, decode_header_row, epoch_key
 from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
 from quarkparsec.state.stored import read_head
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 
 
 class ProofWindow:

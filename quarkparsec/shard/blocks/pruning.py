@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Final
 
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.shard.blocks.rows import BLOOM, ENTRY, HEADER, deletion_batch, epoch_key
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import read_place, read_sweep
@@ -26,7 +27,6 @@ from quarkparsec.state.tables import (
     storage_node_prefix,
     storage_prefix,
 )
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch, Recipient
 
 GARBAGE_ROWS_MAX: Final = 1_024

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from quarkparsec.chain.block import ShardSummary
+from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import HEAD_KEY, NEW_CODE, code_key
-from quarkparsec.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.types import Epoch, Hash32
 
 

@@ -42,12 +42,12 @@ from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.limits import ROOT_HASHES_KEPT
 from quarkparsec.shard.blocks.building import BuiltBlock, Callees
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.stored import read_first_kept
 from quarkparsec.state.tables import KEPT_KEY
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch, Hash32, Wei
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK, TRUE_BLOCKS_MARKS
 

@@ -10,6 +10,7 @@ would confirm writes that it doesn't have.
 from __future__ import annotations
 
 from quarkparsec.chain.block import SWEEP_BEGINS
+from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_place
@@ -18,7 +19,6 @@ from quarkparsec.state.tables import (
     PLACE_KEY,
     SWEEP_KEY,
 )
-from quarkparsec.store import Reader, WriteBatch
 from quarkparsec.types import Epoch
 
 

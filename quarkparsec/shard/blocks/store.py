@@ -17,12 +17,12 @@ from quarkparsec.chain.legs import Crossings
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.errors import Corrupt, PrunedHistory
+from quarkparsec.interfaces.store import Reader, prefix_stop
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import StoredHeader, StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import StateHead, read_first_kept, read_head
-from quarkparsec.store import Reader, prefix_stop
 from quarkparsec.types import Epoch, Fingerprint, Hash32
 
 

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from quarkparsec.effects import STOPPED, Stopwatch
+from quarkparsec.interfaces.effects import STOPPED, Stopwatch
 from quarkparsec.limits import BLOCK_TIME_MS, PACED_TIME_MS_MAX
 from quarkparsec.shard.candidate import Kind
 from quarkparsec.types import Demand

@@ -6,9 +6,9 @@ from collections import deque
 from typing import Final
 
 from quarkparsec.broker.round_trips import RoundTrips
-from quarkparsec.cache import Cache
 from quarkparsec.shard.lanes.predictor import Predictor
 from quarkparsec.state.missing import StaleCopies
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
 
 ROUTED_MAX: Final = 16_384

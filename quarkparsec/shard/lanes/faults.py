@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from quarkparsec.effects import Job, Stopwatch
 from quarkparsec.errors import Corrupt, DiskFull
+from quarkparsec.interfaces.effects import Job, Stopwatch
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.state.journal import Fault
 

@@ -24,13 +24,13 @@ from enum import IntEnum
 from itertools import groupby
 from typing import Final, NamedTuple
 
-from quarkparsec.cache import Cache
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.prediction import Finder, Formulas, Values
 from quarkparsec.state.account import Spread
 from quarkparsec.state.missing import is_variable
 from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.spreading import part_of
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     SELECTOR_BYTES,

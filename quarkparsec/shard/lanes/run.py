@@ -16,8 +16,8 @@ from itertools import takewhile
 from typing import Any, Final
 
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
-from quarkparsec.effects import Effects, JobDone, Stopwatch
 from quarkparsec.errors import InvalidInput
+from quarkparsec.interfaces.effects import Effects, JobDone, Stopwatch
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.block_time import paced_ms

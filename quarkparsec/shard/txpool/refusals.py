@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
-from quarkparsec.cache import Cache
 from quarkparsec.limits import REFUSED_TRANSACTIONS_MAX
 from quarkparsec.shard.candidate import Invalid
 from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32
 
 

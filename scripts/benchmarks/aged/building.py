@@ -25,13 +25,13 @@ from benchmarks.aged import accounts
 from benchmarks.aged.accounts import OWNER, RARE_SENDER, SENDERS, SHARDS
 from benchmarks.local_cluster import ETHER, running_cluster, scratch_folder
 from benchmarks.results import console
+from cluster.bus.identity import load_identity
 from cluster.commands.loadtest import token
 from cluster.commands.loadtest.signing import CREATION, DynamicFeeTransaction, Wallet
-from cluster.config import CONFIG_FILE
+from cluster.configuration.cluster_file import CONFIG_FILE
+from cluster.configuration.genesis_file import DEVNET
 from cluster.development.disks import FolderDisks
-from cluster.engine import start_engine
-from cluster.genesis_file import DEVNET
-from cluster.identity import load_identity
+from cluster.runtime.engine import start_engine
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data

@@ -13,7 +13,7 @@ from benchmarks.aged.measuring import Measured, Timing, measure
 from benchmarks.local_cluster import scratch_folder
 from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark, console
-from cluster.options import UserPath
+from cluster.command_line.options import UserPath
 
 SHORTER_BY: Final = 10
 GROWTH_FACTOR: Final = 2

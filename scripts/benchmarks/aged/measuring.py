@@ -17,12 +17,12 @@ from benchmarks.cpu_time import cpu_meter, cpu_times_s
 from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.page.browser import open_tab
 from benchmarks.results import console
+from cluster.access.rpc_client import RpcClient
 from cluster.disk.binding import plyvel
-from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.index.segments import INDEX
-from quarkparsec.store import prefix_stop
+from quarkparsec.interfaces.store import prefix_stop
 
 START: Final = "the start"
 INDEX_POLL_S: Final = 0.25

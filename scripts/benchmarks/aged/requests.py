@@ -10,8 +10,8 @@ from typing import Any, Final, NamedTuple
 
 from benchmarks.aged import accounts
 from benchmarks.aged.building import rare_blocks
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest import token
-from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 
 NOT_READS: Final = frozenset(

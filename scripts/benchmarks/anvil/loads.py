@@ -19,9 +19,9 @@ from benchmarks.results import console
 from benchmarks.workloads.applications import APPLICATIONS, Application
 from benchmarks.workloads.uniswap import Uniswap
 from benchmarks.workloads.uniswap_code import install_uniswap
+from cluster.access.rpc_client import CALLS_PER_BATCH
 from cluster.commands.loadtest.payments import TokenTransfers
 from cluster.commands.loadtest.workload import Workload
-from cluster.rpc_client import CALLS_PER_BATCH
 from quarkparsec.errors import Unavailable
 
 ANVIL_RECEIPTS: Final = 20

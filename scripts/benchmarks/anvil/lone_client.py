@@ -14,13 +14,13 @@ from typing import Final
 from benchmarks.cpu_time import US_PER_S, cpu_meter
 from benchmarks.local_cluster import Node
 from benchmarks.reads import Served
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
 from cluster.commands.loadtest.report import measure_latency
 from cluster.commands.loadtest.session import failed_transactions
 from cluster.commands.loadtest.signing import Signed
 from cluster.commands.loadtest.workload import Stream
 from cluster.commands.sending.asking import wait_for_receipt
-from cluster.rpc_client import RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 

@@ -13,8 +13,8 @@ from typing import Final
 
 from benchmarks.local_cluster import HOST, Node, connect, free_port, running
 from benchmarks.npm import run_npm
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.command import funded_wallets
-from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Unavailable
 
 VERSION: Final = "1.7.1"

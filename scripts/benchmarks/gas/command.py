@@ -17,7 +17,7 @@ from benchmarks.local_cluster import scratch_folder
 from benchmarks.results import Results, benchmark, console
 from benchmarks.rounds import summary
 from cluster.__main__ import GARBAGE_THRESHOLDS
-from cluster.engine import start_engine
+from cluster.runtime.engine import start_engine
 
 TRANSACTION_GAS: Final = 2**24
 SLOW_S: Final = 0.5

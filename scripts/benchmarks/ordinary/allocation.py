@@ -12,7 +12,7 @@ from benchmarks.workloads.deploying import words
 from benchmarks.workloads.uniswap import HOLDING, LIQUIDITY, UNLIMITED
 from benchmarks.workloads.uniswap_code import creation_code, deployed_v2
 from cluster.commands.loadtest.token import CREATION_CODE
-from cluster.genesis_file import DEVNET
+from cluster.configuration.genesis_file import DEVNET
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import RECIPIENT_BYTES, Recipient

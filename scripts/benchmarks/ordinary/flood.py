@@ -12,8 +12,8 @@ from typing import Final, NamedTuple
 import aiohttp
 
 from benchmarks.ordinary.loads import Kind
+from cluster.access.rpc_client import CALLS_PER_BATCH, RpcClient, encode_call
 from cluster.commands.loadtest.signing import Signed
-from cluster.rpc_client import CALLS_PER_BATCH, RpcClient, encode_call
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 

@@ -12,8 +12,8 @@ import click
 from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.page.browser import HEIGHT_PX, WIDTH_PX, open_tab
 from cluster import ROOT
-from cluster.local.admin_port import admin_client
-from cluster.options import UserPath
+from cluster.command_line.options import UserPath
+from cluster.local.directory.admin_port import admin_client
 
 PICTURE: Final = ROOT / "docs" / "pictures" / "live-page.webp"
 

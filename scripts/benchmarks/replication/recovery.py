@@ -19,10 +19,10 @@ import aiohttp
 
 from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.results import console
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.report import Latency, measure_latency
 from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed
-from cluster.config import load_config
-from cluster.rpc_client import RpcClient
+from cluster.configuration.cluster_file import load_config
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 

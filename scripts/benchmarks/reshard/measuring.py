@@ -18,9 +18,9 @@ from benchmarks.reshard.gaps import SETTLING_BLOCKS, SplitGaps, split_gaps
 from benchmarks.reshard.watching import Watch
 from benchmarks.results import console
 from cluster import ROOT
+from cluster.bus.identity import load_identity
 from cluster.disk.shard_folders import shard_folder
-from cluster.identity import load_identity
-from cluster.local.admin_port import admin_client
+from cluster.local.directory.admin_port import admin_client
 from quarkparsec.codec.quantities import data
 from quarkparsec.types import ShardId
 

@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from cluster.gateway.root_tracker import RootTracker
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
+from cluster.gateway.root_tracker import RootNotices, RootTracker
 from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.topology import Topology
@@ -33,7 +33,7 @@ class Watch:
         self._holders: tuple[str, ...] = ()
         credentials = identity.credentials(Role.GATEWAY, "watch")
         self._root: Final = RootTracker(
-            identity.config.masters, credentials, self._take, self._look, lambda _: None
+            identity.config.masters, credentials, RootNotices(self._take, self._look)
         )
 
     @property

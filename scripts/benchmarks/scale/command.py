@@ -20,7 +20,7 @@ from benchmarks.scale.check import CASES, Checked, check
 from benchmarks.scale.model import Modelled, Setting
 from benchmarks.scale.running import run_all
 from cluster import ROOT
-from cluster.options import UserPath
+from cluster.command_line.options import UserPath
 from quarkparsec.limits import SHARDS_MAX
 
 SIZES: Final = [2**power for power in range(SHARDS_MAX.bit_length())]

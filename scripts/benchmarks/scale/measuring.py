@@ -20,8 +20,8 @@ from benchmarks.scale.virtual.loop import VirtualProcess
 from benchmarks.scale.virtual.world import World
 from benchmarks.scale.virtual_cluster import VirtualCluster, scrape
 from cluster.commands.loadtest.signing import DYNAMIC_FEE, Signed
+from cluster.disk.open_files import allow_open_files
 from cluster.metrics.catalogue import Metric
-from cluster.open_files import allow_open_files
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Recipient

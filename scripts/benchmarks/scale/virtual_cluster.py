@@ -16,11 +16,11 @@ import orjson
 
 from benchmarks.scale.virtual.loop import VirtualProcess
 from benchmarks.scale.virtual.world import World
+from cluster.access.rpc_client import RpcClient
+from cluster.bus.identity import Identity, load_identity
 from cluster.following.keys import DEVNET_KEY
 from cluster.gateway.process import run_gateway
-from cluster.identity import Identity, load_identity
 from cluster.master.process import run_master
-from cluster.rpc_client import RpcClient
 from cluster.slave.process import run_slave
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.versions import DATA_FORMAT

@@ -18,7 +18,7 @@ from benchmarks.ordinary.loads import LOADS, Traffic
 from benchmarks.results import Results, benchmark, console
 from benchmarks.soak.samples import GROWTH_MAX, PARTS, Sample, by_quarter, is_flat, take_sample
 from benchmarks.soak.visitors import Visitors
-from cluster.local.admin_port import admin_client
+from cluster.local.directory.admin_port import admin_client
 
 SAMPLES: Final = 15 * PARTS
 DRAIN_S: Final = 60

@@ -12,7 +12,7 @@ from typing import Any, Final
 from benchmarks.local_cluster import connect
 from benchmarks.ordinary.keys import sign_orders
 from benchmarks.ordinary.loads import Order, Traffic
-from cluster.rpc_client import CALLS_PER_BATCH, Call, RpcClient
+from cluster.access.rpc_client import CALLS_PER_BATCH, Call, RpcClient
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import QuarkparsecError
 

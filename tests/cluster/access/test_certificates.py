@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from cluster.access.certificates import fingerprint, watch_certificate
-from cluster.config import Tls
+from cluster.configuration.cluster_file import Tls
 from quarkparsec.errors import InvalidInput
 from tests.cluster.access.keys import (
     as_windows_saves,

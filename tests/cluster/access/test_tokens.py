@@ -7,7 +7,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from cluster.access.tokens import create_key, load_issuers, load_public_key, make_token, verify
-from cluster.config import Authentication
+from cluster.configuration.cluster_file import Authentication
 from quarkparsec.errors import InvalidInput
 from tests.cluster.access.keys import (
     as_windows_saves,

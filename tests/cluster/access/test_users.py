@@ -4,7 +4,7 @@ import pytest
 
 from cluster.access import tokens, users
 from cluster.access.users import Users
-from cluster.config import Authentication
+from cluster.configuration.cluster_file import Authentication
 from tests.cluster.access.keys import foreign_token, private_key, public_pem
 
 SETTINGS = Authentication(public_key="public.pem", algorithm="ES256")

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 
 from cluster.bus.connection import Connection, listen
 from cluster.bus.masters import LeadingMaster
-from cluster.config import MasterConfig
+from cluster.configuration.cluster_file import MasterConfig
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.operations import MakeReady
 from quarkparsec.wire.queries import Encoded, Nothing

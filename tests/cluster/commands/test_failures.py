@@ -14,12 +14,12 @@ import pytest
 from click.testing import CliRunner
 from msgspec.structs import replace
 
-from cluster import data_lock
 from cluster.commands.entry import SUBCOMMANDS, main
-from cluster.config import load_config, save_config
+from cluster.configuration.cluster_file import load_config, save_config
+from cluster.disk import data_lock
 from cluster.disk.checkpoint import is_database
 from cluster.local import launcher
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
 from quarkparsec.errors import Unavailable
 from tests.cluster.devnet import DEVNET, ORDINARY
 from tests.cluster.free_port import free_cluster_port, free_port

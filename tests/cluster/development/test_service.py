@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.bus.identity import load_identity
 from cluster.development import service as service_module
 from cluster.development.disks import FolderDisks
 from cluster.development.service import ChainService
-from cluster.identity import load_identity
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
 from cluster.slave.journal_file import JOURNAL_FILE
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import keccak

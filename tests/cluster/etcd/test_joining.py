@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.config import Endpoint, EtcdConfig
+from cluster.configuration.cluster_file import Endpoint, EtcdConfig
 from cluster.etcd.member import Member
-from cluster.local.etcd_member import mark_as_new
+from cluster.local.directory.etcd_member import mark_as_new
 from cluster.master.etcd import Access, Etcd, get, put
 from quarkparsec.errors import Rejected, Unavailable
 from tests.cluster.one_loop import make_identity

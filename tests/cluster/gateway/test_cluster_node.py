@@ -180,7 +180,7 @@ def test_no_gateway_offers_cleared_transactions_again(tmp_path: Path) -> None:
                 await entrance.submit([*gapped[ALICE], *gapped[CAROL]])
                 assert await node.clear_pools(WHO) == 2
                 await other.root.request(ReadRootBlock(0, b""))  # answered after the notice
-                other.on_new_pools(shards)
+                entrance.on_new_pools(shards)
                 await asyncio.gather(*entrance._repeated)
                 assert await waiting(node) == gapped[CAROL]
                 status = await node.transaction_status(keccak(gapped[ALICE][0]))

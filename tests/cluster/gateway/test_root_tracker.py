@@ -9,10 +9,10 @@ import pytest
 
 from cluster.bus import lease_tracker
 from cluster.bus.connection import listen
-from cluster.config import MasterConfig
+from cluster.configuration.cluster_file import MasterConfig
 from cluster.gateway import root_tracker
 from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
-from cluster.gateway.root_tracker import RootTracker
+from cluster.gateway.root_tracker import RootNotices, RootTracker
 from quarkparsec.errors import Unavailable
 from quarkparsec.wire.root_queries import RootCommitted
 from quarkparsec.wire.session import Peer, Role
@@ -31,9 +31,7 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
 
     async def scene() -> None:
         names = MasterConfig("one", "127.0.0.1", free_port()), MasterConfig("two", "127.0.0.1", 1)
-        tracker = RootTracker(
-            names, credentials(GATEWAY), lambda _: None, lambda _: None, lambda _: None
-        )
+        tracker = RootTracker(names, credentials(GATEWAY), RootNotices())
         assert not is_led(tracker)
         master, me = Master(), credentials(Peer(Role.MASTER, "one"))
         server = await listen("127.0.0.1", names[0].port, me, master)
@@ -65,9 +63,7 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
 
 def test_the_block_of_a_single_master_is_the_latest_without_a_lease() -> None:
     master = MasterConfig("one", "127.0.0.1", 1)
-    tracker = RootTracker(
-        (master,), credentials(GATEWAY), lambda _: None, lambda _: None, lambda _: None
-    )
+    tracker = RootTracker((master,), credentials(GATEWAY), RootNotices())
     assert is_led(tracker)
     run_steadily(asyncio.wait_for(tracker.until_led(), 1))
 
@@ -78,12 +74,12 @@ def following(monkeypatch):
     monkeypatch.setattr(lease_tracker, "awake_or_asleep_ms", loop_ms)
 
     @asynccontextmanager
-    async def start(masters=1, gateways=2):
+    async def start(masters=1, gateways=2, **options):
         places = [
             MasterConfig("one", "127.0.0.1", free_port()),
             MasterConfig("two", "127.0.0.1", 1),
         ]
-        tracker = RootTracker(places[:masters], credentials(GATEWAY), *[lambda _: None] * 3)
+        tracker = RootTracker(places[:masters], credentials(GATEWAY), RootNotices(), **options)
         master, me = Master(), credentials(Peer(Role.MASTER, "one"))
         master.gateways, master.left_ms = gateways, 2_000
         server = await listen("127.0.0.1", places[0].port, me, master)
@@ -107,8 +103,11 @@ def test_a_request_sees_the_block_that_a_gateway_with_another_port_may_have_show
     following, masters, source
 ) -> None:
     async def scene() -> None:
-        async with following(masters, 2 if source == "master" else 1) as (master, tracker):
-            tracker.expects_other_gateways = source == "configuration"
+        gateways, expects = (2, False) if source == "master" else (1, True)
+        async with following(masters, gateways, expects_other_gateways=expects) as (
+            master,
+            tracker,
+        ):
             master.head, began_ms = 8, loop_ms()
             await tracker.until_led()
             assert tracker.head().number == 8
@@ -173,8 +172,12 @@ def behind_one_port() -> list[RootTracker]:
     memory, followers = bytearray(scoreboard_bytes(2)), []
     for column, head in enumerate((8, 7)):
         masters = [MasterConfig("master-0", "127.0.0.1", 1)]
-        tracker = RootTracker(masters, credentials(GATEWAY), *[lambda _: None] * 3)
-        tracker.scoreboard = Scoreboard(memory, 2, column, bytes(32))
+        tracker = RootTracker(
+            masters,
+            credentials(GATEWAY),
+            RootNotices(),
+            scoreboard=Scoreboard(memory, 2, column, bytes(32)),
+        )
         tracker.hear(RootCommitted(root_block(head, summary(0)).encode()))
         followers.append(tracker)
     return followers

@@ -9,8 +9,8 @@ import pytest
 
 from cluster.bus import connection, lease_tracker
 from cluster.bus.connection import listen
-from cluster.config import MasterConfig
-from cluster.gateway.root_tracker import RootTracker
+from cluster.configuration.cluster_file import MasterConfig
+from cluster.gateway.root_tracker import RootNotices, RootTracker
 from cluster.limits import MASTER_RESTART_MS, SILENCE_MS
 from quarkparsec.errors import Unavailable
 from quarkparsec.wire.session import Peer, Role
@@ -31,7 +31,7 @@ class Pair:
         self.place, self._on_its_host = MasterConfig("one", host, free_port()), on_its_host
         self.master = Master()
         self.master.gateways = 2
-        self.tracker = RootTracker([self.place], credentials(GATEWAY), *[lambda _: None] * 3)
+        self.tracker = RootTracker([self.place], credentials(GATEWAY), RootNotices())
 
     async def start_master(self) -> None:
         me = credentials(Peer(Role.MASTER, "one"))

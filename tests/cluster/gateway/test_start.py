@@ -11,10 +11,10 @@ import aiohttp
 import pytest
 from msgspec.structs import replace
 
-from cluster.config import Endpoint, GatewayConfig
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import Endpoint, GatewayConfig
 from cluster.gateway import start
 from cluster.gateway.process import serve
-from cluster.identity import Identity
 from cluster.master.process import run_master
 from cluster.slave.process import run_slave
 from tests.cluster.free_port import free_port

@@ -14,9 +14,9 @@ from typing import TypeVar
 import pytest
 
 from cluster.bus.connection import listen
+from cluster.bus.identity import Identity
 from cluster.gateway.router import Router
 from cluster.gateway.transaction_search import TransactionSearch
-from cluster.identity import Identity
 from cluster.master.process import run_master
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import Unavailable

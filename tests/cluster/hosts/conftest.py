@@ -6,7 +6,7 @@ import pytest
 from click.testing import CliRunner
 
 from cluster.commands.entry import main
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
 
 
 @pytest.fixture

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from cluster.bus.address_book import hosts_of
-from cluster.config import load_config, save_config
+from cluster.bus.identity import load_identity
+from cluster.configuration.cluster_file import load_config, save_config
 from cluster.hosts.addresses import new_hosts, with_hosts
-from cluster.identity import load_identity
 from cluster.master.process import etcd_access
 
 THIRD = ("master-2", "slave-2", "gateway-2", "etcd-2")

@@ -6,11 +6,11 @@ import tarfile
 
 import pytest
 
-from cluster.config import create_secret
+from cluster.configuration.cluster_file import create_secret
 from cluster.disk.durable import is_private
 from cluster.hosts.bundle import unpack
-from cluster.local.layout import DataDirectory
-from cluster.local.rollback import Rollback
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
 from quarkparsec.errors import InvalidInput, Rejected
 
 

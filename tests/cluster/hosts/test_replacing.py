@@ -5,10 +5,10 @@ from unittest.mock import Mock
 
 import pytest
 
+from cluster.access.rpc_client import RpcClient
 from cluster.hosts import replacing
-from cluster.local.hosts import config_of_hosts
-from cluster.local.shape import RpcPorts
-from cluster.rpc_client import RpcClient
+from cluster.local.directory.hosts import config_of_hosts
+from cluster.local.directory.shape import RpcPorts
 from quarkparsec.errors import InvalidInput, Rejected
 
 HOSTS, NEW = ("10.0.0.1", "10.0.0.2", "10.0.0.3"), "10.0.0.5"

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster.local.ports import PortReservations
+from cluster.local.directory.ports import PortReservations
 
 
 @pytest.fixture

@@ -4,9 +4,9 @@ import pytest
 from click.testing import CliRunner
 from msgspec.structs import replace
 
-from cluster.config import save_config
+from cluster.configuration.cluster_file import save_config
 from cluster.local import launcher
-from cluster.local.layout import DataDirectory, Options
+from cluster.local.directory.layout import DataDirectory, Options
 from quarkparsec.errors import Rejected
 
 

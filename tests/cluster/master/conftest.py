@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import RunningEtcd, running_etcd
 

@@ -12,11 +12,11 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.bus.connection import listen
-from cluster.config import CONFIG_FILE, save_config
+from cluster.bus.identity import Identity, load_identity
+from cluster.configuration.cluster_file import CONFIG_FILE, save_config
 from cluster.development.disks import FolderDisks
 from cluster.development.service import ChainService
-from cluster.identity import Identity, load_identity
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
 from cluster.master.addresses import SlaveAddresses
 from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.wire.session import Role

@@ -13,8 +13,8 @@ from threading import Thread
 
 import pytest
 
-from cluster.config import Endpoint, EtcdConfig
-from cluster.local.ports import PortReservations
+from cluster.configuration.cluster_file import Endpoint, EtcdConfig
+from cluster.local.directory.ports import PortReservations
 from cluster.master.etcd import (
     Access,
     Etcd,

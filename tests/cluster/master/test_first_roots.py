@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from cluster import genesis_file
+from cluster.configuration import genesis_file
 from cluster.master import first_roots as module
 from cluster.master.first_roots import first_roots
 from cluster.slave.first_state import FirstStates

@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.bus.links import PeerLink
-from cluster.config import Endpoint, EtcdConfig, MasterConfig
+from cluster.configuration.cluster_file import Endpoint, EtcdConfig, MasterConfig
 from cluster.master import health, loss_watch, slave_probe
 from cluster.master.etcd import Access
 from cluster.master.health import HealthMonitor

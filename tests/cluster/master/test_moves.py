@@ -11,10 +11,10 @@ import msgspec
 import pytest
 
 from cluster.bus.connection import Credentials, listen
-from cluster.config import SlaveConfig
-from cluster.driver import now_ms
-from cluster.exit_status import Removed
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import SlaveConfig
+from cluster.runtime.driver import now_ms
+from cluster.runtime.exit_status import Removed
 from cluster.slave.process import run_slave
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.moving.states import AwaitingTurn

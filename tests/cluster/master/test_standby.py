@@ -12,9 +12,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster.config import MasterConfig
+from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import MasterConfig
 from cluster.disk.leveldb import LevelDBStore
-from cluster.identity import Identity
 from cluster.master.etcd import Etcd, delete, load_access
 from cluster.master.etcd_log import EtcdLog
 from cluster.master.log_tools import leave_log, refill_log

@@ -10,13 +10,13 @@ import pytest
 
 from cluster.commands.auditing.command import audit
 from cluster.commands.auditing.opening import opened
+from cluster.configuration.genesis_file import load_genesis
 from cluster.disk.leveldb import LevelDBStore
-from cluster.genesis_file import load_genesis
-from cluster.local.layout import DataDirectory, Options
+from cluster.local.directory.layout import DataDirectory, Options
 from cluster.migration.directory import migrate, needs_migration
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, Rejected
+from quarkparsec.interfaces.progress import untracked
 from quarkparsec.migration.transition import MigrationBlock
-from quarkparsec.progress import untracked
 from quarkparsec.state.tables import FIRST_STATE
 from tests.releases.stored import files_of, unpack
 from tests.system.processes.running_cluster import ROOT

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
 from cluster.slave.process import Slave
 from quarkparsec.root.topology import first_topology
 from quarkparsec.wire.session import Peer, Role

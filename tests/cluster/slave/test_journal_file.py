@@ -4,7 +4,7 @@ import asyncio
 import threading
 from contextlib import closing
 
-from cluster.genesis_file import DEVNET, load_genesis
+from cluster.configuration.genesis_file import DEVNET, load_genesis
 from cluster.slave import journal_file
 from cluster.slave.journal_file import JournalFile
 from tests.cluster.steady_loop import run_steadily

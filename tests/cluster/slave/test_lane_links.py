@@ -11,7 +11,7 @@ from typing import Final
 import pytest
 
 from cluster.bus.connection import Connection, connect, listen
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
 from cluster.slave.lane_links import LANE_ITEMS_MAX
 from cluster.slave.process import Slave
 from quarkparsec.limits import FRAME_BYTES_MAX, TRANSACTION_BYTES_MAX

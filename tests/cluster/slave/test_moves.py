@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
 from cluster.slave import shard_copy
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.snapshots import Snapshots

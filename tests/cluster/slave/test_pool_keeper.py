@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from cluster import driver
+from cluster.runtime import driver
 from cluster.slave import down_shards, journal_file, pool_keeper
 from cluster.slave.journal_file import CRASHES_MAX, JOURNAL_FILE
 from cluster.slave.process import Slave

@@ -9,10 +9,10 @@ import pytest
 
 from cluster.slave.snapshots import Snapshots
 from quarkparsec.errors import Unavailable
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import genesis_root_block
 from quarkparsec.root.membership import Member
 from quarkparsec.root.orders import welcome_order
-from quarkparsec.store import MemoryStore
 from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.epoch import Join, Welcome

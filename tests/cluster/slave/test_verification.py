@@ -10,9 +10,9 @@ import pytest
 from cluster.disk.leveldb import LevelDBStore
 from cluster.slave.verification import verify
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.state.tables import ACCOUNT, ACCOUNT_NODE
-from quarkparsec.store import prefix_stop
 from quarkparsec.types import Hash32, ShardId
 from tests.cluster.steady_loop import run_steadily
 from tests.simulation.scenery import genesis_of

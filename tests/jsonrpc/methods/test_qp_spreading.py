@@ -9,7 +9,7 @@ from eth_bloom import BloomFilter
 from trie import HexaryTrie
 
 from cluster.commands.loadtest import token
-from cluster.genesis_file import DEVNET
+from cluster.configuration.genesis_file import DEVNET
 from cluster.testing import RequestFailed, start_chain
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from quarkparsec.effects import Effects
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Effects
 from quarkparsec.root.following.role import NetworkSettings, Role
 from quarkparsec.root.store import RootStore
 from tests.simulation.clusters.cluster import first_disks

@@ -4,7 +4,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from cluster.engine import start_engine
+from cluster.runtime.engine import start_engine
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.forks import RULES, use_interpreter
 from tests.plants import Symptom

@@ -7,11 +7,11 @@ from unittest.mock import Mock, patch
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.shard.blocks import pruning, rows
 from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.shard_chain import commit_batch
 from quarkparsec.state.tables import code_key
-from quarkparsec.store import MemoryStore, prefix_stop
 from quarkparsec.types import Epoch, Hash32, ShardId
 from tests.reshard.scenery import CONTRACTS, RICH, entries
 from tests.reshard.shards import Shards

@@ -11,13 +11,13 @@ import pytest
 from msgspec import structs
 
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.effects import JobDone, Run, Stopwatch
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.effects import JobDone, Run, Stopwatch
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.lanes.opening import Opening, open_block_again
 from quarkparsec.state.shard_state import ShardState
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 from tests.shard.cluster_of_one import ALICE, BOB, GENESIS, Driven, summary_of
 

@@ -6,11 +6,11 @@ import pytest
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.limits import ROOT_HASHES_KEPT
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import Epoch, Fingerprint, Hash32
 from tests.shard.blocks.three_blocks import (
     driven_over_three_blocks,

@@ -14,7 +14,8 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from quarkparsec.broker.lock_table import LockTable
-from quarkparsec.effects import Stopwatch
+from quarkparsec.interfaces.effects import Stopwatch
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import EpochCommitted
@@ -26,7 +27,6 @@ from quarkparsec.shard.lanes.in_shard import Taker
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.tickets.turn import Turn
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.store import MemoryStore
 from tests.simulation.backlog.loads import SHARD_COUNT, calls, genesis
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults

@@ -2,13 +2,13 @@
 
 from collections import deque
 
-from quarkparsec.effects import Persist, Persisted, Send
+from quarkparsec.interfaces.effects import Persist, Persisted, Send
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import ClockRead
 from quarkparsec.root.store import RootStore
-from quarkparsec.store import MemoryStore
 from quarkparsec.wire import epoch as wire
 from tests.simulation.scenery import SLAVES
 

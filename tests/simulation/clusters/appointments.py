@@ -23,12 +23,12 @@ from quarkparsec.chain.signed import is_appointed
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.following.signed_chain import SignedChain
+from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.limits import RANGE_BLOCKS_MAX
 from quarkparsec.root.following.tenures import Appointment, Tenures
 from quarkparsec.root.states import LinkUp
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE
-from quarkparsec.store import prefix_stop
 from tests.serializability.violation import require
 from tests.simulation.clusters.cluster import Cluster, Stage
 from tests.simulation.clusters.forger import Script, honest, honest_block

@@ -4,14 +4,14 @@ from heapq import heappop, heappush
 from itertools import count
 from random import Random
 
-from quarkparsec.effects import STOPPED
+from quarkparsec.interfaces.effects import STOPPED
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.states import LinkDown, LinkUp
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.events import HandOver, SplitDatabase
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Settling, Splitting
-from quarkparsec.store import MemoryStore
 from tests.serializability.violation import require
 from tests.simulation.clusters.node import Node
 from tests.simulation.disk import Disk

@@ -15,6 +15,7 @@ from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.following.block_range import BlockRange
 from quarkparsec.following.sources import Answer
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.blocks import root_header
 from quarkparsec.root.following.successor import plan_of
 from quarkparsec.root.store import RootStore, term_batch
@@ -23,7 +24,6 @@ from quarkparsec.shard.blocks.replay import own_faults, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.opening import open_block_again
-from quarkparsec.store import MemoryStore
 from tests.simulation.clusters.node import key_of
 from tests.simulation.clusters.world import NetworkWorld
 from tests.simulation.faults import Faults

@@ -14,9 +14,9 @@ from random import Random
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import rules_after
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, STORAGE
-from quarkparsec.store import prefix_stop
 from tests.serializability.violation import require
 from tests.simulation.clusters.cluster import Cluster
 from tests.simulation.clusters.node import Node, address_of

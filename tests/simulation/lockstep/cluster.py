@@ -1,13 +1,24 @@
 """The real machines of a master and its shards, with one queue of work. Nothing is lost or late.
 
-An error stops a machine, as in `cluster.driver`, and it is opened again when `quarkparsec.shard.failure` says so.
+An error stops a machine, as in `cluster.runtime.driver`, and it is opened again when `quarkparsec.shard.failure` says
+so.
 """
 
 from collections import deque
 from functools import partial
 
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
-from quarkparsec.effects import STOPPED, JobDone, Persist, Persisted, Run, Send, Tick, WakeAt
+from quarkparsec.interfaces.effects import (
+    STOPPED,
+    JobDone,
+    Persist,
+    Persisted,
+    Run,
+    Send,
+    Tick,
+    WakeAt,
+)
+from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.root.blocks import is_swept
 from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.machine import RootMachine
@@ -23,7 +34,6 @@ from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Idle
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT, STORAGE
-from quarkparsec.store import prefix_stop
 from quarkparsec.types import home_key
 from quarkparsec.wire.epoch import Down, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages

@@ -6,9 +6,9 @@ from inspect import CO_GENERATOR
 from pathlib import Path
 
 import quarkparsec
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.states import Refuted
 from quarkparsec.state import journal
-from quarkparsec.store import MemoryStore
 from tests.serializability.violation import require
 from tests.simulation.contracts import words
 from tests.simulation.lockstep.cluster import Cluster, new_disks

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from quarkparsec.effects import Tick, WakeAt
+from quarkparsec.interfaces.effects import Tick, WakeAt
 from quarkparsec.moving import states as master_side
 from quarkparsec.moving.mover import Mover
 from quarkparsec.moving.states import Reported, SlaveUp

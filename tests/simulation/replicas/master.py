@@ -21,8 +21,8 @@ from cluster.master.shard_failover import (
     REPLICA_RESPONSE_MS,
 )
 from cluster.master.standby import STANDBY_POLL_MS
-from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.interfaces.effects import Persist, Persisted
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_change import Inquiry, LeaderChanges
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee, reach_of

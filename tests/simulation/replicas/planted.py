@@ -9,6 +9,7 @@ from cluster.master import etcd_log
 from cluster.master.etcd import was_created
 from cluster.master.etcd_log import Claim, EtcdLog
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.interfaces.store import Reader, Store, WriteBatch
 from quarkparsec.replication import backup_replica, leader
 from quarkparsec.replication.leader import Leader
 from quarkparsec.root import machine as root_machine
@@ -20,7 +21,6 @@ from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.shard import shard_chain
 from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.store import Reader, Store, WriteBatch
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.replication import Reached
 from tests.simulation.sabotage_lanes import Patch

@@ -6,8 +6,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.slave.replica import REPLICA_RETRY_MS
-from quarkparsec.effects import Persist, Persisted
 from quarkparsec.errors import Corrupt, Unavailable
+from quarkparsec.interfaces.effects import Persist, Persisted
+from quarkparsec.interfaces.store import MemoryStore, Store
 from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import Leader, Regrouped, lead
 from quarkparsec.root.topology import ShardGroup
@@ -16,7 +17,6 @@ from quarkparsec.shard.blocks.rows import FOLLOWED
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.failure import SHARD_RESTART_DELAY_MS, RestartPolicy, ShardFailure, judge
 from quarkparsec.state.stored import read_place
-from quarkparsec.store import MemoryStore, Store
 from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import Down

@@ -10,12 +10,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from cluster.limits import RECONNECT_DELAY_MS, REPORT_MS
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication.applied_position import read_replica
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.state.stored import read_place
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 from quarkparsec.wire.member_status import Condition
 from quarkparsec.wire.replication import ReplicaState

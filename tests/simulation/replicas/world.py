@@ -17,6 +17,7 @@ from typing import Any, Final, NamedTuple
 
 from cluster.master.etcd_log import EtcdLog
 from quarkparsec.chain.block import RootBlock, ShardBlock
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.leader import Leader
@@ -29,7 +30,6 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.shard import events as shard_events
 from quarkparsec.shard.blocks import rows
-from quarkparsec.store import MemoryStore
 from quarkparsec.types import ShardId
 from tests.serializability.audit import Audit, committed_block
 from tests.serializability.violation import Violation, require

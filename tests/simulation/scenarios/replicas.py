@@ -1,7 +1,7 @@
 """Scenarios of three masters and three replicas. At first, slave n leads shard n."""
 
 from quarkparsec.chain.rules import RuleChange
-from quarkparsec.effects import Tick
+from quarkparsec.interfaces.effects import Tick
 from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.leader import ReplicaSaid
 from quarkparsec.shard.states import Idle

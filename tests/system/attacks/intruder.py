@@ -10,7 +10,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import Final, Self
 
-from cluster.identity import Identity
+from cluster.bus.identity import Identity
 from quarkparsec.types import Hash32
 from quarkparsec.wire.session import Peer, Phase, Role, Session
 from tests.patience import PATIENCE_S

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import psutil
 
-from cluster.config import load_config
+from cluster.configuration.cluster_file import load_config
+from cluster.configuration.genesis_file import import_file, load_genesis
 from cluster.following.source_client import _decode
-from cluster.genesis_file import import_file, load_genesis
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.following.evidence import Evidence
 from quarkparsec.jsonrpc.methods.development.arguments import parse_typed_data

@@ -10,7 +10,7 @@ import orjson
 from eth_account import Account
 from eth_account.signers.local import LocalAccount
 
-from cluster.identity import Identity, load_identity
+from cluster.bus.identity import Identity, load_identity
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from tests.patience import wait_for
 from tests.system.attacks.http_client import Reply, post

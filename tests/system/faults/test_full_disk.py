@@ -12,7 +12,7 @@ import pytest
 from eth_account.signers.local import LocalAccount
 
 from cluster.disk.free_space import DISK_RESERVE_BYTES
-from cluster.local.troubles import troubles_of
+from cluster.local.console.troubles import troubles_of
 from tests.needs import ROOT_USER
 from tests.system.faults.damage import fill
 from tests.system.processes.json_rpc import JsonRpc, Refused

@@ -8,7 +8,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster.genesis_file import DEVNET
+from cluster.configuration.genesis_file import DEVNET
 from quarkparsec.crypto.keccak import keccak
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.crowd import ACCOUNTS

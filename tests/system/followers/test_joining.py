@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
 from tests.cluster.devnet import ORDINARY
 from tests.conformance.blocks.load import Load
 from tests.patience import PATIENCE_S, wait_for

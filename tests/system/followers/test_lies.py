@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 import requests
 
+from cluster.configuration.genesis_file import load_genesis
 from cluster.following.keys import DEVNET_KEY
-from cluster.genesis_file import load_genesis
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.commitments import root_state_root
 from quarkparsec.chain.signed import BlockSignature

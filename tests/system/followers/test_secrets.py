@@ -17,7 +17,7 @@ from aiohttp import web
 
 from cluster.commands.backups.backup import back_up
 from cluster.following.keys import add_key
-from quarkparsec.progress import untracked
+from quarkparsec.interfaces.progress import untracked
 from quarkparsec.root.following.role import StoredRole
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S, wait_for

@@ -16,7 +16,7 @@ import pytest
 from web3 import HTTPProvider, Web3
 from web3.exceptions import Web3Exception
 
-from cluster.config import ClusterConfig, load_config
+from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.disk.durable import is_private
 from tests.patience import wait_for
 from tests.system.hosts.guide import HOSTS, LOST_HOST, MAIN_PART, OWN_ETCD, Guide, steps

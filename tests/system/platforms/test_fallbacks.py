@@ -13,10 +13,10 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from quarkparsec import libraries
 from quarkparsec.crypto import keccak, secp256k1
 from quarkparsec.crypto.signatures import CURVE_ORDER
 from quarkparsec.errors import InvalidInput
+from quarkparsec.interfaces import libraries
 from quarkparsec.runners.evm import precompiles
 from quarkparsec.runners.evm.precompiles import alt_bn128, alt_bn128_py_ecc, blake2f
 from tests.crypto.binding import BINDING

@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
-from cluster.config import Endpoint, load_config
+from cluster.configuration.cluster_file import Endpoint, load_config
 from cluster.master.etcd import Access, Etcd
 from quarkparsec.errors import Unavailable
 from tests import pausing

@@ -9,11 +9,11 @@ from typing import Any, Final
 
 from web3 import HTTPProvider, Web3
 
-from cluster.config import load_config
+from cluster.configuration.cluster_file import load_config
 from cluster.disk.binding import plyvel
-from cluster.lifeline import tied_environment
+from cluster.local.directory.layout import DataDirectory
 from cluster.local.launcher import processes
-from cluster.local.layout import DataDirectory
+from cluster.runtime.lifeline import tied_environment
 from quarkparsec.versions import FORMAT_ROW
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused

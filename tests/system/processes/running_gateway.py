@@ -13,7 +13,13 @@ from typing import Any
 import msgspec
 from web3 import HTTPProvider, Web3
 
-from cluster.config import Endpoint, GatewayConfig, MasterConfig, load_config, save_config
+from cluster.configuration.cluster_file import (
+    Endpoint,
+    GatewayConfig,
+    MasterConfig,
+    load_config,
+    save_config,
+)
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.running_cluster import ROOT, RunningCluster

@@ -22,8 +22,8 @@ from cluster.commands.backups.backup import main as backup
 from cluster.commands.backups.restore import main as restore
 from cluster.commands.export_genesis import main as export_genesis
 from cluster.commands.operating.repair import main as repair
-from cluster.local.block_lines import BlockLines
-from cluster.local.layout import DataDirectory
+from cluster.local.console.block_lines import BlockLines
+from cluster.local.directory.layout import DataDirectory
 from cluster.testing import start_chain
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Unavailable

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from cluster.exit_status import NOT_TRIED
+from cluster.runtime.exit_status import NOT_TRIED
 from tests.patience import PATIENCE_S
 from tests.system.processes.running_cluster import ROOT
 

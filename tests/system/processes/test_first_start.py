@@ -14,8 +14,8 @@ import orjson
 import pytest
 from web3 import HTTPProvider, Web3
 
-from cluster.genesis_file import DEVNET
-from quarkparsec.progress import MANY_STEPS
+from cluster.configuration.genesis_file import DEVNET
+from quarkparsec.interfaces.progress import MANY_STEPS
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.processes.running_cluster import ROOT
 

@@ -12,7 +12,7 @@ import orjson
 import pytest
 from eth_account import Account
 
-from cluster.genesis_file import DEVNET
+from cluster.configuration.genesis_file import DEVNET
 from quarkparsec.crypto.keccak import keccak
 from tests.patience import PATIENCE_S
 from tests.system.processes.json_rpc import JsonRpc

@@ -13,7 +13,7 @@ import msgspec
 import pytest
 from web3 import Web3
 
-from cluster.config import load_config
+from cluster.configuration.cluster_file import load_config
 from cluster.master.etcd import Access, Etcd, get
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S, wait_for

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from cluster.genesis_file import DEVNET
+from cluster.configuration.genesis_file import DEVNET
 from quarkparsec.root.schedule import SLOW_EPOCH_MS
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from tests.patience import PATIENCE_S, wait_for

@@ -18,10 +18,10 @@ from typing import Final
 import pytest
 from msgspec.structs import replace
 
-from cluster.config import save_config
+from cluster.configuration.cluster_file import save_config
 from cluster.disk.binding import plyvel
-from cluster.exit_status import INCOMPATIBLE
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
+from cluster.runtime.exit_status import INCOMPATIBLE
 from quarkparsec.versions import PROTOCOL, RELEASE
 from tests.cluster.bus.peers import ELSEWHERE
 from tests.cluster.devnet import ORDINARY

@@ -14,7 +14,7 @@ import psutil
 from click.testing import CliRunner
 
 from cluster.commands.entry import main
-from cluster.config import load_config
+from cluster.configuration.cluster_file import load_config
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of
 from tests.patience import wait_for
 from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused

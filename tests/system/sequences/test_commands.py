@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from cluster import data_lock
+from cluster.disk import data_lock
 from tests.needs import skip_without_etcd
 from tests.settings import amount
 from tests.system.sequences.steps import Steps

@@ -1,7 +1,7 @@
 """From IR to machine code, and from there into the process. Importing this raises ImportError or OSError on a
 machine where llvmlite is missing or can't be loaded.
 
-The machine code is for this very processor. `cluster.engine` keeps it between starts.
+The machine code is for this very processor. `cluster.runtime.engine` keeps it between starts.
 """
 
 from __future__ import annotations

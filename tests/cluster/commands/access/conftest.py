@@ -4,8 +4,8 @@ import pytest
 from click.testing import CliRunner
 
 from cluster.commands.entry import main
-from cluster.local.access_options import Access
-from cluster.local.layout import DataDirectory
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.options.access_options import Access
 from tests.cluster.devnet import ORDINARY
 
 

@@ -9,10 +9,10 @@ from aiohttp.test_utils import make_mocked_request
 from msgspec.structs import replace
 
 from cluster.bus.connection import listen
+from cluster.bus.identity import load_identity
 from cluster.commands.access import replace_secrets
-from cluster.config import load_config, load_secrets, save_config
+from cluster.configuration.cluster_file import load_config, load_secrets, save_config
 from cluster.gateway.port.admin import TokenGuard, load_token_secret
-from cluster.identity import load_identity
 from quarkparsec.crypto.json_web_token import make_token
 from quarkparsec.wire.session import Role
 from tests.cluster.access.keys import as_windows_saves

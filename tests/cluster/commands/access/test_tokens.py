@@ -5,7 +5,7 @@ import time
 import pytest
 
 from cluster.access.users import Users
-from cluster.config import Authentication
+from cluster.configuration.cluster_file import Authentication
 
 
 def identify(directory, token):

@@ -10,9 +10,9 @@ from click.testing import Result
 
 from cluster.commands.auditing.command import main
 from cluster.disk.leveldb import LevelDBStore
+from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.state.stored import decode_account
 from quarkparsec.state.tables import ACCOUNT
-from quarkparsec.store import prefix_stop
 from quarkparsec.types import Wei
 from tests.command import runner_with_stderr
 

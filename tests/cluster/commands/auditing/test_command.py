@@ -14,8 +14,8 @@ import pytest
 
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.legs import Credit, CreditsFrom
+from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.shard.blocks import rows as block_rows
-from quarkparsec.store import prefix_stop
 from quarkparsec.types import Epoch, Wei
 from tests.cluster.commands.auditing.tampering import a_wei_more, audit, with_store
 from tests.patience import PATIENCE_S

@@ -20,9 +20,9 @@ from cluster.commands.backups.backup_file import write_backup
 from cluster.commands.backups.restore import main as restore
 from cluster.commands.operating.new_cluster import main as new_cluster
 from cluster.commands.operating.repair import main as repair
-from cluster.data_lock import is_in_use
 from cluster.disk import workspace
-from cluster.local.layout import DataDirectory
+from cluster.disk.data_lock import is_in_use
+from cluster.local.directory.layout import DataDirectory
 from quarkparsec.audit.auditor import Auditor
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.shard.blocks.rows import ENTRY

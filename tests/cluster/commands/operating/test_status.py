@@ -3,8 +3,8 @@
 import pytest
 from click.testing import CliRunner
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.operating import status
-from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 
 

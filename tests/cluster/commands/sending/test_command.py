@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from click.testing import CliRunner
 
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.sending import command
-from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 
 RECEIPT = {

@@ -2,9 +2,9 @@
 
 import pytest
 
+from cluster.bus.identity import load_identity
 from cluster.gateway.page.faucet_key import FAUCET_FILE, load_faucet_key
-from cluster.identity import load_identity
-from cluster.local.layout import DataDirectory, Options
+from cluster.local.directory.layout import DataDirectory, Options
 from quarkparsec.errors import InvalidInput
 
 KEY = "0x" + "12" * 32

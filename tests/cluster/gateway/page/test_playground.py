@@ -6,10 +6,10 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from cluster.config import Endpoint
+from cluster.bus.identity import load_identity
+from cluster.configuration.cluster_file import Endpoint
 from cluster.gateway.page.playground import funded_test_keys, split_token
-from cluster.identity import load_identity
-from cluster.local.layout import DataDirectory, Options
+from cluster.local.directory.layout import DataDirectory, Options
 from tests.calls.cluster_in_memory import genesis_with
 
 

@@ -9,11 +9,11 @@ from contextlib import asynccontextmanager
 import pytest
 import uvloop
 
-from cluster.driver import now_ms
 from cluster.gateway.port import acceptor, http_server
 from cluster.gateway.port.http_server import HttpServer
 from cluster.gateway.port.scoreboard import Scoreboard, scoreboard_bytes
 from cluster.gateway.port.shared_port import PortShare
+from cluster.runtime.driver import now_ms
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_SECONDS
 from quarkparsec.jsonrpc.policy import AccessPolicy
 from tests.cluster.gateway.port.echo_server import plain

@@ -12,8 +12,8 @@ import pytest
 import uvloop
 
 from cluster.access.certificates import fingerprint, watch_certificate
+from cluster.access.rpc_client import RpcClient
 from cluster.gateway.port.http_server import HttpServer
-from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.policy import AccessPolicy
 from tests.cluster.access.keys import write_certificate

@@ -8,11 +8,11 @@ import orjson
 import pytest
 
 from cluster.access import users
+from cluster.access.rpc_client import RpcClient
 from cluster.access.tokens import create_key, make_token
-from cluster.config import Authentication
+from cluster.configuration.cluster_file import Authentication
 from cluster.following.source_client import SourceClient
 from cluster.gateway.port import http_server, tokens
-from cluster.rpc_client import RpcClient
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.pages import Page
 from tests.cluster.gateway.port.echo_server import post, run

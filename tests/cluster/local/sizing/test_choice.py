@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from cluster.config import load_config
-from cluster.local.hosts import names_here
+from cluster.configuration.cluster_file import load_config
+from cluster.local.directory.hosts import names_here
+from cluster.local.directory.layout import DataDirectory, Options, check_options
 from cluster.local.launcher import processes
-from cluster.local.layout import DataDirectory, Options, check_options
 from cluster.local.sizing.choice import choose, describe
 from quarkparsec.errors import InvalidInput
 

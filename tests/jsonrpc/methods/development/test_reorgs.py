@@ -5,7 +5,7 @@ import json
 import pytest
 import requests
 
-from cluster.genesis_file import DEVNET
+from cluster.configuration.genesis_file import DEVNET
 from cluster.testing import start_chain
 from quarkparsec.development import reorg
 from quarkparsec.jsonrpc.pubsub import filter_positions

@@ -1,0 +1,54 @@
+"""What every process of a cluster loads first: the configuration, the chain and the secret."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from cluster.bus.address_book import AddressBook, Place, PresentPlace
+from cluster.bus.credentials import Credentials, PresentSecrets
+from cluster.configuration.cluster_file import ClusterConfig, load_config, load_secrets
+from cluster.configuration.genesis_file import load_genesis
+from cluster.disk.watched import Watched
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.interfaces.progress import Track, untracked
+from quarkparsec.wire.session import Peer, Role
+
+
+class Identity(NamedTuple):
+    """The cluster that a process belongs to."""
+
+    folder: Path
+    """The data directory: the folder of the configuration file."""
+    config: ClusterConfig
+    genesis: Genesis
+    secret: bytes
+    """The secret that was in use when the process started."""
+    addresses: AddressBook | None = None
+    secrets: PresentSecrets | None = None
+
+    def place(self, name: str, at_start: Place) -> Place:
+        """Where a master or a member of etcd listens, even after another host has replaced its first one."""
+        return at_start if self.addresses is None else PresentPlace(self.addresses, name, at_start)
+
+    def masters(self, without: str = "") -> list[Place]:
+        """Where the masters listen, except the one named `without`."""
+        return [self.place(one.name, one) for one in self.config.masters if one.name != without]
+
+    def credentials(self, role: Role, name: str) -> Credentials:
+        """What a process of this cluster presents to the others."""
+        return Credentials(Peer(role, name), self.secrets or self.secret, self.genesis.hash)
+
+
+def load_identity(path: Path, track: Track = untracked) -> Identity:
+    """Read the configuration file and what it names. Raises InvalidInput."""
+    config = load_config(path)
+    folder = path.absolute().parent
+    genesis = load_genesis(folder / config.genesis, track)
+    if config.min_epoch_ms is not None:  # the operator's choice, not part of the chain
+        genesis = msgspec.structs.replace(genesis, min_epoch_ms=config.min_epoch_ms)
+    secrets = Watched([folder / config.secret], partial(load_secrets, folder / config.secret))
+    return Identity(folder, config, genesis, secrets()[0], AddressBook(path.absolute()), secrets)

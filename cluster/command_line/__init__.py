@@ -1,0 +1,1 @@
+"""What all commands share: their exit statuses and errors, common options, and progress bars."""

@@ -1,0 +1,38 @@
+"""The options by which a client's command names its node: a URL, or a data directory."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import wraps
+from pathlib import Path
+from typing import Any
+
+import click
+from click.core import ParameterSource
+
+from cluster.command_line.options import Url, UserPath
+from cluster.configuration.cluster_file import load_config
+from cluster.local.directory.own_urls import public_url
+
+
+def url_options(help_text: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Add `--url`, and `--data-dir` as another way to name the node. The command gets `url`."""
+    url_option = click.option("--url", type=Url(), default="http://127.0.0.1:8545", help=help_text)
+    folder_option = click.option(
+        "--data-dir", type=UserPath(), help="Data directory of a cluster, instead of its URL."
+    )
+
+    def decorate(command: Callable[..., None]) -> Callable[..., None]:
+        @wraps(command)
+        def with_url(url: str, data_dir: Path | None, **others: Any) -> None:
+            if data_dir is not None:
+                source = click.get_current_context().get_parameter_source("url")
+                if source is not ParameterSource.DEFAULT:
+                    raise click.UsageError("use either --url or --data-dir")
+                config = load_config(data_dir / "cluster.json")
+                url = public_url(data_dir, config, config.gateways[0])
+            command(url=url, **others)
+
+        return url_option(folder_option(with_url))
+
+    return decorate

@@ -1,0 +1,100 @@
+"""What the launcher prints once the cluster runs: where it is, and the keys of accounts with money."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from cluster.bus.identity import load_identity
+from cluster.configuration.cluster_file import ClusterConfig
+from cluster.following.keys import DEVNET_KEY
+from cluster.gateway.page.faucet_key import load_faucet_key
+from cluster.gateway.page.playground import page_link
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.sizing.python_build import is_optimised
+from quarkparsec.crypto.mnemonic import TEST_ACCOUNTS, TEST_MNEMONIC, derive_keys, recipient_of
+from quarkparsec.types import home_key, shard_of
+
+WEI_PER_ETHER: Final = 10**18
+
+
+def banner(
+    config: ClusterConfig,
+    directory: DataDirectory,
+    cluster: Mapping[str, Any],
+    balances: Mapping[bytes, int | None],
+    *,
+    in_memory: bool = False,
+) -> Iterator[str]:
+    """The lines to print. Keys are never shortened or wrapped, so that they can be copied.
+
+    `cluster` is the answer of `admin_status`. `balances` maps private keys to the wei of their accounts.
+    """
+    shard_count = int(cluster["shardCount"], 16)
+    for gateway in config.gateways:
+        yield f"JSON-RPC   {config.url_of(gateway)}"
+        if gateway.shares_port:
+            yield f"gateways   {gateway.processes} processes behind that port"
+    if config.authentication:
+        yield f"users      each needs a TOKEN: quarkparsec new-token NAME --data-dir {directory.path}"
+    if config.gateways[0].has_page:
+        identity = load_identity(directory.config)
+        yield f"live page  {page_link(identity, config.gateways[0])}"
+        if (key := load_faucet_key(identity, config.gateways[0])) is not None:
+            yield f"faucet     on the live page; it pays from 0x{recipient_of(key).hex()}"
+    yield f"admin RPC  {config.url_of(config.gateways[0].admin)} (token in {directory.token})"
+    if len(config.masters) > 1:
+        yield f"masters    {len(config.masters)}: {cluster['master']} leads"
+    yield f"chain id   {int(cluster['chainId'], 16)}"
+    yield from (
+        _network(cluster["network"]) if "network" in cluster else ()
+    )  # a gateway may be older
+    yield f"block      {int(cluster['epoch'], 16)}"
+    yield f"shards     {shard_count}: {_holdings(cluster)}"
+    if config.retention is not None:
+        yield f"history    {config.retention}; earlier blocks are pruned (--keep-blocks {config.keep_blocks})"
+    where = f"in memory; until the end, the log is in {directory.logs}"
+    yield f"data       {where if in_memory else directory.path}"
+    if not is_optimised():
+        yield "python     not an optimised (PGO) build, so the node is slower: see docs/reference/platforms.md"
+    accounts = list(_accounts(balances, shard_count))
+    if accounts:
+        yield f"\n{'account':42}  {'private key':66}  shard   ether"
+        yield from accounts
+        yield f"mnemonic: {TEST_MNEMONIC}"
+        yield "These keys are public. Never send real money to these accounts."
+
+
+def known_keys() -> Sequence[bytes]:
+    """The public private keys of the test mnemonic. They own the money of development chains."""
+    return derive_keys(TEST_MNEMONIC, TEST_ACCOUNTS)
+
+
+def _network(network: Mapping[str, Any]) -> Iterator[str]:
+    if network["role"] == "follower":
+        yield f"follows    {', '.join(each['url'] for each in network['sources']) or 'nobody'}"
+        if network["candidate"]:
+            yield f"address    {network['candidate']}, if it is to take over"
+    elif network["trouble"]:
+        yield f"producer   Warning: nobody can follow the new blocks: {network['trouble']}"
+    elif network["producer"]:
+        is_public = network["producer"] == f"0x{recipient_of(DEVNET_KEY).hex()}"
+        yield f"producer   {network['producer']}{', whose key is public' if is_public else ''}"
+
+
+def _holdings(cluster: Mapping[str, Any]) -> str:
+    """Each slave, followed by its shards."""
+    held: dict[str, list[int]] = {slave["name"]: [] for slave in cluster["slaves"]}
+    for shard in cluster["shards"]:
+        held[shard["slave"]].append(int(shard["shardId"], 16))
+    return ", ".join(f"{name} {shards}" for name, shards in held.items())
+
+
+def _accounts(balances: Mapping[bytes, int | None], shard_count: int) -> Iterator[str]:
+    """One line for each account with money."""
+    for key, balance in balances.items():
+        if balance:
+            recipient = recipient_of(key)
+            shard = shard_of(home_key(recipient), shard_count)
+            ether = f"{balance // WEI_PER_ETHER:,}"
+            yield f"0x{recipient.hex()}  0x{key.hex()}  {shard:5}  {ether:>6}"

@@ -1,0 +1,39 @@
+"""The admin ports of a running cluster, for commands on its machine: the data directory says where they are, and
+holds the secret that they ask for. Every gateway has one, and any of them will do."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+
+from cluster.access.rpc_client import RpcClient
+from cluster.configuration.cluster_file import CONFIG_FILE, load_config
+from cluster.gateway.port.admin import watch_token_secrets
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.own_urls import admin_url
+
+
+@asynccontextmanager
+async def admin_client(data_dir: Path) -> AsyncIterator[RpcClient]:
+    """A client of that cluster's admin ports. Raises InvalidInput, or Unavailable if the directory has no cluster."""
+    DataDirectory(data_dir).check_is_there()
+    config = load_config(data_dir / CONFIG_FILE)
+    secrets = watch_token_secrets(data_dir / config.token)
+    url, *others = [admin_url(data_dir, config, one) for one in config.gateways]
+    async with aiohttp.ClientSession() as session:
+        yield RpcClient(session, url, lambda: secrets()[0], others)
+
+
+def ask_admin(data_dir: Path, method: str, *params: object) -> Any:
+    """The answer of that cluster to one call. Raises InvalidInput, Rejected, Unavailable."""
+
+    async def ask() -> Any:
+        async with admin_client(data_dir) as admin:
+            return await admin.call(method, *params)
+
+    return asyncio.run(ask())

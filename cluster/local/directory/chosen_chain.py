@@ -1,0 +1,164 @@
+"""The chain that `--genesis` names: a new one, or the one in the data directory with perhaps other settings."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+from typing import Final
+
+import click
+import msgspec
+from msgspec.structs import replace
+
+from cluster.command_line.options import check_shards_max
+from cluster.configuration.genesis_file import (
+    TESTNET,
+    check_timestamp,
+    import_file,
+    is_included,
+    read_genesis,
+    start_warnings,
+)
+from quarkparsec.chain.genesis import Genesis, parse_genesis
+from quarkparsec.chain.genesis.definition import SETTINGS
+from quarkparsec.chain.genesis.file import plain_fields, with_fields, without_producer
+from quarkparsec.chain.genesis.format_2 import ADDED_CONTRACTS, EARLIER_RULES, current_genesis
+from quarkparsec.chain.genesis.values import Fields, read_number
+from quarkparsec.errors import InvalidInput
+from quarkparsec.interfaces.progress import Track
+from quarkparsec.limits import CHOSEN_TIME_S_MAX
+
+_SETTINGS: Final = (*SETTINGS, "confirmations")
+
+_UNUSABLE: Final = (
+    "Warning: all ether of the included testnet belongs to an account whose key nobody has, so nobody can pay for "
+    "gas. Make a chain of your own instead:\n"
+    "  quarkparsec new-genesis --chain-id 4242 --faucet --fund YOUR_ADDRESS=1000 --output chain.json\n"
+    "  quarkparsec run --genesis chain.json --data-dir another-folder"
+)
+
+
+def new_chain(path: Path, shards: int | None, *, dev: bool, track: Track) -> tuple[bytes, Genesis]:
+    """The genesis file of a new chain, and what it says. Tells how a foreign file was read. Raises InvalidInput."""
+    check_shards_max(shards or 1)
+    text, report, is_foreign = import_file(path, shards, dev=dev)
+    text = for_development(text, max(int(time.time()), _time_of_accounts(text))) if dev else text
+    genesis = parse_genesis(text, track=track)
+    check_shards_max(genesis.shard_count)
+    try:
+        if not dev:  # tests move the time on purpose
+            check_timestamp(genesis, "`new-genesis --base FILE --timestamp SECONDS` corrects that")
+    except InvalidInput as error:  # releases have taken such files
+        click.echo(f"Warning: {error}", err=True)
+    for line in report:
+        click.echo(line)
+    for warning in start_warnings(genesis):
+        click.echo(warning, err=True)
+    if is_foreign and not any(genesis.coinbase):
+        click.echo("Tips go to the zero address, whose key nobody has")
+    if path.resolve() == TESTNET.resolve() and not dev:
+        click.echo(_UNUSABLE, err=True)
+    return text, genesis
+
+
+def continue_chain(
+    stored: Path, held: Genesis, path: Path, shards: int | None, track: Track
+) -> tuple[bytes | None, list[str]]:
+    """The file `stored` with the settings of the one at `path`, and a line about each; None if it has them already.
+
+    `shards` replaces the number of shards at `path`. Raises InvalidInput if that is another chain.
+    """
+    held_text = read_genesis(stored)
+
+    def read(**as_before: bool) -> bytes:
+        text, _, is_foreign = import_file(
+            path,
+            shards,
+            plain_fields(held_text),
+            dev=held.development,
+            **as_before,
+        )
+        text = with_fields(text, {"shard_count": held.shard_count}) if is_foreign else text
+        return for_development(text, held.timestamp) if held.development else text
+
+    text = read()
+    if text == held_text:
+        return None, []
+    wanted = parse_genesis(text, track=track)
+    earlier = _earlier_versions(wanted) if is_included(path) else []
+    if wanted.digest != held.digest:
+        older = dict.fromkeys((read(as_before_0_7=True), read(as_before_0_4=True)))
+        earlier += [parse_genesis(each, track=track) for each in older if each != text]
+    if all(each.digest != held.digest for each in (wanted, *earlier)):
+        nearest = min((_differences(held, each) for each in (wanted, *earlier[:1])), key=len)
+        raise InvalidInput(
+            f"{stored.parent} holds another chain than {path}: {nearest}. "
+            "Start it without --genesis to keep that chain, or choose another --data-dir"
+        )
+    settings = {name: getattr(wanted, name) for name in _SETTINGS}
+    changes = {name: value for name, value in settings.items() if value != getattr(held, name)}
+    # An update of the node must not undo the operator's settings.
+    if not changes or is_included(path):
+        return None, []
+    notes = [
+        f"{name} is now {str(value).lower()}, as {path} says" for name, value in changes.items()
+    ]
+    return with_fields(current_genesis(held_text), changes), notes
+
+
+def for_development(text: bytes, now_s: int) -> bytes:
+    """The genesis file of a development chain that begins now. It makes blocks only when somebody needs them."""
+    chosen = {
+        "development": True,
+        "archive": True,
+        "timestamp": hex(now_s),
+        "min_epoch_ms": 0,
+        "heartbeat_ms": 0,
+    }
+    return with_fields(without_producer(text), chosen)
+
+
+def _time_of_accounts(text: bytes) -> int:
+    """The time that contracts may have stored, if the accounts are from another chain's block; else 0."""
+    file = Fields(plain_fields(text))
+    if "start_block" not in file.members:
+        return 0
+    return min(file.get("timestamp", read_number), CHOSEN_TIME_S_MAX)
+
+
+def _earlier_versions(included: Genesis) -> list[Genesis]:
+    """What the same file has been in earlier releases."""
+    contracts = {
+        name: each for name, each in included.well_known.items() if name not in ADDED_CONTRACTS
+    }
+    fewer = replace(
+        included,
+        well_known=contracts,
+        everywhere=included.everywhere - ADDED_CONTRACTS,
+        producer=None,
+        spread_contracts=False,
+    )
+    return [fewer, *(replace(fewer, **rules) for rules in EARLIER_RULES)]
+
+
+def _differences(held: Genesis, wanted: Genesis) -> str:
+    """The fields in which two chains differ, with both values if they are short."""
+    ours, theirs = _rules(held), _rules(wanted)
+    return "; ".join(
+        f"its {name} is {value}, not {theirs[name]}"
+        if isinstance(value, int | str)
+        else f"its {name} differs"
+        for name, value in ours.items()
+        if value != theirs[name]
+    )
+
+
+def _rules(genesis: Genesis) -> dict[str, object]:
+    """What a chain's hash covers, by the fields of the file."""
+    rules = msgspec.structs.asdict(genesis)
+    for name in (*_SETTINGS, "migration", "start_block", "base_fee_doubling_s"):
+        del rules[name]
+    well_known = genesis.well_known, rules.pop("everywhere")
+    del rules["permissions"]
+    permissions = genesis.permissions._asdict()
+    return rules | permissions | {"alloc": genesis.alloc.summary.digest, "well_known": well_known}

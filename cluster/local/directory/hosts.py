@@ -1,0 +1,121 @@
+"""The shape of a cluster on several hosts, and which of its processes run on this one.
+
+Every host has a slave and a gateway, and as many of the first ones have a master as there are replicas. All hosts use
+the same ports, and the same files.
+"""
+
+from __future__ import annotations
+
+import errno
+import socket
+from collections.abc import Sequence
+from typing import Final
+
+from cluster.configuration.cluster_file import (
+    ClusterConfig,
+    Endpoint,
+    EtcdConfig,
+    GatewayConfig,
+    MasterConfig,
+    ProcessConfig,
+    SlaveConfig,
+)
+from cluster.local.directory.shape import BUS_PORT_OFFSET, Replicas, RpcPorts
+from quarkparsec.errors import InvalidInput
+
+ETCD_PORT: Final = 2379
+
+PROBE_TIMEOUT_S: Final = 1.0
+"""A server that accepts no connection within this time doesn't run."""
+
+
+def config_of_hosts(
+    hosts: Sequence[str], replicas: Replicas, rpc_ports: RpcPorts
+) -> ClusterConfig:
+    """The configuration of a new cluster on these hosts. Raises InvalidInput."""
+    if len(set(hosts)) != len(hosts):
+        raise InvalidInput("each host may be named only once")
+    if len(hosts) < replicas:
+        raise InvalidInput(f"{replicas} replicas need at least {replicas} hosts")
+    bus_port = rpc_ports.rpc_port + BUS_PORT_OFFSET
+    numbered = list(enumerate(hosts))
+    members = [Endpoint(host, ETCD_PORT) for host in hosts[:replicas]]
+    return ClusterConfig(
+        genesis="genesis.json",
+        secret="secret",  # noqa: S106 - a file's name
+        token="jwt.hex",  # noqa: S106 - likewise
+        masters=[MasterConfig(f"master-{i}", host, bus_port) for i, host in numbered[:replicas]],
+        slaves=[SlaveConfig(f"slave-{i}", host, bus_port + 1) for i, host in numbered],
+        gateways=[
+            GatewayConfig(
+                f"gateway-{i}", host, rpc_ports.rpc_port, Endpoint(host, rpc_ports.admin_port)
+            )
+            for i, host in numbered
+        ],
+        etcd=etcd_of_hosts(members) if replicas > 1 else None,
+        replicas=replicas,
+    )
+
+
+def names_here(config: ClusterConfig) -> set[str]:
+    """The processes at this machine's addresses. Without any, raises InvalidInput for an unknown host."""
+    processes: list[ProcessConfig] = [*config.masters, *config.slaves, *config.gateways]
+    hosts = {process.host for process in processes}
+    ours = set(filter(is_ours, hosts))
+    for host in () if ours else sorted(hosts):  # otherwise it may be a lost host's name
+        try:
+            socket.getaddrinfo(host, 0)
+        except OSError as error:
+            raise InvalidInput(f"the host {host} is unknown: {error.strerror}") from error
+    sharing = {name for one in config.gateways if one.host in ours for name in one.process_names}
+    return sharing | {process.name for process in processes if process.host in ours}
+
+
+def other_hosts(config: ClusterConfig) -> list[str]:
+    """The addresses of masters, slaves and gateways that don't belong to this machine."""
+    hosts = {each.host for each in (*config.masters, *config.slaves, *config.gateways)}
+    return sorted(host for host in hosts if not is_ours(host))
+
+
+def members_here(config: EtcdConfig) -> list[str]:
+    """The members of etcd whose address belongs to this machine."""
+    members = zip(config.names, config.endpoints, strict=True)
+    return [name for name, endpoint in members if is_ours(endpoint.host)]
+
+
+def etcd_of_hosts(members: Sequence[Endpoint]) -> EtcdConfig:
+    """An etcd with the files that a new cluster gets."""
+    return EtcdConfig(
+        endpoints=tuple(members),
+        ca="etcd/cert.pem",
+        cert="etcd/cert.pem",
+        key="etcd/key.pem",
+        user="root",
+        password="etcd/password",  # noqa: S106 - a file's name
+    )
+
+
+def answers(host: str, port: int) -> bool:
+    """Whether a server accepts a connection."""
+    try:
+        with socket.create_connection((host, port), PROBE_TIMEOUT_S):
+            return True
+    except OSError:
+        return False
+
+
+def is_ours(host: str) -> bool:
+    """Whether a server on this machine can listen at an address."""
+    try:
+        found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
+    except (OSError, UnicodeError):
+        return False
+    family, kind, _, _, address = found[0]
+    with socket.socket(family, kind) as probe:
+        try:
+            probe.bind(address)
+        except OSError as error:
+            if error.errno != errno.EADDRNOTAVAIL:
+                raise
+            return False
+    return True

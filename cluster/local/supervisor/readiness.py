@@ -1,0 +1,139 @@
+"""Whether a cluster that was just started answers its clients.
+
+The admin port accepts only the token of this data directory, and the master opens it last. So an answer there proves
+that this is the cluster that was started, not another one on the same ports. Then each shard is asked for a balance
+at the latest block, which it knows once it takes part.
+
+Nobody waits for a process that keeps dying: its cause is told instead.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from cluster.access.rpc_client import RpcClient
+from cluster.limits import REQUEST_TIMEOUT_MS
+from cluster.runtime.exit_status import ProcessExit
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.types import RECIPIENT_BYTES, Recipient
+
+_POLL_S: Final = 0.05
+
+
+class StartFailures:
+    """The processes that have failed twice in a row. Once may be bad luck."""
+
+    def __init__(self, kinds: Mapping[str, str]) -> None:
+        """`kinds`: the kind of each process, by its name."""
+        self._kinds: Final = kinds
+        self._failed: Final[set[str]] = set()
+        self.stuck: Final[dict[str, ProcessExit]] = {}
+
+    def take(self, name: str, ended: ProcessExit) -> None:
+        """A process has ended, and will be restarted."""
+        if not ended.is_own_fault:
+            self._failed.discard(name)
+            self.stuck.pop(name, None)
+        elif name in self._failed:
+            self.stuck[name] = ended
+        else:
+            self._failed.add(name)
+
+    def cause(self, name: str) -> str:
+        """Why a stuck process has ended, after its name."""
+        return f"{name} {self.stuck[name].describe()}"
+
+    def check(self) -> None:
+        """Raise Unavailable if all processes of a kind are stuck.
+
+        But a slave or a gateway that names a reason, such as a full disk, may come later to a cluster that runs.
+        """
+        for name, ended in self.stuck.items():
+            kind = self._kinds[name]
+            if ended.reason and kind in ("slave", "gateway"):
+                continue
+            if all(each in self.stuck for each, its in self._kinds.items() if its == kind):
+                raise Unavailable(f"the cluster can't start, because {self.cause(name)}")
+
+
+class Readiness:
+    """What is known of a cluster that is starting."""
+
+    def __init__(self, admin: RpcClient, public: RpcClient, start_block: int = 0) -> None:
+        """`start_block`: the block that the chain must have reached."""
+        self._start_block: Final = start_block
+        self._block, self._block_s = 0, -math.inf
+        """The latest block on the way there, and when it was seen first."""
+        self._admin: Final = admin
+        self._public: Final = public
+        self.cluster: Mapping[str, Any] | None = None
+        """The latest answer of `admin_status`; None before the first one."""
+
+    async def wait(
+        self,
+        timeout_s: float,
+        advanced_s: Callable[[], float] = lambda: -math.inf,
+        failures: StartFailures | None = None,
+    ) -> str:
+        """Wait until everything answers. Returns what does not after `timeout_s` without progress, or "".
+
+        `advanced_s` returns the time of the latest progress. Slaves that are stuck by `failures` aren't waited for.
+        Raises Unavailable if the cluster can't start without the stuck processes.
+        """
+        began_s, failures = time.monotonic(), failures or StartFailures({})
+        while missing := await self._look():
+            failures.check()
+            slaves = self.cluster["slaves"] if self.cluster else ()
+            away = [each["name"] for each in slaves if not each["connected"]]
+            if away and all(name in failures.stuck for name in away):
+                return failures.cause(away[0])
+            if time.monotonic() > max(began_s, advanced_s(), self._block_s) + timeout_s:
+                if self.cluster is None and failures.stuck:  # more time wouldn't help
+                    raise Unavailable(f"{missing}, and {failures.cause(min(failures.stuck))}")
+                return missing
+            await asyncio.sleep(_POLL_S)
+        return ""
+
+    async def balance(self, recipient: Recipient) -> int | None:
+        """The balance of an account at the latest block; None while its shard does not answer."""
+        answer = await _ask(self._public, "eth_getBalance", data(recipient), "latest")
+        return None if answer is None else int(answer, 16)
+
+    async def _look(self) -> str:
+        """The first thing that is missing."""
+        cluster = await _ask(self._admin, "admin_status")
+        if cluster is None:
+            return "the master is not responding"
+        self.cluster = cluster
+        for slave in cluster["slaves"]:
+            if not slave["connected"]:
+                return f"{slave['name']} is not connected"
+        if cluster.get("network", {}).get("lostFrom"):  # it shows no balances
+            return ""
+        if self._start_block and (block := int(cluster["epoch"], 16)) < self._start_block:
+            if block > self._block:
+                self._block, self._block_s = block, time.monotonic()
+            return f"the chain is at block {block:,}, and runs no transaction before {self._start_block + 1:,}"
+        for shard_id in range(len(cluster["shards"])):
+            if await self.balance(_resident(shard_id)) is None:
+                return f"shard {shard_id} is not responding"
+        return ""
+
+
+async def _ask(port: RpcClient, method: str, *params: Any) -> Any:
+    """The answer, or None if there is none yet."""
+    try:
+        async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
+            return await port.call(method, *params)
+    except (Rejected, Unavailable, TimeoutError):
+        return None
+
+
+def _resident(shard_id: int) -> Recipient:
+    """An address whose home is that shard. Its balance can be read even if it has no account."""
+    return Recipient(shard_id.to_bytes(RECIPIENT_BYTES, "big"))

@@ -1,0 +1,228 @@
+"""Process supervisor: runs child processes and restarts those that exit.
+
+quarkparsec/structures/restarts.py decides how soon. At the end the children get SIGTERM, and SIGKILL if they are
+still there after a while. If this process dies before it can stop them, they are killed.
+
+Gateways stop first, then masters, because a single one has a gateway. So running requests still find their shards.
+Members of etcd stop one by one: a leader hands over before it ends, and would wait for one that is ending, too.
+A port that several gateway processes share is opened here, and stays open while they are restarted.
+A child that refuses another release's data isn't restarted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import io
+import sys
+from pathlib import Path
+from types import TracebackType
+from typing import Final, NamedTuple, Self
+
+from rich.console import Console
+
+from cluster import ROOT
+from cluster.command_line.progress import PRINTED, REPORT_VARIABLE, parse_progress
+from cluster.configuration.cluster_file import GatewayConfig
+from cluster.gateway.port.shared_port import SharedPort
+from cluster.local.console.start_progress import StartProgress
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.supervisor.log_files import LogFile, print_record, uncaught_exception
+from cluster.local.supervisor.readiness import StartFailures
+from cluster.runtime import exit_status
+from cluster.runtime.exit_status import ProcessExit
+from cluster.runtime.lifeline import tied_environment
+from cluster.runtime.logs import LogOptions
+from cluster.runtime.system_errors import explain
+from quarkparsec.structures.restarts import Restarts
+
+STOP_TIMEOUT_MS: Final = 10_000
+"""A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""
+
+ETCD_STOP_MS: Final = 1_000
+"""The next member of etcd is stopped after this at the latest, so that those that hang are awaited together."""
+
+LOG_POLL_MS: Final = 250
+"""How often the launcher looks for new lines in the logs of its processes."""
+
+
+class Child(NamedTuple):
+    """A process to run: its name, and its arguments for `python -m cluster`."""
+
+    name: str
+    arguments: tuple[str, ...]
+    shares: GatewayConfig | None = None
+    """The gateway whose port it serves together with other processes."""
+
+
+class Watchdog:
+    """The processes of one cluster, as an async context."""
+
+    def __init__(
+        self, console: Console, directory: DataDirectory, children: list[Child], logs: LogOptions
+    ) -> None:
+        self._console: Final = console
+        self._directory: Final = directory
+        self._children: Final = children
+        self._logs: Final = logs
+        self.progress: Final = StartProgress(console)
+        self.failures: Final = StartFailures({each.name: each.arguments[0] for each in children})
+        self._is_stopping = False
+        self._ports: Final[dict[GatewayConfig | None, SharedPort]] = {}
+        self._tasks: list[asyncio.Task[None]] = []
+        self.refusal: Final[asyncio.Future[str]] = asyncio.get_running_loop().create_future()
+        """The message of the first child that has refused its data."""
+
+    async def __aenter__(self) -> Self:
+        for gateway in {child.shares for child in self._children if child.shares}:
+            self._ports[gateway] = SharedPort(gateway)
+        files = [LogFile(self._log(child), self._logs) for child in self._children]
+        self._following = asyncio.create_task(self._follow(files))
+        self._tasks = [asyncio.create_task(self._keep(child)) for child in self._children]
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        self._following.cancel()  # it is no news that the processes lose each other now
+        children = list(zip(self._children, self._tasks, strict=True))
+        self._is_stopping = True
+        while self._ports:  # or new clients would wait in the queue instead of being refused
+            self._ports.popitem()[1].close()
+        for first in ("gateway", "master"):
+            await _cancel([task for child, task in children if child.arguments[0] == first])
+        for child, task in children:
+            if child.arguments[0] == "etcd":
+                task.cancel()
+                await asyncio.wait([task], timeout=ETCD_STOP_MS / 1000)
+        await _cancel(self._tasks)
+
+    async def over(self) -> None:
+        """Wait until every child has exited for good."""
+        await asyncio.gather(*self._tasks)
+
+    async def _follow(self, files: list[LogFile]) -> None:
+        while True:
+            await asyncio.sleep(LOG_POLL_MS / 1000)
+            for file in files:
+                for line in file.follow():
+                    print_record(self._console, line)
+
+    async def _keep(self, child: Child) -> None:
+        restarts = Restarts()
+        loop = asyncio.get_running_loop()
+        while True:
+            started = loop.time()
+            try:
+                ended = await self.run(child)
+            except OSError as error:  # no memory for a process, no room for its log
+                ended = ProcessExit(exit_status.FAILED, explain(error, self._directory.path))
+            if ended.status == exit_status.REMOVED:
+                self._directory.forget_slave(child.name)
+                self._console.print(f"{child.name} was removed from the cluster")
+                return
+            if ended.status == exit_status.INCOMPATIBLE:
+                self._warn(f"{child.name} {ended.describe()}. It isn't restarted")
+                if not self.refusal.done():
+                    self.refusal.set_result(ended.reason)
+                return
+            if self._is_stopping:
+                return
+            lived_ms = (loop.time() - started) * 1000
+            delay_ms = restarts.delay_ms(lived_ms, is_own_fault=ended.is_own_fault)
+            self._tell(child, ended, delay_ms)
+            self.failures.take(child.name, ended)
+            await asyncio.sleep(delay_ms / 1000)
+
+    def _tell(self, child: Child, ended: ProcessExit, delay_ms: int) -> None:
+        when = f" in {delay_ms} ms" if delay_ms else ""
+        where = f". See {self._log(child)}" if ended.is_own_fault else ""
+        self._warn(f"{child.name} {ended.describe()}. Restarting it{when}{where}")
+
+    def _warn(self, message: str) -> None:
+        self._console.print(message, style="yellow", markup=False, highlight=False, soft_wrap=True)
+
+    async def run(self, child: Child) -> ProcessExit:
+        """Run a process once, and wait for its end. Raises OSError if it can't be started."""
+        environment = {**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"}
+        port = self._ports.get(child.shares)
+        with self._log(child).open("ab") as log:
+            log_start = log.tell()
+            process = await asyncio.create_subprocess_exec(
+                *self._command(child),
+                stdin=asyncio.subprocess.DEVNULL,
+                stdout=asyncio.subprocess.PIPE,
+                stderr=log,
+                env=environment | (port.environment if port else {}),
+                pass_fds=port.descriptors if port else (),
+                process_group=0,  # Ctrl-C in the terminal is for the launcher alone; why no session: leveldb.py
+            )
+        _write_pid(self._directory.run / f"{child.name}.pid", process.pid)
+        try:
+            reason = await self._read_output(child, process)
+            status = await process.wait()
+            return ProcessExit(status, reason, uncaught_exception(self._log(child), log_start))
+        except asyncio.CancelledError:
+            await _stop(process)
+            raise
+        finally:
+            self.progress.end(child.name)
+
+    async def _read_output(self, child: Child, process: asyncio.subprocess.Process) -> str:
+        """Pass on progress, and what contracts print. Returns all else that a process writes: the reason for its
+        exit."""
+        reason, rest = "", b""
+        while process.stdout is not None and (
+            piece := await process.stdout.read(io.DEFAULT_BUFFER_SIZE)
+        ):
+            *lines, rest = (rest + piece).split(b"\n")
+            for line in (each.decode(errors="replace") + "\n" for each in lines):
+                if line.startswith(PRINTED):
+                    self._console.out(f"console.log: {line[1:-1]}", highlight=False)
+                elif (progress := parse_progress(line)) is None:
+                    reason += line
+                else:
+                    self.progress.take(child.name, progress)
+        return (reason + rest.decode(errors="replace")).strip()
+
+    def _command(self, child: Child) -> list[str]:
+        config, mistake = self._directory.config_to_start_with()
+        if mistake:
+            self._warn(
+                f"{mistake}. Until that is fixed, {child.name} gets the last valid contents"
+            )
+        options = ["--config", str(config), "--log-level", self._logs.level]
+        options += ["--log-format", self._logs.format]
+        return [sys.executable, "-P", "-m", "cluster", *child.arguments, *options]
+
+    def _log(self, child: Child) -> Path:
+        return self._directory.logs / f"{child.name}.log"
+
+
+async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
+    for task in tasks:
+        if not task.cancelling():  # a second time, it would give up on its process
+            task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+
+
+def _write_pid(path: Path, pid: int) -> None:
+    """Overwrite a pid file in place. So a reader never finds it emptied, and a full disk still has room for it."""
+    # Nothing depends on this file.
+    with contextlib.suppress(OSError), path.open("r+b" if path.exists() else "wb") as file:
+        file.write(b"%d\n" % pid)
+        file.truncate()
+
+
+async def _stop(process: asyncio.subprocess.Process) -> None:
+    with contextlib.suppress(ProcessLookupError):
+        process.terminate()
+        try:
+            # In a task that has been cancelled, the asyncio.timeout of Python 3.11.2 raises no TimeoutError.
+            await asyncio.wait_for(process.wait(), STOP_TIMEOUT_MS / 1000)
+        except TimeoutError:
+            process.kill()
+            await process.wait()

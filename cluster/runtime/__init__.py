@@ -1,0 +1,11 @@
+"""What every process needs of its operating system, and the loop that drives its state machines.
+
+driver          feeds a state machine events, and carries out its effects
+engine          chooses the interpreter for contracts, and caches its machine code
+logs            the form of log lines
+exit_status     what an exit status means
+system_errors   errors of the operating system, as advice
+stop_signal     how a process is asked to stop
+lifeline        ends a process with its parent
+freed_memory    returns memory to the system
+"""

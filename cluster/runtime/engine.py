@@ -1,0 +1,185 @@
+"""Chooses the interpreter of a process that runs contracts, and keeps the native one's machine code between starts.
+
+The cache is code that the node runs. So it is only used in a folder that belongs to the user, and to which nobody
+else can write. Without such a folder, each process compiles for itself.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import logging
+import os
+import stat
+from collections.abc import Callable
+from contextlib import suppress
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from cluster import IS_MCL_REFUSED
+from cluster.disk.durable import make_folder, write_file
+from quarkparsec.errors import InvalidInput
+from quarkparsec.interfaces.libraries import FAILURES, OptionalLibrary, first_line
+
+VARIABLE: Final = "QUARKPARSEC_ENGINE"
+CACHED_MAX: Final = 16
+"""Files in the cache, one for each release and kind of processor. The oldest ones go."""
+
+_SUFFIX: Final = ".evm"
+_UNUSABLE: Final = "machine code can't be kept in %s (%s), so each start takes longer"
+_DANGER: Final = (
+    "%s: anybody who may send one transaction of 2^24 gas can hold up all blocks for about %d seconds, again and "
+    "again. Don't open this node to strangers; see Fallbacks in docs/reference/platforms.md"
+)
+
+log = logging.getLogger("engine")
+
+
+class Engine(NamedTuple):
+    """The interpreter in use."""
+
+    name: str
+    """The name of the interpreter: "native" or "plain"."""
+    obstacle: str = ""
+    """Why the native one can't run."""
+
+
+class _Library(NamedTuple):
+    """A native library that has a fallback."""
+
+    package: str
+    module: str
+    user: str
+    """The module of `quarkparsec` that loads it."""
+    work: str
+    seconds: int
+    """What the slowest 2²⁴ gas take without it, by `scripts/bench gas`."""
+
+
+_PLAIN_S: Final = 7
+_LIBRARIES: Final = (
+    _Library("blake2b-py", "blake2b", "runners.evm.precompiles.blake2f", "BLAKE2F", 190),
+    _Library(
+        "mclbn256", "mclbn256", "runners.evm.precompiles.alt_bn128", "arithmetic on alt_bn128", 160
+    ),
+    _Library("coincurve", "coincurve", "crypto.secp256k1", "checking signatures", 60),
+    _Library(
+        "btclib-secp256k1", "btclib_secp256k1", "crypto.secp256k1", "checking signatures", 60
+    ),
+    _Library("safe-pysha3", "sha3", "crypto.keccak", "hashing in Lua contracts", 3),
+)
+
+
+@cache
+def start_engine() -> Engine:
+    """Load the EVM, and make it use the native interpreter if that can run here. Raises InvalidInput."""
+    from quarkparsec.runners.evm.forks import use_interpreter
+
+    if wanted_engine() == "plain":
+        return Engine("plain")
+    with OptionalLibrary("llvmlite") as library:
+        from quarkparsec.runners.evm.native import compiler
+        from quarkparsec.runners.evm.native.host import NativeInterpreter
+
+        sources = sorted(Path(compiler.__file__).parent.parent.rglob("*.py"))
+        name = _digest(compiler.target().encode(), *map(Path.read_bytes, sources)).hex()
+        machine = compiler.load(cached(cache_folder(), name, compiler.compile_machine))
+        use_interpreter(NativeInterpreter(machine).run)
+    return Engine("plain", first_line(library.failure)) if library.failure else Engine("native")
+
+
+def warn_of_fallbacks() -> None:
+    """Log what anybody who may send a transaction can do to this node, for each slow fallback that it uses."""
+    engine = start_engine()
+    if engine.name == "plain":
+        reason = engine.obstacle or f"{VARIABLE} says so"
+        log.warning(_DANGER, f"contracts run in the plain interpreter ({reason})", _PLAIN_S)
+    for library in _LIBRARIES:
+        import_module(f"quarkparsec.{library.user}")
+        if failure := FAILURES.get(library.module):
+            lack = f"{library.package} {_lack(library.module, failure)}"
+            log.warning(_DANGER, f"{library.work} is slow, because {lack}", library.seconds)
+
+
+def _lack(module: str, failure: BaseException) -> str:
+    """What is wrong with a library, to follow its name."""
+    if isinstance(failure, ModuleNotFoundError) and str(failure.name).partition(".")[0] == module:
+        return "is missing"
+    if module == "mclbn256" and IS_MCL_REFUSED:
+        return "can't be loaded until TMPDIR is a folder that isn't mounted noexec"
+    return f"can't be loaded ({first_line(failure)})"
+
+
+def wanted_engine() -> str:
+    """What the environment asks for. Raises InvalidInput."""
+    wanted = os.environ.get(VARIABLE) or "native"
+    if wanted not in ("native", "plain"):
+        raise InvalidInput(f"{VARIABLE} must be native or plain, not {wanted!r}")
+    return wanted
+
+
+def cache_folder() -> Path:
+    """The folder that systemd gives the service, or else one among the user's caches."""
+    for variable, name in (("CACHE_DIRECTORY", ""), ("XDG_CACHE_HOME", "quarkparsec")):
+        if (folder := Path(os.environ.get(variable, ""), name)).is_absolute():
+            return folder
+    return Path(os.path.expanduser("~/.cache/quarkparsec"))  # unlike Path.home, it raises no error
+
+
+def cached(folder: Path, name: str, make: Callable[[], bytes]) -> bytes:
+    """What `make` gives. Of processes that start together, one makes it and the others wait."""
+    try:
+        if not folder.is_absolute():
+            raise OSError("the user has no home")
+        make_folder(folder, private=True)
+        descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    except OSError as error:
+        log.info(_UNUSABLE, folder, error.strerror or error)
+        return make()
+    try:
+        if not _is_private(descriptor):
+            log.info(_UNUSABLE, folder, "others can write to it")
+            return make()
+        with suppress(OSError):
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        with suppress(OSError):
+            return _read(descriptor, name)
+        made = make()
+        try:
+            _write(folder, name, made)
+        except OSError as error:
+            log.info(_UNUSABLE, folder, error.strerror or error)
+        return made
+    finally:
+        os.close(descriptor)
+
+
+def _read(folder: int, name: str) -> bytes:
+    """The contents of a cached file. Raises OSError unless the file is the user's own, and whole."""
+    descriptor = os.open(
+        name + _SUFFIX, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder
+    )
+    with os.fdopen(descriptor, "rb") as file:
+        stored = file.read() if _is_private(descriptor) else b""
+    digest, made = stored[:32], stored[32:]
+    if digest != _digest(name.encode(), made):
+        raise OSError("the cached machine code is damaged")
+    return made
+
+
+def _write(folder: Path, name: str, made: bytes) -> None:
+    write_file(folder / (name + _SUFFIX), [_digest(name.encode(), made), made], private=True)
+    newest_first = sorted(folder.glob("*" + _SUFFIX), key=lambda path: -path.stat().st_mtime)
+    for path in newest_first[CACHED_MAX:]:
+        path.unlink()
+
+
+def _is_private(descriptor: int) -> bool:
+    status = os.fstat(descriptor)
+    return status.st_uid == os.geteuid() and not status.st_mode & (stat.S_IWGRP | stat.S_IWOTH)
+
+
+def _digest(*parts: bytes) -> bytes:
+    return hashlib.sha256(b"".join(parts)).digest()

@@ -1,0 +1,23 @@
+"""Paths on the command line."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+import pytest
+
+from cluster.command_line.options import UserPath
+
+
+def test_a_leading_tilde_is_the_users_home(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("HOME", "/home/alice")
+    assert UserPath().convert("~/data", None, None) == Path("/home/alice/data")
+    assert UserPath().convert("some/~/data", None, None) == Path("some/~/data")
+
+
+def test_an_empty_path_is_not_the_current_folder() -> None:
+    with pytest.raises(click.BadParameter, match="empty"):
+        UserPath().convert("", None, None)

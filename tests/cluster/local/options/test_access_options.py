@@ -1,0 +1,71 @@
+"""Users and TLS are kept from one start to the next, reach every host, and are checked before a start."""
+
+import pytest
+from click.testing import CliRunner
+from msgspec import UNSET
+
+from cluster.access.tokens import make_token
+from cluster.access.users import Users
+from cluster.commands.operating import new_cluster
+from cluster.configuration.cluster_file import Authentication, load_config
+from cluster.hosts.bundle import unpack
+from cluster.local.directory import own_urls
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
+from cluster.local.options.access_options import Access
+from quarkparsec.errors import InvalidInput
+from tests.cluster.access.keys import write_certificate
+from tests.cluster.devnet import ORDINARY
+
+
+def start(folder, **asked):
+    options = ORDINARY._replace(rpc_port=0, admin_port=0, access=Access(**asked))
+    return DataDirectory(folder / "data").prepare(options)
+
+
+def test_without_them_the_file_stays_one_that_earlier_releases_read(tmp_path):
+    start(tmp_path, open_methods=())
+    text = (tmp_path / "data/cluster.json").read_text()
+    assert "authentication" not in text
+    assert "tls" not in text
+    assert not (tmp_path / "data/token.key").exists()
+
+
+def test_settings_and_the_key_are_kept_until_they_are_turned_off(tmp_path):
+    tls, files = write_certificate(tmp_path), {"tls_cert": tmp_path / "cert.pem"}
+    start(tmp_path, open_methods=("eth_chainId",), tls_key=tmp_path / "key.pem", **files)
+    key = (tmp_path / "data/token.key").read_bytes()
+    kept = start(tmp_path)
+    assert (kept.authentication, kept.tls) == (Authentication(open_methods=("eth_chainId",)), tls)
+    off = start(tmp_path, has_users=False, has_tls=False)
+    assert (off.authentication, off.tls) == (UNSET, UNSET)
+    assert (tmp_path / "data/token.key").read_bytes() == key
+
+
+def test_a_mistake_is_named_before_anything_is_written(tmp_path):
+    missing = tmp_path / "missing.pem"
+    for asked, reason in [
+        ({"has_tls": True}, "TLS needs both"),
+        ({"tls_cert": missing}, "TLS needs both"),
+        ({"tls_cert": missing, "tls_key": missing}, "can't read .*missing.pem"),
+        ({"public_key": missing}, "can't read .*missing.pem"),
+        ({"algorithm": "ES256"}, "public-key-file, which is missing"),
+    ]:
+        with pytest.raises(InvalidInput, match=reason):
+            start(tmp_path, **asked)
+        assert not (tmp_path / "data").exists()
+
+
+def test_a_token_of_one_host_works_at_a_host_from_the_bundle(tmp_path, monkeypatch):
+    tls, first, second = write_certificate(tmp_path), tmp_path / "first", tmp_path / "second"
+    line = f"""--genesis devnet --data-dir {first} --bundle {tmp_path}/b.tgz 10.0.0.1 10.0.0.2 10.0.0.3
+        --rpc-http-authentication-enabled --rpc-http-tls-cert-file {tls.cert} --rpc-http-tls-key-file {tls.key}"""
+    assert CliRunner().invoke(new_cluster.main, line.split()).exit_code == 0
+    unpack(tmp_path / "b.tgz", DataDirectory(second), Rollback())
+    config = load_config(second / "cluster.json")
+    token = make_token(first, config.authentication, "ann", ["*:*"], 600)
+    assert Users(second, config.authentication).identify(token).client_name == "user ann"
+    monkeypatch.setattr(own_urls, "is_ours", lambda host: host == "10.0.0.2")
+    urls = [own_urls.admin_url(second, config, each) for each in config.gateways]
+    assert urls[0].startswith("https://10.0.0.1:8546#sha256=")
+    assert urls[1] == "https://10.0.0.2:8546#this-machine"

@@ -1,0 +1,128 @@
+"""Who may use the JSON-RPC servers is an option, and is kept."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from cluster.configuration.cluster_file import GatewayConfig, load_config, save_config
+from cluster.local.directory.layout import DataDirectory, Options
+from cluster.local.options.client_rules import ClientRules, rule_options, rules_of, with_rules
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
+from tests.cluster.free_port import free_port
+
+
+def parsed(*arguments: str) -> ClientRules | str:
+    """What a command with these arguments gets, or its output if they are refused."""
+    found: list[ClientRules] = []
+
+    @click.command()
+    @rule_options
+    def command(**options: Any) -> None:
+        found.append(rules_of(options))
+        assert not options
+
+    result = CliRunner().invoke(command, arguments)
+    return found[0] if found else result.output
+
+
+def test_the_options_have_the_names_that_people_know() -> None:
+    assert parsed() == ClientRules()
+    assert (
+        parsed("--host", "10.0.0.1")
+        == parsed("--http.addr", "10.0.0.1")
+        == ClientRules("10.0.0.1")
+    )
+    pages = parsed("--http.corsdomain", "https://a.example/, http://b.example:1")
+    assert pages == ClientRules(origins=("https://a.example", "http://b.example:1"))
+    assert parsed("--ws.origins", "https://a.example,http://b.example:1") == ClientRules(
+        ws_origins=pages.origins
+    )
+    assert parsed("--http.vhosts", "node") == ClientRules(hosts=("localhost", "node"))
+    assert parsed("--http.api", "eth,net", "--client-budget", "0") == ClientRules(
+        apis=("eth", "net"), budget=0
+    )
+
+
+@pytest.mark.parametrize("flag", ["--http.api", "--ws.api"])
+def test_namespaces_must_include_eth_and_lacking_ones_get_a_warning(flag: str) -> None:
+    assert "eth must be among them" in str(parsed(flag, "net"))
+    assert parsed(flag, "eth,miner,admin") == parsed(flag, "eth")
+    command = click.command()(rule_options(lambda **_: None))
+    said = CliRunner().invoke(command, [flag, "eth,miner,admin"]).output
+    assert said.startswith(f"Warning: {flag}: there is no namespace admin, miner; there are ")
+
+
+@pytest.mark.parametrize(
+    ("starts", "of_http", "of_sockets"),
+    [
+        (["HTTP a"], "a", "a"),
+        (["WS a"], "a", "a"),
+        (["HTTP a WS b"], "a", "b"),
+        (["WS b HTTP a"], "a", "b"),
+        (["HTTP a", "WS b"], "a", "b"),
+        (["WS b", "HTTP a"], "a", "b"),
+        (["WS a", "WS b"], "b", "b"),
+        (["HTTP a WS a", "WS b", ""], "a", "b"),
+    ],
+)
+def test_a_list_holds_for_http_and_websockets_unless_each_has_its_own(
+    tmp_path: Path, starts: list[str], of_http: str, of_sockets: str
+) -> None:
+    flags = {"HTTP": ("--http.api", "--http.corsdomain"), "WS": ("--ws.api", "--ws.origins")}
+    apis = {"a": "eth,net", "b": "eth,debug"}
+    for words in map(str.split, starts):
+        arguments = []
+        for server, name in zip(words[::2], words[1::2], strict=True):
+            arguments += [flags[server][0], apis[name], flags[server][1], f"https://{name}"]
+        options = Options(None, None, None, 8545, 8546, None, rules=parsed(*arguments))
+        DataDirectory(tmp_path).prepare(options)
+    (gateway,) = load_config(DataDirectory(tmp_path).config).gateways
+    served = [",".join(gateway.namespaces(is_socket=each)) for each in (False, True)]
+    assert served == [apis[of_http], apis[of_sockets]]
+    assert gateway.policy.origins == {f"https://{of_http}"}
+    assert gateway.policy.socket_origins == {f"https://{of_sockets}"}
+
+
+def test_what_was_asked_for_is_kept_at_the_next_start(tmp_path: Path) -> None:
+    directory = DataDirectory(tmp_path / "data")
+    ordinary = Options(None, None, None, free_port(), free_port(), None)
+    (first,) = directory.prepare(ordinary).gateways
+    assert (first.host, first.origins, first.client_budget) == ("127.0.0.1", ("localhost",), 0)
+    asked = ordinary._replace(rules=ClientRules("10.0.0.1", hosts=("localhost", "Node")))
+    (changed,) = directory.prepare(asked).gateways
+    assert (changed.host, changed.policy.hosts) == ("10.0.0.1", frozenset({"localhost", "node"}))
+    assert changed.client_budget == RPC_BUDGET_PER_SECOND
+    assert changed.origins == first.origins
+    assert directory.prepare(ordinary).gateways == [changed]
+
+
+def test_trusted_proxies_are_kept_and_bring_the_budget_to_loopback(tmp_path: Path) -> None:
+    def start(*arguments: str) -> GatewayConfig:
+        rules = parsed(*arguments)
+        assert isinstance(rules, ClientRules)
+        options = Options(None, None, None, 8545, 8546, None, rules=rules)
+        return DataDirectory(tmp_path).prepare(options).gateways[0]
+
+    start("--trusted-proxies", "127.0.0.1, 10.0.0.0/24")
+    assert start().policy.proxies.trusts("10.0.0.7")
+    assert start().client_budget == RPC_BUDGET_PER_SECOND
+    assert not start("--trusted-proxies", "").policy.proxies.trusts("10.0.0.7")
+    assert start().client_budget == 0
+
+
+def test_a_proxy_is_an_address_or_a_network(tmp_path: Path) -> None:
+    assert "is an address or a network" in str(parsed("--trusted-proxies", "nginx"))
+    directory = DataDirectory(tmp_path)
+    rules = ClientRules(trusted_proxies=("10.0.0.1/8",))
+    options = Options(None, None, None, 8545, 8546, None)
+    with pytest.raises(InvalidInput, match="host bits"):
+        directory.prepare(options._replace(rules=rules))
+    save_config(directory.config, with_rules(directory.prepare(options), rules))
+    with pytest.raises(InvalidInput, match=r"cluster\.json: a trusted proxy .* host bits"):
+        load_config(directory.config)
