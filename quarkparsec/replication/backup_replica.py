@@ -6,6 +6,10 @@ next.
 
 A backup replica only attaches where it stands. It ignores the streams of earlier terms, because their leaders may not
 know yet that another one was appointed.
+
+There is one exception to applying every write. A sealed record that isn't applied yet may be a committed block, so
+only a record of a later round replaces it. An earlier one comes from a leader that has lost data, or in a delayed
+message of a leader's former start. Its round is over, so the master never commits it.
 """
 
 from __future__ import annotations
@@ -16,9 +20,11 @@ from quarkparsec.errors import invariant
 from quarkparsec.interfaces.effects import Effects, Persisted, Tick
 from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.replication.applied_position import applied_position_after, read_applied_position
-from quarkparsec.shard.blocks.rows import FOLLOWED
+from quarkparsec.shard.blocks.rows import FOLLOWED, SEALED
+from quarkparsec.shard.blocks.sealed_record import round_of
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
-from quarkparsec.types import ShardId
+from quarkparsec.types import Epoch, ShardId
+from quarkparsec.wire.epoch import Round
 from quarkparsec.wire.replication import (
     AppliedPosition,
     Attached,
@@ -54,6 +60,8 @@ class BackupReplica:
         self._applied_position = read_applied_position(reader)
         self.applied = self._applied_position
         """The applied position of what this disk has."""
+        self._sealed = _round_in(reader.get(SEALED))
+        """The round of the sealed record, once all writes are done."""
         self._written = read_reached(reader)
         """What this disk has."""
         self._next = self._written.number
@@ -131,13 +139,26 @@ class BackupReplica:
     def _write(self, batch: WriteBatch, *, sync: bool) -> None:
         """Apply a write batch, and with it the place in the stream.
 
-        After a restart, the backup replica continues there. If it began the stream again, it would overwrite its
-        sealed record with an older one, and a majority could lose the newer one meanwhile.
+        After a restart, the backup replica continues there, so that it never goes back to older rows.
         """
         number, self._next = self._next, self._next + 1
         self._applied_position = applied_position_after(self._applied_position, batch)
+        if SEALED in batch:
+            offered = _round_in(batch[SEALED])
+            if self._must_keep_record(offered):
+                del batch[SEALED]
+            else:
+                self._sealed = offered
         batch[FOLLOWED] = encode_reached(Reached(self._written.stream, self._next))
         self._writing[self._effects.persist(batch, sync=sync)] = number, self._applied_position
+
+    def _must_keep_record(self, offered: Round) -> bool:
+        return self._sealed.epoch > self._applied_position.epoch and offered < self._sealed
+
+
+def _round_in(record: bytes | None) -> Round:
+    """The round of a sealed record. Without one, a round that is earlier than any other."""
+    return Round(Epoch(0), 0, 0) if record is None else round_of(record)
 
 
 def read_reached(reader: Reader) -> Reached:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
+from quarkparsec.codec import rlp
 from quarkparsec.interfaces.effects import Effects, Persisted
 from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.shard.blocks import rows
+from quarkparsec.shard.blocks.sealed_record import round_of
 from quarkparsec.types import Epoch
 
 
@@ -66,7 +68,9 @@ class Scribe:
 
 
 def sealed_batch(epoch: int, number: int) -> WriteBatch:
-    return {rows.SEALED: _encode(epoch) + _encode(number)}
+    """A record that has only its round. The number stands for the attempt."""
+    sealed_round = rlp.encode_sequence([rlp.encode_scalar(each) for each in (epoch, 1, number)])
+    return {rows.SEALED: rlp.encode_sequence([sealed_round])}
 
 
 def commit_batch(epoch: int, number: int) -> WriteBatch:
@@ -75,8 +79,8 @@ def commit_batch(epoch: int, number: int) -> WriteBatch:
 
 def sealed(reader: Reader) -> tuple[int, int]:
     """The epoch and number that were sealed last."""
-    row = reader.get(rows.SEALED) or bytes(16)
-    return int.from_bytes(row[:8], "big"), int.from_bytes(row[8:], "big")
+    row = reader.get(rows.SEALED)
+    return (0, 0) if row is None else (round_of(row).epoch, round_of(row).attempt)
 
 
 def committed(reader: Reader) -> tuple[int, int]:
@@ -86,10 +90,6 @@ def committed(reader: Reader) -> tuple[int, int]:
         return 0, 0
     key, value = found[-1]
     return rows.epoch_of(key, rows.ROOT), int.from_bytes(value, "big")
-
-
-def _encode(number: int) -> bytes:
-    return number.to_bytes(8, "big")
 
 
 GENESIS_EPOCH: Final = Epoch(0)

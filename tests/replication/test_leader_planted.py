@@ -14,12 +14,13 @@ from quarkparsec.replication import backup_replica, leader
 from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.stream import WriteStream
-from quarkparsec.wire.replication import Reached, StreamReport
+from quarkparsec.wire.replication import Attached, Reached, StreamReport, Write
 from tests.plants import SEEDS, Symptom, expect
 from tests.replication.group import ATTEMPT_MS, NAMES, Group
-from tests.replication.scribe import sealed
+from tests.replication.scribe import committed, sealed
 
 NO_MAJORITY = Symptom(r"epoch \d+ is on [01] disks")
+LOST_BY_LEADER = Symptom("the leader has lost a committed number")
 
 
 def a_write_is_safe_on_one_disk(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -54,7 +55,12 @@ def a_backup_replica_confirms_what_it_has_not_written(monkeypatch: pytest.Monkey
     monkeypatch.setattr(BackupReplica, "_report", report)
 
 
+def a_backup_replica_takes_any_sealed_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(BackupReplica, "_must_keep_record", lambda *_: False)
+
+
 def a_backup_replica_begins_the_stream_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    a_backup_replica_takes_any_sealed_record(monkeypatch)  # that check would hide this mistake
     monkeypatch.setattr(backup_replica, "read_reached", lambda _: Reached(None, 0))
 
 
@@ -121,7 +127,24 @@ def only_a_replica_without_the_last_block_runs(group):
     flow(group)
 
 
+def messages_of_the_leaders_former_start_arrive_late(group):
+    group.start("ann")
+    group.feed("bob", Tick())
+    group.deliver()
+    delayed = [each for each in group.post if each[0] == "bob"]
+    assert [type(message) for _, message, _ in delayed] == [Attached, Write]
+    group.post.clear()
+    group.start("ann")
+    flow(group)
+    group.act()
+    flow(group, deaf=("cat",), until=lambda: group.head[0])
+    assert (group.head, committed(group.replicas["bob"].disk)) == ((1, 1), (0, 0))
+    group.post[:] = delayed
+    flow(group, deaf=("ann", "cat"))
+
+
 FOUND_IN = {
+    a_backup_replica_takes_any_sealed_record: messages_of_the_leaders_former_start_arrive_late,
     a_write_is_safe_on_one_disk: both_backups_are_slow_to_write,
     a_backup_replica_confirms_what_it_has_not_written: both_backups_are_slow_to_write,
     a_new_leader_keeps_its_sealed_record_to_itself: the_leader_restarts_with_a_record_that_only_it_has,
@@ -149,7 +172,8 @@ def test_a_planted_bug_is_found(plant: Any, seed: int, monkeypatch: pytest.Monke
     monkeypatch.setattr(
         leader, "invariant", lambda *_: None
     )  # the checkers must find it themselves
-    expect(NO_MAJORITY, partial(play, script), [seed])
+    symptom = LOST_BY_LEADER if plant is anybody_leads else NO_MAJORITY
+    expect(symptom, partial(play, script), [seed])
 
 
 def test_a_leader_stops_rather_than_promise_a_write_without_a_quorum(monkeypatch) -> None:

@@ -60,13 +60,10 @@ class SealedRecord(NamedTuple):
         if len(fields) != 3 or not isinstance(list_parts, bytes):
             raise InvalidInput("a sealed record has three fields, and perhaps list parts")
         numbers, block, summary = fields
-        if not isinstance(numbers, list) or len(numbers) != 3:
-            raise InvalidInput("a round has three numbers")
         if not isinstance(block, bytes) or not isinstance(summary, bytes):
             raise InvalidInput("block and summary are byte strings")
-        epoch, term, attempt = (rlp.scalar(number, bits=64) for number in numbers)
         return cls(
-            wire.Round(Epoch(epoch), term, attempt),
+            _round(numbers),
             ShardBlock.decode(block),
             ShardSummary.from_item(rlp.decode_list(summary)),
             list_parts,
@@ -75,3 +72,18 @@ class SealedRecord(NamedTuple):
     def to_message(self, shard_id: ShardId) -> wire.Sealed:
         """The message that reports the block to the master."""
         return wire.Sealed(shard_id, self.round, self.summary.encode(), self.list_parts)
+
+
+def round_of(encoded: bytes) -> wire.Round:
+    """The round of a stored record, without decoding its block. Raises Corrupt."""
+    try:
+        return _round(next(iter(rlp.decode_list(encoded)), b""))
+    except InvalidInput as error:
+        raise Corrupt(f"sealed record: {error}") from error
+
+
+def _round(numbers: rlp.Item) -> wire.Round:
+    if not isinstance(numbers, list) or len(numbers) != 3:
+        raise InvalidInput("a round has three numbers")
+    epoch, term, attempt = (rlp.scalar(number, bits=64) for number in numbers)
+    return wire.Round(Epoch(epoch), term, attempt)
