@@ -21,7 +21,7 @@ Idle. An `Open` leads a shard that was dormant through Committing first, and one
 - *Building*: a job builds the block. *Storing*: the block is being made durable. *InDoubt*: the block is durable, and
   only the master knows whether it is committed.
 - *Committing*: the root block is durable, and the shard writes its part of it.
-- *Dividing*: that root block has split the shard, and the database of its other half is being made. *Settling*: that
+- *Splitting*: that root block has split the shard, and the database of its other half is being made. *Settling*: that
   database exists, and the shard records durably that it is only one half now.
 
 From Executing to InDoubt, the shard is *in a round*. An `Abort`, a later `Open`, a `Commit` without its block, or a
