@@ -24,6 +24,7 @@ USER 10001
 WORKDIR /var/lib/quarkparsec
 VOLUME /var/lib/quarkparsec
 EXPOSE 8545
+# The port speaks either HTTP or TLS, and its certificate needn't name this address.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=60s \
-    CMD ["curl", "--silent", "--show-error", "--fail-with-body", "--noproxy", "*", "http://127.0.0.1:8545/health"]
+    CMD for scheme in http https; do curl -sS --fail-with-body --insecure --noproxy '*' $scheme://127.0.0.1:8545/health && exit 0; done; exit 1
 ENTRYPOINT ["tini", "--", "quarkparsec"]

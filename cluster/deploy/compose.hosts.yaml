@@ -22,7 +22,7 @@ services:
     <<: *container
     command: [run-host, --etcd]
     healthcheck:
-      test: curl --silent --show-error --fail-with-body --noproxy '*' http://${ADDRESS:?set it to this host's address}:8545/health
+      test: for scheme in http https; do curl -sS --fail-with-body --insecure --noproxy '*' $$scheme://${ADDRESS:?set it to this host's address}:8545/health && exit 0; done; exit 1
 
   # Runs any command beside the data directory: docker compose run --rm tools COMMAND
   tools:

@@ -3,7 +3,12 @@
 from __future__ import annotations
 
 import re
+import shutil
+import ssl
+import subprocess
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from threading import Thread
 from typing import Final
 
 import click
@@ -14,6 +19,7 @@ from cluster import ROOT
 from cluster.commands.entry import main
 from cluster.local import launcher
 from cluster.local.supervisor.watchdog import STOP_TIMEOUT_MS
+from tests.cluster.access.keys import write_certificate
 
 DEPLOY: Final = ROOT / "cluster" / "deploy"
 
@@ -58,3 +64,40 @@ def test_the_manual_enables_the_service_without_which_the_units_dont_wait_for_th
         assert re.search(r"^After=.*time-sync\.target", unit.read_text(), re.MULTILINE)
     manual = (ROOT / "docs/how-to/deploying.md").read_text()
     assert "\nsystemctl enable systemd-time-wait-sync\n" in manual
+
+
+def health_checks():
+    """The commands of both checks, as the container's shell gets them."""
+    (of_image,) = re.findall(r"HEALTHCHECK .*\n +CMD (.*)", (DEPLOY / "Dockerfile").read_text())
+    node = yaml.safe_load((DEPLOY / "compose.hosts.yaml").read_text())["services"]["node"]
+    of_host = re.sub(r"\$\{ADDRESS.*?}", "127.0.0.1", node["healthcheck"]["test"])
+    return of_image, of_host.replace("$$", "$")
+
+
+@pytest.mark.skipif(not shutil.which("curl"), reason="needs curl")
+@pytest.mark.parametrize("has_tls", [False, True])
+@pytest.mark.parametrize(("status", "exit_status"), [(200, 0), (503, 1)])
+def test_the_health_checks_work_with_and_without_tls(tmp_path, has_tls, status, exit_status):
+    class Health(BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(status if self.path == "/health" else 404)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def handle(self):
+            if self.rfile.peek(1).startswith(b"G"):  # a handshake of TLS may have no line end
+                super().handle()
+
+    with HTTPServer(("127.0.0.1", 0), Health) as server:
+        if has_tls:
+            write_certificate(tmp_path)
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(tmp_path / "cert.pem", tmp_path / "key.pem")
+            server.socket = context.wrap_socket(server.socket, server_side=True)
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            for check in health_checks():
+                command = check.replace(":8545", f":{server.server_port}")
+                assert subprocess.run(["sh", "-c", command]).returncode == exit_status
+        finally:
+            server.shutdown()
