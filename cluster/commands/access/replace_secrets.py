@@ -25,6 +25,7 @@ from cluster.bus.credentials import Credentials
 from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command
 from cluster.command_line.options import UserPath, data_dir_option
+from cluster.commands.access.former_secrets import FORMER_SECRETS, remember
 from cluster.configuration.cluster_file import SECRETS_MAX, SlaveConfig, load_secrets
 from cluster.disk.durable import is_private, write_file
 from cluster.gateway.port.admin import load_token_secrets
@@ -93,11 +94,13 @@ def take_step(identity: Identity, step: str, new: NewSecrets) -> None:
     """Write both files of this host, or neither. Raises InvalidInput, Rejected, OSError."""
     bus_file = identity.folder / identity.config.secret
     admin_file = identity.folder / identity.config.token
-    of_bus = _after(step, load_secrets(bus_file), new.of_bus)
+    held = load_secrets(bus_file)
+    of_bus = _after(step, held, new.of_bus)
     of_admin = _after(step, load_token_secrets(admin_file), new.of_admin)
     asyncio.run(_check_slaves(identity, step, of_bus))
     with Rollback() as rollback:
-        rollback.watch(bus_file, admin_file)
+        rollback.watch(bus_file, admin_file, identity.folder / FORMER_SECRETS)
+        remember(identity.folder, (each for each in held if each not in of_bus))
         write_file(admin_file, [f"{each.hex()}\n".encode() for each in of_admin], private=True)
         write_file(bus_file, of_bus, private=True)
 

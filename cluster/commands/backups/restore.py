@@ -23,9 +23,15 @@ from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command
 from cluster.command_line.options import UserPath, data_dir_option
 from cluster.command_line.progress import progress_bars
+from cluster.commands.access.former_secrets import former_marks
 from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
 from cluster.commands.backups.unpacking import genesis_of, unpack
-from cluster.configuration.cluster_file import ClusterConfig, load_config, save_config
+from cluster.configuration.cluster_file import (
+    ClusterConfig,
+    load_config,
+    load_secrets,
+    save_config,
+)
 from cluster.configuration.genesis_file import save_summary, summary_of
 from cluster.disk.data_lock import LOCK_FILE
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
@@ -180,7 +186,8 @@ def _host_config(
         raise Rejected(
             f"{directory.path} is for another chain; --print-genesis shows the backup's genesis file"
         )
-    if cluster_mark(identity.secret) == backup.description.cluster:
+    held = load_secrets(identity.folder / identity.config.secret)
+    if backup.description.cluster in (*map(cluster_mark, held), *former_marks(identity.folder)):
         raise Rejected(
             f"{directory.path} has the old cluster's secret, so old processes could join the "
             "restored ones; use a new data directory (on several hosts, from quarkparsec new-cluster)"

@@ -8,10 +8,13 @@ import signal
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace
 
+from cluster.bus.identity import load_identity
+from cluster.commands.access.replace_secrets import NewSecrets, take_step
 from cluster.commands.auditing.command import main as audit
 from cluster.commands.backups import unpacking
 from cluster.commands.backups.backup import back_up
@@ -150,7 +153,7 @@ def test_a_backup_has_no_secrets_and_no_addresses(taken: Taken) -> None:
 
 
 def test_a_host_gets_its_own_databases_but_not_with_the_old_secret(
-    taken: Taken, tmp_path: Path
+    taken: Taken, tmp_path: Path, monkeypatch
 ) -> None:
     genesis, data = tmp_path / "genesis.json", tmp_path / "data"
     genesis.write_text(run(restore, taken.path, "--print-genesis"))
@@ -158,6 +161,11 @@ def test_a_host_gets_its_own_databases_but_not_with_the_old_secret(
     old = shutil.copytree(data, tmp_path / "old")
     shutil.copy(taken.data_dir / "secret", old)
     assert "old cluster's secret" in run(restore, taken.path, "--data-dir", old, status=1)
+    identity, fresh = load_identity(old / "cluster.json"), NewSecrets(bytes(32), bytes(32))
+    monkeypatch.setattr("cluster.commands.access.replace_secrets._check_slaves", AsyncMock())
+    for step in ("add", "promote", "remove"):
+        take_step(identity, step, fresh)
+        assert "old cluster's secret" in run(restore, taken.path, "--data-dir", old, status=1)
     run(restore, taken.path, "--data-dir", data)
     assert sorted(path.name for path in data.glob("*-[0-9]")) == ["master-2", "slave-2"]
     run(audit, "--data-dir", data)

@@ -1,0 +1,26 @@
+"""The marks of the secrets that a cluster has had. A backup names its cluster by such a mark."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from cluster.commands.backups.backup_file import cluster_mark
+from cluster.disk.durable import write_file
+from quarkparsec.codec.text import plain_text
+
+FORMER_SECRETS: Final = "former-secrets.txt"
+
+
+def former_marks(folder: Path) -> list[str]:
+    """The marks of the secrets that were removed from a data directory. Raises InvalidInput, OSError."""
+    path = folder / FORMER_SECRETS
+    return plain_text(path.read_bytes()).decode(errors="replace").split() if path.exists() else []
+
+
+def remember(folder: Path, removed: Iterable[bytes]) -> None:
+    """Add the marks of secrets that are about to be removed. Raises InvalidInput, OSError."""
+    if added := [*map(cluster_mark, removed)]:
+        marks = dict.fromkeys([*former_marks(folder), *added])
+        write_file(folder / FORMER_SECRETS, [f"{each}\n".encode() for each in marks])
