@@ -227,7 +227,7 @@ GLANCE_TIMEOUT_MS: Final = 1_000
 CENSUS_REST_RATIO: Final = 20
 """A census rests this many times as long as a shard took for a full answer, so it slows down on a busy chain."""
 
-CENSUS_TURN_MS: Final = 1_000
+CENSUS_SLICE_MS: Final = 1_000
 """A census begins at most this often, and a long one looks this often whether anybody still watches."""
 
 HISTORY_PAUSE_MS: Final = 250

@@ -78,7 +78,7 @@ LOCATION_CACHE_MAX: Final = 200_000
 SUBMITTED_CACHE_MAX: Final = 200_000
 """Transactions whose shards a gateway remembers: a minute at full load."""
 
-BACKPRESSURE_TURN_MS: Final = 120
+BACKPRESSURE_INTAKE_MS: Final = 120
 """For how long a gateway lets transactions in after a block. Token transfers then make an epoch of about 0.2
 seconds."""
 

@@ -247,9 +247,8 @@ def _empty(folder: Path) -> None:
 
 
 def _remove(folder: Path) -> None:
-    with contextlib.suppress(
-        OSError
-    ):  # then the mark stays, or the folder is another run's by now
+    with contextlib.suppress(OSError):
+        # then the mark stays, or the folder is another run's by now
         _empty(folder)
         (folder / INCOMPLETE).unlink()
         (folder / LOCK).unlink()

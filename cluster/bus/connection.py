@@ -119,7 +119,7 @@ class Connection(asyncio.Protocol):
         self._answers: Final[dict[int, asyncio.Task[None]]] = {}
         """Tasks that answer the peer's requests, by request id. NOTICE is the id of the task that calls `opened`."""
         self._outgoing: Final[list[bytes]] = []
-        """Frames that leave at the end of this turn of the event loop."""
+        """Frames that leave at the end of this iteration of the event loop."""
         self._outgoing_bytes = 0
         self._timer: asyncio.TimerHandle | None = None
         """Ends the handshake, and later sends the beats."""
@@ -354,7 +354,7 @@ class Connection(asyncio.Protocol):
     def _send(self, envelope: Envelope, *, is_alone: bool = False) -> None:
         """Small frames leave together. So a slave is woken once for the orders to all its shards.
 
-        The only open request, or its answer, leaves at once: that saves a turn of the event loop.
+        The only open request, or its answer, leaves at once: that saves an iteration of the event loop.
         """
         frame = self._session.send(encode_envelope(envelope))
         if not self._outgoing:
@@ -490,7 +490,7 @@ class _PacedHandler:
         self.has_read: Final = asyncio.Event()
         """Set while the peer has read nearly everything that was sent."""
         self.has_read.set()
-        self._turn: Final = asyncio.Lock()
+        self._lock: Final = asyncio.Lock()
         self._handler: Final = handler
 
     async def opened(self, connection: Connection) -> None:
@@ -509,9 +509,9 @@ class _PacedHandler:
         self._handler.closed(connection)
 
     async def _until_read(self) -> None:
-        if self.has_read.is_set() and not self._turn.locked():
+        if self.has_read.is_set() and not self._lock.locked():
             return
-        async with self._turn:
+        async with self._lock:
             await self.has_read.wait()
 
 

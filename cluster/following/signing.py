@@ -68,7 +68,7 @@ class Signing:
         self._store: Final = store
         self._rule_orders: Final = rule_orders
         self._thread: Final = ThreadPoolExecutor(1, "signing")
-        self._turn: Final = asyncio.Lock()
+        self._lock: Final = asyncio.Lock()
         self._waiting = 0
         self._rested_s = 0.0
         self._followers_heard_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
@@ -181,7 +181,7 @@ class Signing:
             raise Unavailable("too many followers are catching up, try again in a moment")
         self._waiting += 1
         try:
-            async with self._turn:
+            async with self._lock:
                 await asyncio.sleep(self._rested_s - time.monotonic())
                 chain = SignedChain(self._genesis, self._store.snapshot(), self._machine.role)
                 began_s = time.monotonic()

@@ -119,7 +119,7 @@ class ClusterNode:
         self._workbench: Final = Workbench()
         self.network: Final = RangeServer(router, self.request_all, self._workbench)
         self._version: Final = version
-        self.turn_to_sign: Final = asyncio.Lock()
+        self.signing_lock: Final = asyncio.Lock()
         calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
         traces = RemoteTraces(router, calls, self.request_all)
         self.submit, self.submissions = admission.submit, admission.submissions

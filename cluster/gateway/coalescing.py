@@ -72,7 +72,7 @@ class _Queue(Generic[Item, Found]):
         return batch
 
     def _send_off(self) -> None:
-        """Let the open batch leave in the next turn of the event loop."""
+        """Let the open batch leave in the next iteration of the event loop."""
         if self._timer is not None:
             self._timer.cancel()
         batch = self._open

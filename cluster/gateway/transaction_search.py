@@ -62,9 +62,8 @@ class TransactionSearch:
         self._router.root.hurry()
         slaves = self._router.slaves
         keys = self._router.placement.keys_of(transaction_hash)
-        if (
-            not keys and kind.request is FindTransaction
-        ):  # a wrong pointer could hide a later stage
+        if not keys and kind.request is FindTransaction:
+            # a wrong pointer could hide a later stage
             keys = await self._read_pointer(transaction_hash)
         search = Search(kind, epoch, keys)
         effect = search.step(Begin(slaves.topology))

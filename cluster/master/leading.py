@@ -215,9 +215,8 @@ class Master:
             self._next_look.cancel()
         self._trouble = reason
         self._tell_trouble()
-        await asyncio.sleep(
-            DISK_LOOK_MS / 1000
-        )  # closing drops messages that are still to be sent
+        # closing drops messages that are still to be sent
+        await asyncio.sleep(DISK_LOOK_MS / 1000)
 
     def close(self) -> None:
         """Stop, and close every connection. The store isn't used any more."""

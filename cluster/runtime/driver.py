@@ -191,7 +191,7 @@ class Driver:
     def _work(self, work: Callable[[], Result], then: Callable[[Result], None]) -> None:
         """Do `work` in the thread, unless earlier work has failed: no write may follow one that is missing.
 
-        The result goes straight to the event loop. A future of asyncio in between would cost another turn of it.
+        The result goes straight to the event loop. A future of asyncio in between would cost another iteration.
         """
         if self._broken:
             return

@@ -1,4 +1,4 @@
-"""Calls, gas estimates and traces in a slave. All but small calls run in a sandbox when they get a turn.
+"""Calls, gas estimates and traces in a slave. All but small calls run in a sandbox when the queue admits them.
 
 Small calls (quarkparsec/calls/small_calls.py) run on the event loop, for no more time than the process has lately
 been idle. So a slave that is busy with blocks, or is flooded with calls, leaves them to its sandboxes.
@@ -41,7 +41,7 @@ from quarkparsec.wire.queries import QueryRequest, ReadOnlyCall, Response
 if TYPE_CHECKING:
     from quarkparsec.calls.small_calls import Lent
 
-Turn = asyncio.Future[None]
+QueuePlace = asyncio.Future[None]
 """A call's place in the queue. It is done when the call may run."""
 
 RUN_S: Final = 0.005
@@ -106,7 +106,7 @@ class Calls:
     def __init__(self, genesis: Genesis, ask: AskCluster, limits: Limits = DEFAULT_LIMITS) -> None:
         self._chain: Final = parameters_of(genesis, limits)
         self._ask: Final = ask
-        self._queue: Final[FairQueue[Turn]] = FairQueue(SANDBOXES_MAX, LONG_CALLS_MAX)
+        self._queue: Final[FairQueue[QueuePlace]] = FairQueue(SANDBOXES_MAX, LONG_CALLS_MAX)
         self._sandboxes: Final[set[Sandbox]] = set()
 
     def start(self) -> None:
@@ -127,8 +127,8 @@ class Calls:
             return small
         is_long = False
         while True:
-            async with self._turn(query.client, last_ms, is_long=is_long) as turn:
-                answer = await self._run(turn, shard, query, min(_now_ms() + time_ms, last_ms))
+            async with self._place(query.client, last_ms, is_long=is_long) as place:
+                answer = await self._run(place, shard, query, min(_now_ms() + time_ms, last_ms))
             if not isinstance(answer, Stopped):
                 return raise_failure(answer)
             is_long = True
@@ -146,56 +146,58 @@ class Calls:
         return LoopCalls(self._chain, self._ask)
 
     @asynccontextmanager
-    async def _turn(self, client: str, last_ms: float, *, is_long: bool) -> AsyncIterator[Turn]:
-        """Wait for a turn until `last_ms`, and keep it while the context lasts. Raises Unavailable."""
+    async def _place(
+        self, client: str, last_ms: float, *, is_long: bool
+    ) -> AsyncIterator[QueuePlace]:
+        """Wait for a place until `last_ms`, and keep it while the context lasts. Raises Unavailable."""
         loop = asyncio.get_running_loop()
-        turn: Turn = loop.create_future()
-        displaced = self._queue.enter(client, turn, is_long=is_long)
+        place: QueuePlace = loop.create_future()
+        displaced = self._queue.enter(client, place, is_long=is_long)
         if displaced is not None:
             _refuse(displaced, "too many calls are waiting, try again in a moment")
         self._start_next()
         timer = None
         try:
-            if not turn.done():
+            if not place.done():
                 wait_s = (last_ms - _now_ms()) / 1000
-                timer = loop.call_later(wait_s, _refuse, turn, WAITED_TOO_LONG)
-            await turn
-            yield turn
+                timer = loop.call_later(wait_s, _refuse, place, WAITED_TOO_LONG)
+            await place
+            yield place
         finally:
             if timer is not None:
                 timer.cancel()
-            if turn.cancelled() or turn.exception() is not None:
-                self._queue.withdraw(turn)
+            if place.cancelled() or place.exception() is not None:
+                self._queue.withdraw(place)
             else:
-                self._queue.ended(turn, _now_ms())
+                self._queue.ended(place, _now_ms())
                 self._start_next()
 
     async def _run(
-        self, turn: Turn, shard: OpenShard, query: SandboxQuery, end_ms: float
+        self, place: QueuePlace, shard: OpenShard, query: SandboxQuery, end_ms: float
     ) -> SandboxResponse | Stopped:
-        """Run a call in its turn. If it starves, it starts over at once, in another sandbox."""
-        may_go_on = partial(self._may_go_on, turn)
-        has_priority = partial(self._queue.has_priority, turn)
+        """Run a call that has its place. If it starves, it starts over at once, in another sandbox."""
+        may_go_on = partial(self._may_go_on, place)
+        has_priority = partial(self._queue.has_priority, place)
         while True:
-            with self._sandbox(is_long=self._queue.is_long(turn)) as sandbox:
+            with self._sandbox(is_long=self._queue.is_long(place)) as sandbox:
                 snapshot, time_ms = shard.store.snapshot(), end_ms - _now_ms()
                 answer = await sandbox.handle(query, snapshot, time_ms, may_go_on, has_priority)
             if isinstance(answer, SandboxDone):
-                self._queue.has_computed(turn, answer.computed_ms, _now_ms())
+                self._queue.has_computed(place, answer.computed_ms, _now_ms())
                 return answer.response
             if answer is not Stopped.STARVING:
                 return answer
 
     def _start_next(self) -> None:
         """Start the calls that may run now."""
-        while (turn := self._queue.next(_now_ms())) is not None:
-            if turn.done():  # cancelled or refused a moment ago
-                self._queue.ended(turn, _now_ms())
+        while (place := self._queue.next(_now_ms())) is not None:
+            if place.done():  # cancelled or refused a moment ago
+                self._queue.ended(place, _now_ms())
             else:
-                turn.set_result(None)
+                place.set_result(None)
 
-    def _may_go_on(self, turn: Turn) -> bool:
-        return self._queue.may_go_on(turn, _now_ms())
+    def _may_go_on(self, place: QueuePlace) -> bool:
+        return self._queue.may_go_on(place, _now_ms())
 
     @contextmanager
     def _sandbox(self, *, is_long: bool) -> Iterator[Sandbox]:
@@ -223,10 +225,10 @@ class Calls:
         sandbox.end()
 
 
-def _refuse(turn: Turn, reason: str) -> None:
+def _refuse(place: QueuePlace, reason: str) -> None:
     """Give a call an error, unless it has started."""
-    if not turn.done():
-        turn.set_exception(Unavailable(reason))
+    if not place.done():
+        place.set_exception(Unavailable(reason))
 
 
 def _now_ms() -> float:

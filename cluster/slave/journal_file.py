@@ -50,7 +50,7 @@ class JournalFile:
         self._journal: Final = Journal(genesis)
         self._waiting: Final = waiting
         self._thread: Final = ThreadPoolExecutor(1, "journal")
-        self._turn: Final = asyncio.Lock()
+        self._lock: Final = asyncio.Lock()
         self._began_ms: Final = now_ms()
         self._crashes = 0
         """The crashes in a row before this process."""
@@ -100,7 +100,7 @@ class JournalFile:
 
     async def save(self, due_ms: float = math.inf) -> bool:
         """Save what has arrived until `due_ms`. Returns whether that has worked."""
-        async with self._turn:
+        async with self._lock:
             write = self._update(due_ms, self._crashes_if_killed())
             if write is not None:
                 self._last_write = self._thread.submit(self._write, write)

@@ -283,9 +283,8 @@ class LeaderShard(OpenShard):
             self._siblings.tell_replica(effect)
 
     def _split(self, effect: SplitDatabase) -> None:
-        if self._siblings.is_elsewhere(
-            effect.shard_id
-        ):  # it was already made, and has moved since
+        if self._siblings.is_elsewhere(effect.shard_id):
+            # the new half was already made, and has moved since
             asyncio.get_running_loop().call_soon(self.driver.step, DatabaseSplit(effect.shard_id))
             return
         self._make_half(effect, self._siblings.half_created)

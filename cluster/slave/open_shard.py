@@ -54,9 +54,9 @@ class OpenShard(ABC):
         """The number of requests that are using the database."""
         self._user_left: Final = asyncio.Event()
         self._waiting: list[tuple[Callable[[], bool], asyncio.Future[None]]] = []
-        self._heavy_turn: Final = asyncio.Lock()
+        self._heavy_lock: Final = asyncio.Lock()
         self._heavy_count = 0
-        """The heavy queries that have the turn, or wait for it."""
+        """The heavy queries that have the lock, or wait for it."""
         self._kept: Shard | None = None
         """The data of the last answer, with its snapshot, until the machine's next step."""
         self._rested_s = 0.0
@@ -92,7 +92,7 @@ class OpenShard(ABC):
         await self.reached(query.since)
         shard = self.shard(asked.shard_count)
         if query.is_heavy(shard):
-            return Response(await self._in_heavy_turn(partial(encode_response, query, shard)))
+            return Response(await self._under_heavy_lock(partial(encode_response, query, shard)))
         return Response(encode_response(query, shard))
 
     async def reached(self, epoch: int) -> None:
@@ -157,13 +157,13 @@ class OpenShard(ABC):
         """A snapshot of the committed blocks."""
         return BlockStore(self.store.snapshot())
 
-    async def _in_heavy_turn(self, work: Callable[[], Result]) -> Result:
+    async def _under_heavy_lock(self, work: Callable[[], Result]) -> Result:
         """Work in a thread, for at most half of the time: blocks need the same interpreter. Raises Unavailable."""
         if self._heavy_count >= HEAVY_QUERIES_MAX:
             raise Unavailable(f"shard {self.shard_id} is busy, try again in a moment")
         self._heavy_count += 1
         try:
-            async with self._heavy_turn:
+            async with self._heavy_lock:
                 await asyncio.sleep(self._rested_s - time.monotonic())
                 began_s = time.monotonic()
                 try:

@@ -72,7 +72,7 @@ class ShardCopy:
         self._ask_source: Final = ask_source
         self._ask_master: Final = request_master
         self._thread: Final = ThreadPoolExecutor(1, f"copy-{shard_id}")
-        self._turn: Final = asyncio.Lock()
+        self._lock: Final = asyncio.Lock()
         self._store: LevelDBStore | None = None
         self._replayer: BlockReplayer | None = None
         self._stage = MoveStage.COPYING
@@ -94,7 +94,7 @@ class ShardCopy:
 
     async def make(self) -> None:
         """Fetch, verify and follow until the copy is close behind. Raises Unavailable, Corrupt."""
-        async with self._turn:
+        async with self._lock:
             await self._fetch()
             self._stage = MoveStage.VERIFYING
             await verify(self._path, await self._named_state_root())
@@ -103,7 +103,7 @@ class ShardCopy:
 
     async def catch_up(self) -> None:
         """Follow the shard in a database that was left behind, and make that durable. Raises Unavailable, Corrupt."""
-        async with self._turn:
+        async with self._lock:
             await self._open_close_behind()
             await self._in_thread(self._opened_replayer().settle)
 
@@ -111,12 +111,12 @@ class ShardCopy:
         """Follow the shard until the task is cancelled."""
         while True:
             await asyncio.sleep(FOLLOW_INTERVAL_MS / 1000)
-            async with self._turn:
+            async with self._lock:
                 await self._follow()
 
     async def complete(self, block_hash: Hash32) -> None:
         """Replay up to the last block, fetch the pool, make everything durable. Raises Unavailable, Corrupt."""
-        async with self._turn:
+        async with self._lock:
             replayer = self._opened_replayer()
             while replayer.header.hash != block_hash:
                 if not await self._follow_some():
@@ -127,7 +127,7 @@ class ShardCopy:
 
     async def close(self) -> None:
         """Close the database and stop the thread."""
-        async with self._turn:
+        async with self._lock:
             await self._close_store()
             self._thread.shutdown(wait=True, cancel_futures=True)
 

@@ -390,9 +390,8 @@ class ShardRegistry:
             self._down_shards.note_open(shard_id)
             shard.state.share_memory(self._sharers)
             shard.driver.failed.add_done_callback(partial(self._note_failure, shard))
-            with contextlib.suppress(
-                Unavailable
-            ):  # it has already stopped; `failed` has the reason
+            with contextlib.suppress(Unavailable):
+                # it has already stopped; `failed` has the reason
                 shard.driver.start()
             self.pools.deliver_soon()
         self._opened.set()
@@ -439,9 +438,8 @@ class ShardRegistry:
     def _set_back(self, shard_id: ShardId, error: BaseException) -> None:
         self._meter.count_stop(error)
         groups = self._known.groups
-        has_others = (
-            len(groups[shard_id % len(groups)].replicas) > 1
-        )  # a new half may not be known yet
+        # a new half may not be known yet
+        has_others = len(groups[shard_id % len(groups)].replicas) > 1
         self._down_shards.record(shard_id, error, has_others=has_others)
 
     def _stop_missing(self, shard_id: ShardId) -> None:

@@ -62,9 +62,8 @@ class TransactionLookup:
                 if found is not None and kind.is_final(found):
                     break
         if found is None and self._registry.version != version:
-            raise Elsewhere(
-                "shards have moved during the search"
-            )  # and perhaps the transaction with them
+            # the transaction may have moved with its shard
+            raise Elsewhere("shards have moved during the search")
         return found, min(heads, default=epoch), max(heads, default=epoch), version
 
     async def _ready(

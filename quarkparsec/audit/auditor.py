@@ -281,9 +281,8 @@ class Auditor:
         for number in self._track("states", self._stored(first, last)):
             root = self._root(number)
             if root is not None:
-                track = (
-                    self._track if number == last else untracked
-                )  # a bar for each would cost more
+                # a bar for each block would cost more
+                track = self._track if number == last else untracked
                 sums = {
                     each.shard_id: self._check_replicas(root, each.shard_id)
                     for each in track("shards of the state", root.summaries)

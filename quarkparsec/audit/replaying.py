@@ -209,9 +209,8 @@ class ClusterReplay:
         summaries, checks = undivided(root, parent), self._checks(root, parent)
         replayed = [each for each in root.participants if self._replays[each]]
         failures = [self._follow(root.number, summaries[each], checks) for each in replayed]
-        if (
-            not self._findings.count
-        ):  # otherwise a failure may stem from those, and must not hide them
+        if not self._findings.count:
+            # otherwise a failure may stem from those, and must not hide them
             for failure in filter(None, failures):
                 raise failure
         if checks is not None and all(self._replays[each] for each in root.participants):

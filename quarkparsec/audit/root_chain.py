@@ -156,9 +156,8 @@ class EmptyBlocks:
     def _advance(self, number: int, body: bytes, first: RootBlock) -> bool:
         fields, parent_hash = self._fields, Hash32(self._hash)
         fields[_PARENT], fields[_NUMBER] = b"\xa0" + parent_hash, rlp.encode_scalar(number)
-        at = 6 + sum(
-            map(len, fields[:_TIMESTAMP])
-        )  # after the prefixes of the block and the header
+        # after the prefixes of the block and the header
+        at = 6 + sum(map(len, fields[:_TIMESTAMP]))
         timestamp = rlp.scalar(rlp.decode(body[at : at + len(fields[_TIMESTAMP])]), bits=64)
         if first.rules and first.rules.base_fee_doubling_s:
             base_fee = base_fee_after_time(self._base_fee, self._record, first.rules)

@@ -72,7 +72,7 @@ class RecentUse:
 
 
 @dataclass(slots=True)
-class _Turn:
+class _Entry:
     """A waiting or running call."""
 
     client: str
@@ -114,8 +114,8 @@ class FairQueue(Generic[Call]):
         """At most `places` calls run at once, and at most `long_places` of them are long."""
         self._places: Final = _Places(places)
         self._long_places: Final = _Places(long_places)
-        self._waiting: Final[dict[Call, _Turn]] = {}
-        self._running: Final[dict[Call, _Turn]] = {}
+        self._waiting: Final[dict[Call, _Entry]] = {}
+        self._running: Final[dict[Call, _Entry]] = {}
         self._use: Final = RecentUse()
         """The time for which long calls have had their places."""
         self._computed: Final = RecentUse()
@@ -126,12 +126,12 @@ class FairQueue(Generic[Call]):
 
     def enter(self, client: str, call: Call, *, is_long: bool = False) -> Call | None:
         """Add a call. If the queue is full, returns the call that is dropped for it, which may be the same."""
-        self._waiting[call] = _Turn(client, is_long)
+        self._waiting[call] = _Entry(client, is_long)
         if len(self._waiting) <= CALLS_WAITING_MAX:
             return None
-        counts = Counter(turn.client for turn in self._waiting.values())
+        counts = Counter(entry.client for entry in self._waiting.values())
         greediest = max(counts, key=lambda each: (counts[each], each == client))
-        dropped = [call for call, turn in self._waiting.items() if turn.client == greediest][-1]
+        dropped = [call for call, entry in self._waiting.items() if entry.client == greediest][-1]
         self.withdraw(dropped)
         return dropped
 
@@ -142,10 +142,10 @@ class FairQueue(Generic[Call]):
     def next(self, now_ms: float) -> Call | None:
         """Start the next call and return it, or None if none may start."""
         ready = {
-            call: turn.client
-            for call, turn in self._waiting.items()
-            if self._places.have_room_for(turn.client)
-            and (self._long_places.have_room_for(turn.client) or not self._is_long(turn, now_ms))
+            call: entry.client
+            for call, entry in self._waiting.items()
+            if self._places.have_room_for(entry.client)
+            and (self._long_places.have_room_for(entry.client) or not self._is_long(entry, now_ms))
         }
         if not ready:
             return None
@@ -156,13 +156,13 @@ class FairQueue(Generic[Call]):
         self._shares_ms[order] += _START_MS
         client = self._orders[order](equals, now_ms)
         call = next(each for each, caller in ready.items() if caller == client)
-        turn = self._running[call] = self._waiting.pop(call)
-        turn.is_long = self._is_long(turn, now_ms)
-        turn.order, turn.counted_until_ms = order, now_ms
-        turn.use_before_ms = self._use_ms(client, now_ms)
-        self._places.take(turn.client)
-        if turn.is_long:
-            self._long_places.take(turn.client)
+        entry = self._running[call] = self._waiting.pop(call)
+        entry.is_long = self._is_long(entry, now_ms)
+        entry.order, entry.counted_until_ms = order, now_ms
+        entry.use_before_ms = self._use_ms(client, now_ms)
+        self._places.take(entry.client)
+        if entry.is_long:
+            self._long_places.take(entry.client)
         return call
 
     def is_long(self, call: Call) -> bool:
@@ -171,23 +171,23 @@ class FairQueue(Generic[Call]):
 
     def may_go_on(self, call: Call, now_ms: float) -> bool:
         """Whether a call that wasn't quick may continue for as long again. Otherwise it has to stop."""
-        turn = self._running[call]
-        self._count_share(turn, now_ms)
-        self._count(turn, now_ms)
-        if not turn.is_long and self._long_places.have_room_for(turn.client):
-            self._long_places.take(turn.client)
-            turn.is_long = True
-        if turn.is_long or all(self._is_long(each, now_ms) for each in self._waiting.values()):
+        entry = self._running[call]
+        self._count_share(entry, now_ms)
+        self._count(entry, now_ms)
+        if not entry.is_long and self._long_places.have_room_for(entry.client):
+            self._long_places.take(entry.client)
+            entry.is_long = True
+        if entry.is_long or all(self._is_long(each, now_ms) for each in self._waiting.values()):
             return True
-        self._use.add(turn.client, DEFAULT_LIMITS.call_time_ms, now_ms)
+        self._use.add(entry.client, DEFAULT_LIMITS.call_time_ms, now_ms)
         return False
 
     def has_priority(self, call: Call) -> bool:
         """Whether a call that has computed for long is now the one that isn't left with idle time."""
-        turn = self._running[call]
-        turn.wants_priority = True
+        entry = self._running[call]
+        entry.wants_priority = True
         rivals = (each for each in self._running.values() if each.wants_priority)
-        return turn is min(rivals, key=lambda each: each.use_before_ms)
+        return entry is min(rivals, key=lambda each: each.use_before_ms)
 
     def has_computed(self, call: Call, computed_ms: float, now_ms: float) -> None:
         """Count the CPU time of a running call. Its time on the clock would mostly show how busy the cores are."""
@@ -195,12 +195,12 @@ class FairQueue(Generic[Call]):
 
     def ended(self, call: Call, now_ms: float) -> None:
         """Free the places of a call that has ended."""
-        turn = self._running.pop(call)
-        self._places.leave(turn.client)
-        self._count_share(turn, now_ms)
-        if turn.is_long:
-            self._count(turn, now_ms)
-            self._long_places.leave(turn.client)
+        entry = self._running.pop(call)
+        self._places.leave(entry.client)
+        self._count_share(entry, now_ms)
+        if entry.is_long:
+            self._count(entry, now_ms)
+            self._long_places.leave(entry.client)
 
     def _cheapest_caller(self, callers: list[str], now_ms: float) -> str:
         def cost_ms(client: str) -> float:
@@ -208,21 +208,21 @@ class FairQueue(Generic[Call]):
 
         return min(reversed(callers), key=cost_ms)
 
-    def _is_long(self, turn: _Turn, now_ms: float) -> bool:
+    def _is_long(self, entry: _Entry, now_ms: float) -> bool:
         """Whether a call is long, or has to be assumed so."""
-        return turn.is_long or self._use.of(turn.client, now_ms) > LIGHT_USE_MS_MAX
+        return entry.is_long or self._use.of(entry.client, now_ms) > LIGHT_USE_MS_MAX
 
     def _use_ms(self, client: str, now_ms: float) -> float:
         """A client's recent use. It is the same for all that have little."""
         return max(self._use.of(client, now_ms), LIGHT_USE_MS_MAX)
 
-    def _count_share(self, turn: _Turn, now_ms: float) -> None:
-        if not turn.is_long:
-            self._shares_ms[turn.order] += now_ms - turn.counted_until_ms
+    def _count_share(self, entry: _Entry, now_ms: float) -> None:
+        if not entry.is_long:
+            self._shares_ms[entry.order] += now_ms - entry.counted_until_ms
 
-    def _count(self, turn: _Turn, now_ms: float) -> None:
-        self._use.add(turn.client, now_ms - turn.counted_until_ms, now_ms)
-        turn.counted_until_ms = now_ms
+    def _count(self, entry: _Entry, now_ms: float) -> None:
+        self._use.add(entry.client, now_ms - entry.counted_until_ms, now_ms)
+        entry.counted_until_ms = now_ms
 
 
 def _latest_caller(callers: list[str], _now_ms: float) -> str:

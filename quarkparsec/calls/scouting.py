@@ -75,9 +75,8 @@ def answer_call(
         if plain is query and (not scout.fetch() or scouting_is_over()):
             return run(scout.last_run(), query, start_timer(time_ms))
     for _ in range(SCOUTING_PASSES_MAX):
-        with contextlib.suppress(
-            QuarkparsecError
-        ):  # if the error is real, the last run has it too
+        with contextlib.suppress(QuarkparsecError):
+            # if the error is real, the last run has it too
             answer = run(scout.next_pass(), plain, scouting_is_over)
             if plain is query and scout.is_exact and not scouting_is_over():
                 return answer

@@ -99,9 +99,8 @@ def trace_call(
     """Trace a call on committed state. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     scene = Scene(chain, reader, ask, query)
     journal, wanted, block = scene.journal, scene.message(query.call), scene.block
-    if (
-        query.options.tracer == "parityReplay"
-    ):  # trace_call does so in Parity; geth's tracers don't
+    if query.options.tracer == "parityReplay":
+        # trace_call does so in Parity; geth's tracers don't
         top_up(journal, wanted)
     block, terms = prepare(journal, wanted, block)
     nonce = Nonce(journal.entry(wanted.sender).nonce)

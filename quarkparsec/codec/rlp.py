@@ -195,9 +195,8 @@ def _header(encoded: bytes, offset: int, end: int) -> tuple[bool, int, int]:
     prefix = encoded[offset]
     if prefix < 0x80:
         return False, offset, offset + 1
-    if (
-        prefix in (0xB8, 0xF8) and offset + 2 < end
-    ):  # 56 to 255 bytes: accounts and most transactions
+    if prefix in (0xB8, 0xF8) and offset + 2 < end:
+        # 56 to 255 bytes: accounts and most transactions
         size = encoded[offset + 1]
         if _SHORT_MAX < size <= end - offset - 2:
             return prefix == 0xF8, offset + 2, offset + 2 + size

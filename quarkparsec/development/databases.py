@@ -151,9 +151,8 @@ def align(genesis: Genesis, root: Store, shards: Mapping[ShardId, Store]) -> lis
     for block in directory.missing(chain):
         root.write(directory.take(block), sync=False)
     for shard_id, store in shards.items():
-        if (
-            not is_created(store) or not read_head(store).epoch
-        ):  # a crash may have left out block 0
+        if not is_created(store) or not read_head(store).epoch:
+            # a crash may have left out block 0
             open_shard(
                 store, genesis, read_place(store).shard_id if is_created(store) else shard_id
             )

@@ -104,9 +104,8 @@ class Reading:
             return encode_response(
                 query, Shard(chain.genesis, shard_id, None, store, chain.head.shard_count)
             )
-        if pending is not None and isinstance(
-            query, KeyQuery
-        ):  # no directory knows its contracts yet
+        if pending is not None and isinstance(query, KeyQuery):
+            # no directory knows its contracts yet
             created = (address for each in pending.root.summaries for address in each.created)
             keys = (key for recipient, key in created if recipient == query.recipient)
             shard_id = next((shard_of(key, chain.head.shard_count) for key in keys), shard_id)

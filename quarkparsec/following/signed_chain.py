@@ -92,9 +92,8 @@ class SignedChain:
         found = []
         for number in islice(self._directory.successions(after), SUCCESSIONS_AT_ONCE):
             block = self.chain.require(number)
-            if (
-                block.rules and block.rules.members
-            ):  # from there on, light clients need certificates
+            if block.rules and block.rules.members:
+                # from there on, light clients need certificates
                 break
             if (signature := self._signature(block)) is None:
                 self._check_may_sign([block])

@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from quarkparsec.limits import (
     BACKPRESSURE_FREE_TRANSACTIONS,
+    BACKPRESSURE_INTAKE_MS,
     BACKPRESSURE_PAUSE_MS,
-    BACKPRESSURE_TURN_MS,
 )
 from quarkparsec.types import Epoch
 
@@ -31,7 +31,7 @@ class Backpressure:
         """How long a batch has to wait, unless a block comes sooner. The master plans that `backlog_ms` later."""
         if head != self._head:
             self._head, self._since_ms, self._count = head, now_ms, 0
-        paused_ms = now_ms - self._since_ms - BACKPRESSURE_TURN_MS - backlog_ms
+        paused_ms = now_ms - self._since_ms - BACKPRESSURE_INTAKE_MS - backlog_ms
         if (
             self._count >= BACKPRESSURE_FREE_TRANSACTIONS
             and 0 <= paused_ms < BACKPRESSURE_PAUSE_MS

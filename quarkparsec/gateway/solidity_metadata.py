@@ -61,9 +61,8 @@ def find_sources(wanted: bytes, texts: Sequence[str]) -> NamedSources:
     """Pick the metadata with this hash from some texts, and all its sources. Raises Rejected."""
     text, metadata = _find_metadata(wanted, texts)
     offered = [*texts, *(entry.content for entry in metadata.sources.values())]
-    offered += [
-        each.replace("\r\n", "\n") for each in offered if "\r\n" in each
-    ]  # as forge compiles them
+    # as forge compiles them
+    offered += [each.replace("\r\n", "\n") for each in offered if "\r\n" in each]
     by_hash = {data(keccak(each.encode())): each for each in offered}
     files, size_bytes = {}, 0
     for path, entry in metadata.sources.items():

@@ -62,9 +62,8 @@ class MemoryStore:
         index = bisect_left(self._keys, start)
         while index < len(self._keys) and (key := self._keys[index]) < stop:
             yield key, self._values[key]
-            has_moved = (
-                index >= len(self._keys) or self._keys[index] is not key
-            )  # by a write meanwhile
+            # a write may have moved the key meanwhile
+            has_moved = index >= len(self._keys) or self._keys[index] is not key
             index = bisect_right(self._keys, key) if has_moved else index + 1
 
     def write(self, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:

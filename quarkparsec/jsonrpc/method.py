@@ -61,7 +61,7 @@ class Client(NamedTuple):
     """Pays a cost from the client's budget. If there isn't enough left, it pays nothing and returns False."""
     add_bytes: Callable[[int], bool]
     """Makes room for more bytes of the answer. Once there is none, it always returns False."""
-    batch_turn: AbstractAsyncContextManager[object]
+    batch_limiter: AbstractAsyncContextManager[object]
     """Limits how many members of batches run at once for this client's network. A member runs inside this context."""
     may_wait: bool = True
     """Whether a request may wait for a block. Only the first members of a batch may, because others wait for them."""

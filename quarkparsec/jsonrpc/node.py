@@ -499,7 +499,7 @@ class DevApi(Node, Protocol):
     """A development chain, as its user sees it."""
 
     @property
-    def turn_to_sign(self) -> AbstractAsyncContextManager[None]:
+    def signing_lock(self) -> AbstractAsyncContextManager[None]:
         """Held from the choice of a nonce until the pool has the transaction, so that no nonce is chosen twice."""
 
     async def order(self, order: Order) -> int:

@@ -227,7 +227,7 @@ class Service:
 
     async def _in_turn(self, unit: _Unit, client: Client) -> Answers:
         """The answers to a unit's requests; none if there is no room for them."""
-        async with client.batch_turn:
+        async with client.batch_limiter:
             answers = await self._run(unit)
             size_bytes = sum([len(each) for each in answers if isinstance(each, bytes)])
             return answers if client.add_bytes(size_bytes) else []

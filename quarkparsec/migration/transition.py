@@ -216,6 +216,6 @@ def _logs_in(store: Store, contract: Recipient) -> Iterator[tuple[Fingerprint, S
     for key, row in store.scan(start, prefix_stop(rows.ENTRY)):
         if row.find(contract) >= 0:  # most rows needn't be decoded
             stored = rows.decode_entry_row(row)
-            turn = blocks.fingerprint(rows.decode_place_row(key.removeprefix(rows.ENTRY)))
+            fingerprint = blocks.fingerprint(rows.decode_place_row(key.removeprefix(rows.ENTRY)))
             logs = (log for log in stored.receipt().logs if log.recipient == contract)
-            yield from ((turn, stored.entry.frame_key, log) for log in logs)
+            yield from ((fingerprint, stored.entry.frame_key, log) for log in logs)

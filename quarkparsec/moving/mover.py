@@ -32,8 +32,8 @@ from quarkparsec.moving.states import (
     AwaitingCopy,
     AwaitingHold,
     AwaitingLeader,
-    AwaitingTurn,
     BeforeTheWrite,
+    Deferred,
     Dismiss,
     Drain,
     Effect,
@@ -79,7 +79,7 @@ MOVE_SILENCE_MS: Final = 15_000
 MOVE_HANDOVER_MS: Final = 10_000
 """A shard doesn't work during the handover. If that takes longer, the shard stays where it was."""
 
-MOVE_TURN_MS: Final = 20_000
+MOVE_DEFERRAL_MS: Final = 20_000
 """How long a move waits for its hold. A handover may have it for 5 s, and the shard may take as long to join."""
 
 MOVE_RETRY_MS: Final = 250
@@ -106,7 +106,7 @@ class Mover:
         """The status of the current move."""
         self._past: Final[deque[MoveStatus]] = deque(maxlen=MOVES_REMEMBERED)
         self._deadline_ms = 0
-        self._turn_ends_ms = 0
+        self._deferral_ends_ms = 0
         self._new_leaders = 0
         """How many the shard has got during the current move."""
         self._opens_by_ms: Final[dict[ShardId, int]] = {}
@@ -234,13 +234,12 @@ class Mover:
 
     def _hold(self, now: AwaitingCopy, _: CopyCaughtUp) -> State:
         self._show(stage=MoveStage.HANDING_OVER)
-        self._turn_ends_ms = self._now_ms + MOVE_TURN_MS
+        self._deferral_ends_ms = self._now_ms + MOVE_DEFERRAL_MS
         return self._ask_for_hold(now.move)
 
     def _ask_for_hold(self, move: Underway) -> State:
-        self._wait(
-            MOVE_HANDOVER_MS
-        )  # first, because a refusal comes at once, and sets an earlier time
+        # first, because a refusal comes at once, and sets an earlier time
+        self._wait(MOVE_HANDOVER_MS)
         self._effects.append(HoldShard(move.shard_id))
         return AwaitingHold(move)
 
@@ -275,9 +274,9 @@ class Mover:
 
     # --- leaders that change; rule 6
 
-    def _wait_for_turn(self, now: AwaitingHold, event: RejectedByRoot) -> State:
-        waiting = AwaitingTurn(now.move)
-        if self._now_ms >= self._turn_ends_ms:
+    def _defer(self, now: AwaitingHold, event: RejectedByRoot) -> State:
+        waiting = Deferred(now.move)
+        if self._now_ms >= self._deferral_ends_ms:
             return self._fail(waiting, event.reason)
         self._wait(MOVE_RETRY_MS)
         return waiting
@@ -303,8 +302,8 @@ class Mover:
         self._wait(MOVE_RETRY_MS)
         return AwaitingLeader(now.move)
 
-    def _try_again(self, now: AwaitingTurn | AwaitingLeader) -> State:
-        if isinstance(now, AwaitingTurn):
+    def _try_again(self, now: Deferred | AwaitingLeader) -> State:
+        if isinstance(now, Deferred):
             return self._ask_for_hold(now.move)
         try:
             check_move(self.fleet, now.move.change)
@@ -319,7 +318,7 @@ class Mover:
         for name in (move.source, move.target):
             self._tell(name, EndMove(move.shard_id, move.id))
         # Without a hold of its own, it would release that of a leader's handover.
-        if not isinstance(now, AwaitingCopy | AwaitingTurn | AwaitingLeader):
+        if not isinstance(now, AwaitingCopy | Deferred | AwaitingLeader):
             self._effects.append(ReleaseShard(move.shard_id))
 
     def _fail(self, now: BeforeTheWrite | WritingTopology, reason: str) -> State:
@@ -345,7 +344,7 @@ class Mover:
         if self._now_ms < self._deadline_ms:
             self._effects.append(WakeAt(self._deadline_ms))
             return now
-        if isinstance(now, AwaitingTurn | AwaitingLeader):
+        if isinstance(now, Deferred | AwaitingLeader):
             return self._try_again(now)
         slave = now.move.source if isinstance(now, AwaitingClosedPool) else now.move.target
         reason = (
@@ -430,7 +429,7 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     SlaveDown: _before_the_write(Mover._lose_slave),
     Held: {AwaitingHold: Mover._close_pool},
     RejectedByRoot: {
-        AwaitingHold: Mover._wait_for_turn,
+        AwaitingHold: Mover._defer,
         WritingTopology: Mover._fail_as_told,
         Resting: Mover._abandon_drain,
     },
@@ -450,7 +449,7 @@ REPORTS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     MoveFailed: {
         AwaitingCopy: Mover._fail_unless_opening,
         **dict.fromkeys(
-            (AwaitingHold, AwaitingTurn, AwaitingClosedPool, AwaitingArrival), Mover._fail_as_told
+            (AwaitingHold, Deferred, AwaitingClosedPool, AwaitingArrival), Mover._fail_as_told
         ),
     },
 }

@@ -10,7 +10,7 @@
 - *AwaitingClosedPool*: it has left them; the source stops taking transactions for it.
 - *AwaitingArrival*: nothing changes any more; the target completes its copy and makes it durable.
 - *WritingTopology*: the new topology may be durable already, so the move can't be cancelled.
-- *AwaitingTurn*: a detour from AwaitingHold, and back. Another shard is held, or this one is away.
+- *Deferred*: a detour from AwaitingHold, and back. Another shard is held, or this one is away.
 - *AwaitingLeader*: a detour from any state before the write, back to AwaitingCopy. The shard has got another leader.
 
 Until WritingTopology, any other failure ends the move: the shard stays where it is, and keeps working.
@@ -52,7 +52,7 @@ class AwaitingHold(NamedTuple):
     move: Underway
 
 
-class AwaitingTurn(NamedTuple):
+class Deferred(NamedTuple):
     move: Underway
 
 
@@ -76,12 +76,7 @@ class WritingTopology(NamedTuple):
 
 
 BeforeTheWrite = (
-    AwaitingCopy
-    | AwaitingHold
-    | AwaitingTurn
-    | AwaitingLeader
-    | AwaitingClosedPool
-    | AwaitingArrival
+    AwaitingCopy | AwaitingHold | Deferred | AwaitingLeader | AwaitingClosedPool | AwaitingArrival
 )
 State = Resting | BeforeTheWrite | WritingTopology
 

@@ -80,9 +80,8 @@ def header_in(row: bytes) -> bytes:
     """The encoded header in a row, which is much faster to get than the block. Raises InvalidInput."""
     start = unpack(row, _HEADER_BYTES_MAX)
     at = rlp.list_payload_offset(start) if start and start[0] >= 0xC0 else 0
-    if (
-        not at or start[at : at + 1] != b"\xf9"
-    ):  # with its bloom, a header always has such a length
+    if not at or start[at : at + 1] != b"\xf9":
+        # with its bloom, a header always has such a length
         raise InvalidInput("a root block begins with its header")
     return start[at : at + 3 + int.from_bytes(start[at + 1 : at + 3], "big")]
 

@@ -223,8 +223,8 @@ def _group_lines(reader: Reader, batch: Mapping[bytes, Any]) -> Puts:
     head, topology = chain.head(), chain.topology()
     shards = range(head.shard_count) if changes_all else head.participants
     first = head.number * LOG_LINES_MAX % max(1, len(shards))
-    turn = [*shards[first:], *shards[:first]][:LOG_LINES_MAX]
-    return {f"groups/{shard:03}": _line(head, topology, ShardId(shard)) for shard in turn}
+    shown = [*shards[first:], *shards[:first]][:LOG_LINES_MAX]
+    return {f"groups/{shard:03}": _line(head, topology, ShardId(shard)) for shard in shown}
 
 
 def _line(head: RootBlock, topology: Topology, shard_id: ShardId) -> bytes:

@@ -306,9 +306,8 @@ class ShardMachine:
             return Executing(open_round, self._run(open_round, lambda _: work()))
         open_round.work.probation = self._quarantine.probation(event.round, open_round.lane_router)
         if event.late is not None:
-            run_first(
-                self.shard_state, open_round, STOPPED
-            )  # no job, because it has no candidates
+            # no job, because it has no candidates
+            run_first(self.shard_state, open_round, STOPPED)
             run = LaneRun(self._now_ms, open_round, event.late, self._effects)
             return Crossing(open_round, run, None)
         job = partial(run_first, self.shard_state, open_round)

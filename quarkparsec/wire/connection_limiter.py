@@ -81,7 +81,7 @@ class ConnectionLimiter(Generic[Connection]):
     def _next_to_leave(self) -> Connection:
         most = max(taken.size for taken in self._taken.values())
         longest = [taken.longest() for taken in self._taken.values() if taken.size == most]
-        return min(longest, key=lambda turn: turn[:2]).connection
+        return min(longest, key=lambda each: each[:2]).connection
 
 
 class _Candidate(NamedTuple, Generic[Connection]):

@@ -65,6 +65,5 @@ def test_random_transactions_access_the_same_keys_as_in_py_evm(batch: int) -> No
             total += 1
             if ours == theirs:
                 alike += 1
-    assert (
-        alike > 0.85 * total
-    )  # ours includes the key even if the frame didn't have enough gas for it
+    # ours includes the key even if the frame didn't have enough gas for it
+    assert alike > 0.85 * total

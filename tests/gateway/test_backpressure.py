@@ -5,14 +5,14 @@ from __future__ import annotations
 from quarkparsec.gateway.backpressure import Backpressure
 from quarkparsec.limits import (
     BACKPRESSURE_FREE_TRANSACTIONS,
+    BACKPRESSURE_INTAKE_MS,
     BACKPRESSURE_PAUSE_MS,
-    BACKPRESSURE_TURN_MS,
 )
 from quarkparsec.types import Epoch
 
 HEAD = Epoch(7)
 START_MS = 50_000
-LATE_MS = START_MS + BACKPRESSURE_TURN_MS
+LATE_MS = START_MS + BACKPRESSURE_INTAKE_MS
 
 
 def _after(accepted: int) -> Backpressure:
@@ -38,10 +38,10 @@ def test_a_block_that_the_master_plans_later_is_late_that_much_later() -> None:
 def test_a_block_ends_the_pause_and_begins_another_turn() -> None:
     backpressure, following = _after(10_000), Epoch(HEAD + 1)
     assert backpressure.pause_ms(LATE_MS, following) == 0
-    assert backpressure.pause_ms(LATE_MS + BACKPRESSURE_TURN_MS, following) == 0
+    assert backpressure.pause_ms(LATE_MS + BACKPRESSURE_INTAKE_MS, following) == 0
     backpressure.accepted(10_000)
     assert (
-        backpressure.pause_ms(LATE_MS + BACKPRESSURE_TURN_MS, following) == BACKPRESSURE_PAUSE_MS
+        backpressure.pause_ms(LATE_MS + BACKPRESSURE_INTAKE_MS, following) == BACKPRESSURE_PAUSE_MS
     )
 
 

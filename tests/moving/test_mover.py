@@ -10,11 +10,11 @@ import pytest
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Tick, WakeAt
 from quarkparsec.moving.mover import (
+    MOVE_DEFERRAL_MS,
     MOVE_HANDOVER_MS,
     MOVE_LEADERS_MAX,
     MOVE_RETRY_MS,
     MOVE_SILENCE_MS,
-    MOVE_TURN_MS,
     Mover,
 )
 from quarkparsec.moving.plan import SHARDS_PER_SLAVE_MAX
@@ -344,7 +344,7 @@ def test_a_move_waits_for_a_hold_that_is_refused_at_first() -> None:
 def test_a_move_that_never_gets_its_hold_fails_and_releases_nobody_elses() -> None:
     scene = Scene()
     scene.bring_to(AwaitingHold)
-    effects = scene.mover.step(MOVE_TURN_MS, RejectedByRoot("shard 2 is being moved"))
+    effects = scene.mover.step(MOVE_DEFERRAL_MS, RejectedByRoot("shard 2 is being moved"))
     assert effects == [Tell(name, EndMove(SHARD, ID)) for name in (A, C)]
     assert scene.mover.statuses[-1].reason == "shard 2 is being moved"
 

@@ -108,9 +108,8 @@ class AnyOrder:
 
     def _pieces(self, message: Any) -> list[Any]:
         """Split a message about several transactions into several messages."""
-        names = (
-            message.__struct_fields__
-        )  # msgspec's `fields` evaluates all annotations in each call
+        # msgspec's `fields` evaluates all annotations in each call
+        names = message.__struct_fields__
         name = names[-1] if names else ""
         items = getattr(message, name, None)
         whole = isinstance(message, SpawnExecutor | TransactionRequest)

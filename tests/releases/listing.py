@@ -152,9 +152,8 @@ def answers(port, data_dir):
     signed = RICH.sign_transaction(payment | {"maxFeePerGas": 10**11, "maxPriorityFeePerGas": 1})
     sent = until(lambda: ask("eth_sendRawTransaction", signed.raw_transaction.to_0x_hex()))
     block = until(lambda: ask("eth_getTransactionReceipt", sent))["blockNumber"]
-    until(
-        lambda: int(ask("eth_blockNumber"), 16) > int(block, 16) + 2
-    )  # the audit gets an idle block
+    # the audit gets an idle block
+    until(lambda: int(ask("eth_blockNumber"), 16) > int(block, 16) + 2)
     for method, *params in (
         ("eth_getBlockByNumber", block, True),
         ("eth_getTransactionReceipt", sent),

@@ -169,9 +169,8 @@ def test_a_planted_bug_is_found(plant: Any, seed: int, monkeypatch: pytest.Monke
     script = FOUND_IN[plant]
     play(script, seed).run()
     plant(monkeypatch)
-    monkeypatch.setattr(
-        leader, "invariant", lambda *_: None
-    )  # the checkers must find it themselves
+    # the checkers must find it themselves
+    monkeypatch.setattr(leader, "invariant", lambda *_: None)
     symptom = LOST_BY_LEADER if plant is anybody_leads else NO_MAJORITY
     expect(symptom, partial(play, script), [seed])
 

@@ -131,12 +131,13 @@ class Shards:
                 for address, entry in entries.items()
                 if shard_of(address.shard_key, count) == shard_id
             }
+            # the references at the homes of contracts that live elsewhere
             here |= {
                 recipient: GenesisEntry(key, 1, 0, entry.code, {}, entry.spread)
                 for (recipient, key), entry in entries.items()
                 if entry.code
                 and shard_of(home_key(recipient), count) == shard_id != shard_of(key, count)
-            }  # the references at the homes of contracts that live elsewhere
+            }
             store = MemoryStore()
             create_state(store, GENESIS_HASH, Place(shard_id, count), here)
             self._open(shard_id, store)

@@ -132,9 +132,8 @@ class Audit:
     def _check_money(self, root: RootBlock) -> None:
         money = self.replicas.own_balances() + root.fees_pending
         require(money == root.supply, "money is lost or made")
-        if (
-            self._counts_tokens
-        ):  # the simulation's token has a debt for everything that it has minted
+        if self._counts_tokens:
+            # the simulation's token has a debt for everything that it has minted
             require(self.replicas.sum_of_rows() == 0, "tokens are lost or made")
 
 

@@ -189,9 +189,8 @@ def _writes(source: Source, node: ast.AST) -> Iterator[str]:
         (name in WRITING_METHODS and receiver)
         or name in WRITING_FUNCTIONS.get(receiver, ())
         or (name in ("open", "fdopen") and any(map(WRITING_MODE.fullmatch, arguments)))
-        or (
-            name == "replace" and receiver and len(node.args) == 1 and not node.keywords
-        )  # of a path
+        # the method of a path, not of a string
+        or (name == "replace" and receiver and len(node.args) == 1 and not node.keywords)
     )
     if writes and name not in SCRATCH_WRITERS.get(path, ()):
         yield f"{path}:{node.lineno}: {name}() may not survive a power cut; use cluster.disk.durable"

@@ -1,4 +1,4 @@
-"""The command line of `backup.py`.
+"""The command `quarkparsec backup`.
 
 A backup is written in a folder whose name says that it is unfinished. It gets its own name only after it was read
 back and has passed the audit, and it never replaces another file.

@@ -110,4 +110,4 @@ class BusClient:
         await self._is_over.wait()
         for connection in self._connections.values():
             connection.close()
-            await connection.lost.wait()  # in the next turn of the loop
+            await connection.lost.wait()  # in the next iteration of the event loop

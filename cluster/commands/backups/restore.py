@@ -1,6 +1,6 @@
-"""The command line of `restore.py`: a new cluster that goes on from a backup.
+"""The command `quarkparsec restore`: a new cluster that goes on from a backup.
 
-The data directory is either new, or one that `new_cluster.py` has written and that has never run. Either way, its
+The data directory is either new, or one that `new-cluster` has written and that has never run. Either way, its
 secret is not the old cluster's, so the processes of the two refuse each other. Only the databases of this machine's
 processes are written. They depend on nothing but the backup and the configuration, so all hosts agree.
 

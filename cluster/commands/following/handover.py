@@ -1,4 +1,4 @@
-"""The command line of `handover.py`."""
+"""The command `quarkparsec handover`."""
 
 from __future__ import annotations
 

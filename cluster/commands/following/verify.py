@@ -1,4 +1,4 @@
-"""The command line of `verify.py`."""
+"""The command `quarkparsec verify`."""
 
 from __future__ import annotations
 

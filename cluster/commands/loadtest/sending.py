@@ -55,8 +55,8 @@ async def send_streams(
 async def _send_lane(
     client: RpcClient, streams: Sequence[Stream], batch: int, tally: Tally
 ) -> None:
-    turn = deque(Unsent(stream) for stream in streams)
-    while taken := take_in_turn(turn, batch):
+    rotation = deque(Unsent(stream) for stream in streams)
+    while taken := take_in_turn(rotation, batch):
         await tally.wait_for_room()
         begun = time.perf_counter()
         for _, transaction in taken:
@@ -71,14 +71,14 @@ async def _send_lane(
                 tally.took(now)
 
 
-def take_in_turn(turn: deque[Unsent], count: int) -> list[tuple[Unsent, Signed]]:
+def take_in_turn(rotation: deque[Unsent], count: int) -> list[tuple[Unsent, Signed]]:
     """The next `count` transactions, one from each stream in turn. Finished streams are removed."""
     taken: list[tuple[Unsent, Signed]] = []
-    while turn and len(taken) < count:
-        unsent = turn.popleft()
+    while rotation and len(taken) < count:
+        unsent = rotation.popleft()
         if unsent:
             taken.append((unsent, unsent.take()))
-            turn.append(unsent)
+            rotation.append(unsent)
     return taken
 
 

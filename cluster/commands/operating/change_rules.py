@@ -1,4 +1,4 @@
-"""The command line of `change_rules.py`."""
+"""The command `quarkparsec change-rules`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The command line of `rebalance.py`."""
+"""The command `quarkparsec rebalance`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The command line of `repair.py`: builds a new database for a shard that has stopped.
+"""The command `quarkparsec repair`: builds a new database for a shard that has stopped.
 
 It works on folders, beside the running cluster. It reads copies of the root chain and of the other shards; nothing
 uses the folder of the stopped shard. The new database gets the name of that folder only once it is complete and

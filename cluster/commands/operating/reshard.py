@@ -1,4 +1,4 @@
-"""The command line of `reshard.py`."""
+"""The command `quarkparsec reshard`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The command line of `send.py`."""
+"""The command `quarkparsec send`."""
 
 from __future__ import annotations
 

@@ -84,12 +84,12 @@ class GiftLimiter:
 
 def faucet_method(cluster: Node, key: bytes) -> Method:
     """The method page_requestFunds. It pays on the whole cluster's network, whatever the URL is."""
-    limiter, turn, payer = GiftLimiter(), asyncio.Lock(), recipient_of(key)
+    limiter, lock, payer = GiftLimiter(), asyncio.Lock(), recipient_of(key)
 
     async def request_funds(
         _: Node, client: Client, recipient: Recipient
     ) -> dict[str, Any] | Stream | None:
-        async with turn:  # one payment at a time, so the committed nonce is the next one
+        async with lock:  # one payment at a time, so the committed nonce is the next one
             head = cluster.head()
             account = await cluster.request(ReadAccount(payer, head.number))
             nonce = 0 if account is None else account.nonce

@@ -42,15 +42,14 @@ def relayed(faucet: Method, identity: Identity, gateway: GatewayConfig) -> Metho
     """The faucet's method in the other processes. Raises InvalidInput."""
     secrets = watch_token_secrets(identity.folder / identity.config.token)
     url = identity.config.url_of(gateway.admin) + FAUCET_PATH
-    turn = (
-        asyncio.Lock()
-    )  # the admin port takes few connections, and the faucet pays one at a time
+    # the admin port takes few connections, and the faucet pays one at a time
+    lock = asyncio.Lock()
 
     async def request_funds(_: Node, client: Client, recipient: Recipient) -> Any:
         params = [data(recipient), client.network_address]
         call = {"jsonrpc": "2.0", "id": 1, "method": faucet.name, "params": params}
         try:
-            async with turn:
+            async with lock:
                 answer = await _post(url, secrets()[0], call)
         except aiohttp.ClientError as error:
             raise Unavailable("the faucet can't be reached, try again in a moment") from error

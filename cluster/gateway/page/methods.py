@@ -46,7 +46,7 @@ class SourceShelf:
 
     def __init__(self, folder: Path) -> None:
         self._folder: Final = folder
-        self._turn: Final = threading.Lock()
+        self._lock: Final = threading.Lock()
 
     def read(self, named: bytes) -> Any:
         """The sources for the hash of some metadata. None if they are missing or damaged."""
@@ -59,7 +59,7 @@ class SourceShelf:
         """Keep those texts that the hash names. Raises Rejected, Unavailable."""
         encoded = msgspec.json.encode(find_sources(named, texts))
         try:
-            with self._turn:
+            with self._lock:
                 if "metadata" not in (self.read(named) or {}):  # releases before 0.7.0 left it out
                     self._write(self._path(named), encoded)
         except OSError as error:
@@ -100,17 +100,17 @@ class SharedHistory:
 
 def page_methods(cluster: LiveNode, shelf: SourceShelf) -> dict[str, Method]:
     """The methods, by name."""
-    turn = asyncio.Lock()  # strangers get one thread, because a master may need the others
+    lock = asyncio.Lock()  # strangers get one thread, because a master may need the others
     history = SharedHistory(lambda: read_activity(cluster, -1, HISTORY_GLANCED_BLOCKS))
 
     async def get_sources(node: Node, contract: Recipient) -> Any:
         named = await _named_by(node, contract)
-        async with turn:
+        async with lock:
             return await asyncio.to_thread(shelf.read, named)
 
     async def add_sources(node: Node, contract: Recipient, texts: list[str]) -> None:
         named = await _named_by(node, contract)
-        async with turn:
+        async with lock:
             await asyncio.to_thread(shelf.add, named, texts)
 
     address, texts = Argument("address", parse_recipient), Argument("texts", _parse_texts)

@@ -18,7 +18,7 @@ from cluster.gateway.port.shared_port import PortShare
 from cluster.runtime.driver import now_ms
 
 ACCEPT_PATIENCE_MS: Final = 100
-"""Longer than a busy process takes for one turn of its event loop."""
+"""Longer than a busy process takes for one iteration of its event loop."""
 
 ACCEPTS_AT_ONCE: Final = 16
 """Connections that are accepted before the event loop gets a turn, so that a flood of them doesn't hold up

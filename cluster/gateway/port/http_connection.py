@@ -44,9 +44,9 @@ from quarkparsec.wire.connection_limiter import network_of
 
 TIMED_OUT: Final = "request timed out"
 
-_IDLE_TURNS: Final = 8
-"""Turns of the event loop after which a connection counts as idle. aiohttp doesn't tell whether it has a request in
-its queue. It begins one within three turns of the event loop."""
+_IDLE_ITERATIONS: Final = 8
+"""Iterations of the event loop after which a connection counts as idle. aiohttp doesn't tell whether it has a request
+in its queue. It begins one within three iterations of the event loop."""
 
 
 def http_date() -> bytes:
@@ -280,9 +280,8 @@ class HttpConnection(asyncio.BufferedProtocol):
                 await self._port.serve(self, *self._work)
             except Unavailable as error:
                 await self._write(unavailable(str(error), http_date()))
-            if (
-                self._worker is None
-            ):  # the client has left, and a method has swallowed the cancellation
+            if self._worker is None:
+                # the client has left, and a method has swallowed the cancellation
                 return
             self._has_work = self._loop.create_future()
             self._end_request()
@@ -300,16 +299,16 @@ class HttpConnection(asyncio.BufferedProtocol):
             self._read_request()
         self._close_if_finished()
 
-    def _close_if_finished(self, turns: int = _IDLE_TURNS) -> None:
-        """After a half-close, close the connection once it has been idle for some turns of the event loop."""
+    def _close_if_finished(self, iterations: int = _IDLE_ITERATIONS) -> None:
+        """After a half-close, close the connection once it has been idle for some iterations of the event loop."""
         if self._half_closed is None:
             return
         if self._idle_check is not None:
             self._idle_check.cancel()
         if self._work is not None or self._is_general_busy or not self._has_read.is_set():
             return
-        if turns:
-            self._idle_check = self._loop.call_soon(self._close_if_finished, turns - 1)
+        if iterations:
+            self._idle_check = self._loop.call_soon(self._close_if_finished, iterations - 1)
         else:
             self.transport.close()
 

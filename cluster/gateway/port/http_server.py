@@ -414,7 +414,7 @@ class HttpServer:
             connection.user or connection.address,
             network.pay,
             held.add,
-            network.batch_turns,
+            network.batch_limiter,
             subscriber=subscriber,
             refusal=connection.caller.refusal if connection.caller else None,
             ip_address=connection.address if connection.user else None,
@@ -473,7 +473,7 @@ class _Network:
 
     def __init__(self, name: str, rate_limiter: RateLimiter) -> None:
         self.name: Final = name
-        self.batch_turns: Final = asyncio.Semaphore(RPC_BATCH_PARALLEL_MAX)
+        self.batch_limiter: Final = asyncio.Semaphore(RPC_BATCH_PARALLEL_MAX)
         self._rate_limiter: Final = rate_limiter
 
     def pay(self, cost: int) -> bool:
@@ -515,9 +515,8 @@ async def _send(
 ) -> web.StreamResponse:
     """Send an answer: aiohttp writes the head, and the connection the body."""
     response = web.StreamResponse(status=status, headers=headers)
-    has_chunks = (
-        request.version >= HttpVersion11
-    )  # then aiohttp announces them, and writes the last one
+    # then aiohttp announces them, and writes the last one
+    has_chunks = request.version >= HttpVersion11
     if isinstance(answer, bytes):
         response.content_length = len(answer)
     elif not has_chunks:

@@ -52,8 +52,8 @@ class LogFeeds:
         self._added_bytes = 0
         """The size of all blocks until now."""
         self._pace: Final = NotificationPace()
-        self._turn: Final = asyncio.Lock()
-        self._turns_in_network: Final = WeakValueDictionary[str, asyncio.Lock]()
+        self._lock: Final = asyncio.Lock()
+        self._locks_of_networks: Final = WeakValueDictionary[str, asyncio.Lock]()
 
     def add(self, block: Sequence[OwedLogs], log_count: int) -> None:
         """Queue a block with so many logs. Disconnects those that are far behind, or want them too often."""
@@ -85,14 +85,14 @@ class LogFeeds:
 
     async def _send(self, outbox: Outbox) -> None:
         queue = self._feeds[outbox].queue
-        turn_in_network = self._turns_in_network.setdefault(outbox.network, asyncio.Lock())
+        network_lock = self._locks_of_networks.setdefault(outbox.network, asyncio.Lock())
         while queue:
             _, (subscription, wanted, found) = queue[0]
             for page in found.pages:
                 if not await outbox.is_ready():
                     self._drop(outbox)
                     return
-                async with turn_in_network, self._turn:
+                async with network_lock, self._lock:
                     if self._subscriptions.has(subscription):
                         await self._pace.tell(Logs.namespace, subscription, page.reports(wanted))
             queue.popleft()

@@ -16,7 +16,7 @@ from cluster.limits import (
     ACTIVITY_GLANCED_BLOCKS,
     ACTIVITY_PAUSE_MS,
     CENSUS_REST_RATIO,
-    CENSUS_TURN_MS,
+    CENSUS_SLICE_MS,
     GLANCE_TIMEOUT_MS,
     QUERY_PAUSE_MS,
 )
@@ -100,12 +100,12 @@ class SupplyWatch:
         """The last one, if it was exact."""
         self._result: dict[str, Any] | None = None
         self._obstacle: str | None = None
-        self._turn_ends_ms = 0
+        self._slice_ends_ms = 0
 
     async def look(self) -> Report:
-        """Count for one turn, unless the last one was short. Returns the latest result."""
-        if now_ms() >= self._turn_ends_ms:
-            self._turn_ends_ms = now_ms() + CENSUS_TURN_MS
+        """Count for one time slice, unless the last one was short. Returns the latest result."""
+        if now_ms() >= self._slice_ends_ms:
+            self._slice_ends_ms = now_ms() + CENSUS_SLICE_MS
             try:
                 await self._count()
                 self._obstacle = None
@@ -122,13 +122,13 @@ class SupplyWatch:
             )
         census, begun = self._running
         while (query := census.query()) is not None:
-            if now_ms() >= self._turn_ends_ms:
+            if now_ms() >= self._slice_ends_ms:
                 return
             asked_ms = now_ms()
             answer = await self._node.request(query)
             census.take(answer)
             share = 1 if answer.last else answer.accounts / SUMMED_ACCOUNTS_MAX
-            rest_ms = min(CENSUS_REST_RATIO * (now_ms() - asked_ms), CENSUS_TURN_MS)
+            rest_ms = min(CENSUS_REST_RATIO * (now_ms() - asked_ms), CENSUS_SLICE_MS)
             await asyncio.sleep((QUERY_PAUSE_MS + share * rest_ms) / 1000)
         self._running = None
         if self._node.filter_positions.find(begun) == begun.epoch:  # else it was reverted

@@ -47,7 +47,7 @@ class Outbox:
         """The memory that unread notifications take."""
         self._review: asyncio.TimerHandle | None = None
         """Frees that memory once the client has read them."""
-        self._turn: Final = asyncio.Lock()
+        self._lock: Final = asyncio.Lock()
         """Held while an answer is sent."""
         self._holds = 0
         """The number of reasons to hold back notifications."""
@@ -71,7 +71,7 @@ class Outbox:
         """Send an answer, and return when the client has read most of it. Disconnects a client that doesn't."""
         if not isinstance(answer, bytes) or len(answer) > HTTP_PIECE_BYTES:
             limit_unsent(self._transport)
-        async with self._turn:
+        async with self._lock:
             with self.holding_notifications():
                 if not isinstance(answer, bytes):
                     await self._send_stream(answer)

@@ -74,9 +74,8 @@ class Inbox:
     def remove(self, size_bytes: int) -> None:
         """A message of this size has left."""
         self._size_bytes -= size_bytes
-        if (
-            self._size_bytes <= SMALL_RESPONSE_BYTES_MAX
-        ):  # else pings and frame headers would add up
+        if self._size_bytes <= SMALL_RESPONSE_BYTES_MAX:
+            # else pings and frame headers would add up
             self._size_bytes = 0
         freed_bytes = self._held_bytes - max(0, self._size_bytes - SOCKET_FREE_BYTES)
         if freed_bytes > 0:
@@ -108,7 +107,7 @@ class Conversation:
         self._publisher: Final = publisher
         self._ask: Final = ask
         self._hold: Final = hold
-        self._turns: Final = asyncio.Semaphore(SOCKET_PARALLEL_MAX)
+        self._limiter: Final = asyncio.Semaphore(SOCKET_PARALLEL_MAX)
         self._requests: Final[set[asyncio.Task[None]]] = set()
 
     async def hold_with(
@@ -127,7 +126,7 @@ class Conversation:
             async for message in socket:
                 if message.type not in (WSMsgType.TEXT, WSMsgType.BINARY):
                     break
-                await self._turns.acquire()
+                await self._limiter.acquire()
                 self._inbox.remove(len(message.data))
                 request = asyncio.create_task(self._handle(message.data))
                 self._requests.add(request)
@@ -176,7 +175,7 @@ class Conversation:
 
     def _answered(self, request: asyncio.Task[None]) -> None:
         self._requests.discard(request)
-        self._turns.release()
+        self._limiter.release()
 
 
 class _Subscriber:

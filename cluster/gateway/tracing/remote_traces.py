@@ -88,9 +88,8 @@ class RemoteTraces:
             placed = [each for part in await asyncio.gather(*parts) for each in part]
             return [trace for _, trace in sorted(placed, key=itemgetter(0))]
         finally:
-            while (
-                parts
-            ):  # an error refers to this frame, so the list would keep their traces alive
+            while parts:
+                # an error refers to this frame, so the list would keep their traces alive
                 parts.pop().cancel()
 
     async def of_call(

@@ -46,9 +46,8 @@ def banner(
     if len(config.masters) > 1:
         yield f"masters    {len(config.masters)}: {cluster['master']} leads"
     yield f"chain id   {int(cluster['chainId'], 16)}"
-    yield from (
-        _network(cluster["network"]) if "network" in cluster else ()
-    )  # a gateway may be older
+    # a gateway may be older
+    yield from (_network(cluster["network"]) if "network" in cluster else ())
     yield f"block      {int(cluster['epoch'], 16)}"
     yield f"shards     {shard_count}: {_holdings(cluster)}"
     if config.retention is not None:

@@ -135,9 +135,8 @@ class ImpatientOutput(io.StringIO):
     def write(self, text: str) -> int:
         size = select.PIPE_BUF // 4  # a pipe with any room has room for so many characters
         for start in range(0, len(text), size):
-            with contextlib.suppress(
-                io.UnsupportedOperation
-            ):  # a stream in memory always has room
+            with contextlib.suppress(io.UnsupportedOperation):
+                # a stream in memory always has room
                 wait_s = 0 if self._is_stuck else CONSOLE_WAIT_MS / 1000
                 self._is_stuck = not select.select([], [self._stream], [], wait_s)[1]
             if self._is_stuck:

@@ -25,7 +25,7 @@ class TimeSlices:
     """The slices of one event loop."""
 
     def __init__(self) -> None:
-        self._turn: Final = asyncio.Lock()
+        self._lock: Final = asyncio.Lock()
         self._duty: Final = DutyCycle(monotonic() * 1000, SHARE_PERCENT)
         self._rested_s = 0.0
         """When the next slice may begin."""
@@ -34,7 +34,7 @@ class TimeSlices:
         """Do all steps, and return their result. Raises their errors."""
         with closing(steps):
             while True:
-                async with self._turn:
+                async with self._lock:
                     await asyncio.sleep(self._rested_s - monotonic())
                     try:
                         self._run_slice(steps)

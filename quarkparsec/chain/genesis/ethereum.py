@@ -227,7 +227,8 @@ def _take_prices(top: Fields, config: Fields, draft: Translation) -> set[str]:
     for name in (
         "min_base_fee",
         "fixed_base_fee",
-    ):  # the template may be that of a running chain
+    ):
+        # the template may be that of a running chain
         draft.fields.pop(name, None)
     used = take_subnet(config, draft)
     if least := int(draft.fields.get("min_base_fee", "0"), 16):

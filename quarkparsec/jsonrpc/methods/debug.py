@@ -80,9 +80,8 @@ async def trace_block(
 ) -> list[dict[str, Any]]:
     """The traces of all transactions of a block: a `txHash` and a `result` for each."""
     block = await _require_block(node, which)
-    if not (
-        block.number or node.is_development
-    ):  # geth and execution-apis refuse it; anvil doesn't
+    if not (block.number or node.is_development):
+        # geth and execution-apis refuse it; anvil doesn't
         raise RpcError(SERVER_ERROR, "genesis is not traceable")
     return [
         {"txHash": data(trace.transaction_hash), "result": orjson.Fragment(trace.json)}

@@ -112,7 +112,8 @@ class _Tracer:
         except (
             PrunedHistory,
             Rejected,
-        ):  # one stranger's huge transaction mustn't hide all others
+        ):
+            # one stranger's huge transaction mustn't hide all others
             self.has_traced_all = False
             return []
         indexes = (index for index, trace in enumerate(traces) if trace.json == b"true")

@@ -98,9 +98,8 @@ class Leaps:
             real_s = max(1, self._usual_s)
             self._leaps.appendleft(Leap(time_s, time_s - time_of(number - 1) - real_s))
             left_s, number = left_s - real_s, number - 1
-            if (
-                len(self._leaps) == LEAPS_MAX and left_s >= 0
-            ):  # the rest isn't searched, so it can't count
+            if len(self._leaps) == LEAPS_MAX and left_s >= 0:
+                # the rest isn't searched, so it can't count
                 self._leaps.appendleft(Leap(time_of(number), time_of(number) - time_of(oldest)))
                 return
 

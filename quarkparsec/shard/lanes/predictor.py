@@ -251,7 +251,8 @@ class Predictor:
         if likeness in (
             Likeness.SENDER,
             Likeness.CONTRACTS,
-        ):  # the same contracts didn't say enough
+        ):
+            # the same contracts didn't say enough
             self._patterns.put(own, pattern)
         count, due = self._backoffs.get(alike) or (0, 0)
         self._backoffs.put(alike, (count + 1, 2 * count + 1 if footprint.preimages else due))

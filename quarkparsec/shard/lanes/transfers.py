@@ -192,14 +192,16 @@ class TransferLane:
         journal = self._draft.journal
         if self._version:
             journal.rollback(0)
-        rows = self._work.deferred.values()
-        named = [address for row in rows for each in row for address in each.transaction.named]
+        queues = self._work.deferred.values()
+        named = [
+            address for queue in queues for each in queue for address in each.transaction.named
+        ]
         journal.begin_transaction(journal.frame_key, named)
         self._version += 1
         self._plan = {shard: [] for shard in earlier}
         self._done, self._gas_planned, self._invalid = [], 0, []
-        for row in rows:
-            for candidate in row:
+        for queue in queues:
+            for candidate in queue:
                 if not self._plan_transfer(candidate):
                     break
         self._awaited = set(self._plan) - {self._lane_router.shard_id}

@@ -65,9 +65,8 @@ async def _load(
     def is_over() -> bool:
         if len(flood.blocks) in (setting.warm, setting.warm + setting.epochs):
             busy_s = {each: each.busy_s for each in processes}
-            url = (
-                cluster.urls[0] if marks else cluster.watched
-            )  # a gateway would repeat its answer
+            # a gateway would repeat its answer
+            url = cluster.urls[0] if marks else cluster.watched
             marks.append(_Mark(flood.head, busy_s, asyncio.create_task(scrape(session, url))))
         return len(marks) == 2
 

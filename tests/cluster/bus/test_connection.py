@@ -310,9 +310,8 @@ def test_a_peer_is_disconnected_once_nothing_arrives_from_it(
         async with listening(service) as port, relayed(port) as (relay_port, cut):
             connection = await connect(LOOPBACK, relay_port, credentials(SLAVE), Recorder())
             await asyncio.sleep(3)
-            assert (
-                await connection.request(Nothing()) == Nothing()
-            )  # nobody said much, but both live
+            # nobody said much, but both live
+            assert await connection.request(Nothing()) == Nothing()
             cut.set()
             async with asyncio.timeout(PATIENCE_S):
                 await connection.lost.wait()

@@ -327,9 +327,8 @@ def test_a_misdirected_query_is_repeated_with_the_new_topology(
                     asyncio.get_running_loop().call_soon(
                         router.slaves.follow, router.slaves.topology.divided()
                     )
-                    await admit(
-                        admission, transfer(ALICE, BOB)
-                    )  # a new block, and with it new information
+                    # a new block, and with it new information
+                    await admit(admission, transfer(ALICE, BOB))
                     raise Elsewhere
                 return "found"
 

@@ -17,7 +17,7 @@ from cluster.runtime.driver import now_ms
 from cluster.runtime.exit_status import Removed
 from cluster.slave.process import run_slave
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
-from quarkparsec.moving.states import AwaitingTurn
+from quarkparsec.moving.states import Deferred
 from quarkparsec.root.topology import Move
 from quarkparsec.types import Hash32
 from quarkparsec.wire import session
@@ -181,7 +181,7 @@ def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> N
 
 
 def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monkeypatch):
-    monkeypatch.setattr("quarkparsec.moving.mover.MOVE_TURN_MS", 1_000 * PATIENCE_S)
+    monkeypatch.setattr("quarkparsec.moving.mover.MOVE_DEFERRAL_MS", 1_000 * PATIENCE_S)
 
     async def scene():
         async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
@@ -189,9 +189,7 @@ def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monke
             await until(lambda: all(member.joined for member in machine.members))
             master.driver.run(lambda: machine.hold(now_ms(), 1))
             moving = asyncio.create_task(cluster.move(2, "slave-1"))
-            await until(
-                lambda: moving.done() or isinstance(master.moves.mover.state, AwaitingTurn)
-            )
+            await until(lambda: moving.done() or isinstance(master.moves.mover.state, Deferred))
             master.driver.run(lambda: machine.release(now_ms(), 1))
             assert (await moving, cluster.holders[2]) == ("", "slave-1")
 
@@ -199,7 +197,10 @@ def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monke
 
 
 def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatch):
-    for name in ("quarkparsec.moving.mover.REJOIN_MS", "quarkparsec.moving.mover.MOVE_TURN_MS"):
+    for name in (
+        "quarkparsec.moving.mover.REJOIN_MS",
+        "quarkparsec.moving.mover.MOVE_DEFERRAL_MS",
+    ):
         monkeypatch.setattr(name, 1_000 * PATIENCE_S)
 
     async def scene():

@@ -38,9 +38,8 @@ class PlainEvm:
         state = self._read(dict.fromkeys(funded, ()), 0)
         steps = []
         for shown in blocks[1:]:
-            if (
-                HISTORY not in state
-            ):  # on Ethereum, a transaction has created it; here, the rules do
+            if HISTORY not in state:
+                # on Ethereum, a transaction has created it; here, the rules do
                 history = self._read({HISTORY: ()}, shown.number - 1)
                 state = state | (history if history[HISTORY].code else {})
             hashes = [each.block["hash"] for each in blocks[: shown.number]]

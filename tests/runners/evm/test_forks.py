@@ -36,11 +36,12 @@ def test_the_bls_contracts_only_exist_from_prague() -> None:
         stage = Scene(fork=fork)
         stage.contract(CONTRACT, program)
         flags.append(stage.execute(CONTRACT).output[-1])
+    # without the contract, the call can't fail; an empty input is invalid for it
     assert flags == [
         1,
         0,
         0,
-    ]  # without the contract, the call can't fail; an empty input is invalid for it
+    ]
 
 
 @in_both

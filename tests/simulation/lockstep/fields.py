@@ -77,13 +77,14 @@ def others(field, seen):
     elif isinstance(value, bool | Enum):
         found += type(value) if isinstance(value, Enum) else (not value,)
     elif isinstance(value, int):
+        # 256: a key of the same shard
         found += (
             0,
             value + 1,
             abs(value - 1),
             value + 256,
             *LIMITS,
-        )  # 256: a key of the same shard
+        )
     elif isinstance(value, bytes):
         found += _other_bytes(value)
     elif isinstance(value, tuple) and ... in get_args(kind):

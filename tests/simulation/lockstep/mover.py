@@ -149,9 +149,8 @@ class _Mover(Sequencer):
         outcome = run_in_leg(draft, copies, transaction, move.key, lender=lender)
         if not isinstance(outcome, Done):
             raise Rejected("it doesn't run")
-        FrameKeys(draft).due_key(
-            transaction, lender=lender
-        )  # borrows what a follower will ask for
+        # borrows what a follower will ask for
+        FrameKeys(draft).due_key(transaction, lender=lender)
         self._position = 1
         include_in_leg(draft, transaction, outcome)
         end_leg(draft, ExecutionLeg(1, 1, lender.borrowed()))

@@ -37,9 +37,8 @@ def _split_and_divide(scene):
 def an_idle_cluster_splits(scene):
     _everybody_pays(scene)
     scene.settle()
-    for shard in (
-        scene.shards.values()
-    ):  # so that its writes begin in the order in which they are asked for
+    for shard in scene.shards.values():
+        # so that its writes begin in the order in which they are asked for
         scene.slow_down(shard, 10)
     scene.split()
 

@@ -51,9 +51,8 @@ def post(port: int, body: bytes, headers: Mapping[str, str], *, method: str = "P
 def exchange(port: int, sent: bytes, awaited: bytes = b"") -> bytes:
     """Send only these bytes. Returns what `read_all` receives."""
     with socket.create_connection(("127.0.0.1", port), PATIENCE_S) as connection:
-        with contextlib.suppress(
-            ConnectionError
-        ):  # the peer closed the connection before everything was sent
+        with contextlib.suppress(ConnectionError):
+            # the peer closed the connection before everything was sent
             connection.sendall(sent)
         return read_all(connection, awaited)
 

@@ -165,9 +165,8 @@ def test_a_slave_that_was_not_added_waits_at_the_master_and_changes_nothing(
         for number, order in enumerate(orders):
             envelope = Envelope(2 * number + 1, order)
             slave.send(slave.session.send(encode_envelope(envelope)))
-        beat = encode_envelope(
-            Envelope(NOTICE, Beat())
-        )  # or it would be disconnected for its silence
+        # or it would be disconnected for its silence
+        beat = encode_envelope(Envelope(NOTICE, Beat()))
         assert not slave.is_closed_at_once(lambda: slave.send(slave.session.send(beat)))
         target.transfer()
     after = target.request("qp_getCluster")["result"]
@@ -225,7 +224,8 @@ def test_a_slave_can_reconnect_while_attackers_hold_every_port(tmp_path: Path) -
         with (
             target.watch,
             target.watch.waiting("the slave", 3 * COMPUTING_S_MAX),
-        ):  # it has to start
+        ):
+            # it has to start
             cluster.kill("slave-0")
             wait_for(
                 lambda: all(

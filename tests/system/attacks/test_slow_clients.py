@@ -106,7 +106,9 @@ def test_large_bodies_that_never_end_use_little_memory(target: Target) -> None:
             for connection in dripping:
                 connection.setblocking(False)
                 connection.send(request)
-        for _ in range(40):  # each takes a turn of the event loop, which reads from all the others
+        for _ in range(
+            40
+        ):  # each takes an iteration of the event loop, which reads from all the others
             assert target.request("eth_chainId")["result"] == "0x5143"
     assert peak_bytes(master) - before < 160 * 2**20
 

@@ -225,6 +225,5 @@ def test_the_script_moves_shards_to_a_slave_without_any(tmp_path: Path) -> None:
                 code, said = operator.run_script("reshard", "--shards", wanted)
                 assert (code, f"The cluster has {wanted} shards" in said) == (0, True)
                 assert operator.holders().count("slave-1") == int(wanted) // 2
-            assert (
-                said.splitlines()[-1] == "The cluster has 8 shards"
-            )  # nothing had to move any more
+            # nothing had to move any more
+            assert said.splitlines()[-1] == "The cluster has 8 shards"

@@ -50,7 +50,7 @@ async def reorg(dev_api: DevApi, depth: int, pairs: Sequence[Pair]) -> None:
             f"a transaction is for block {late[0]}, but the depth is {depth}, and they count from 0"
         )
     pairs = sorted(pairs, key=lambda each: each.block_index)
-    async with dev_api.turn_to_sign:
+    async with dev_api.signing_lock:
         raws = await _sign_all(dev_api, _last_kept(dev_api, depth), pairs)
         placed = zip(pairs, await dev_api.submissions(raws), strict=True)
         new = [NewTransaction(pair.block_index, submission) for pair, submission in placed]

@@ -38,7 +38,7 @@ from quarkparsec.wire.development import RequireSuccess
 
 async def send_transaction(dev_api: DevApi, sending: Sending) -> str:
     """Sign a transaction of a development account, or send one for an impersonated account."""
-    async with dev_api.turn_to_sign:
+    async with dev_api.signing_lock:
         try:
             raw = await _send(dev_api, sending, may_skip_estimate=True)
         except WouldFail:

@@ -426,9 +426,8 @@ class _Host:
         is_foreign = not is_plain and code and code[0] == RESERVED_BYTE
         if precompile is not None and not value and to in world.rules.precompiles:
             self._compute(frame, precompile, base // REGISTER, gas)
-        elif (
-            is_foreign and gas < CALL_GAS_MIN
-        ):  # finding that out would take longer than the call pays for
+        elif is_foreign and gas < CALL_GAS_MIN:
+            # finding that out would take longer than the call pays for
             self._end_call(frame, 0, b"", has_failed=True)
         elif is_foreign or precompile is not None or base > _BASE_MAX:
             callee = Frame(world, self._message(base), code, gas)

@@ -29,14 +29,14 @@ def keccak(module: Any) -> Function:
     (last + (_RATE - 1)).store((last + (_RATE - 1)).load(8) | 0x80)
     lanes, at = [Variable(f.constant(0)) for _ in range(25)], Variable(start)
     with f.loop(lambda: at() <= end):
-        block, turn = at().equals(end).choose(last, at()), Variable(f.constant(0))
+        block, round_number = at().equals(end).choose(last, at()), Variable(f.constant(0))
         for n in range(_RATE // 8):
             lanes[n].set(lanes[n]() ^ (block + 8 * n).load())
-        with f.loop(lambda: turn() < _ROUNDS):
-            mixed = _round([lane() for lane in lanes], (constants + turn() * 8).load())
+        with f.loop(lambda: round_number() < _ROUNDS):
+            mixed = _round([lane() for lane in lanes], (constants + round_number() * 8).load())
             for lane, value in zip(lanes, mixed, strict=True):
                 lane.set(value)
-            turn.set(turn() + 1)
+            round_number.set(round_number() + 1)
         at.set(at() + _RATE)
     f.give(reduce(xor, [lanes[n]().to(256) << 64 * n for n in range(4)]).swapped())
     return f
@@ -58,9 +58,9 @@ def _round(lanes: list[Value], constant: Value) -> list[Value]:
     parities = [columns[x - 1] ^ _rotated(columns[(x + 1) % 5], 1) for x in range(5)]
     lanes = [lane ^ parities[n % 5] for n, lane in enumerate(lanes)]
     moved, x, y = {0: lanes[0]}, 1, 0
-    for turn in range(24):
+    for round_number in range(24):
         lane, x, y = lanes[x + 5 * y], y, (2 * x + 3 * y) % 5
-        moved[x + 5 * y] = _rotated(lane, (turn + 1) * (turn + 2) // 2 % 64)
+        moved[x + 5 * y] = _rotated(lane, (round_number + 1) * (round_number + 2) // 2 % 64)
     lanes = [
         moved[row + x] ^ ~moved[row + (x + 1) % 5] & moved[row + (x + 2) % 5]
         for row in range(0, 25, 5)

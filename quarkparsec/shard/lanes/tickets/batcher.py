@@ -230,9 +230,8 @@ class Batcher:
             transaction = task.transaction
             task.prediction = self._caches.predictor.predict(transaction, shard)
             wanted.suggest(task.prediction.needs)
-            if task.misses and any(
-                map(is_code, task.needs)
-            ):  # or each code would take another run
+            if task.misses and any(map(is_code, task.needs)):
+                # or each code would take another run
                 wanted.suggest(task.prediction.codes())
             if transaction.to is None or transaction.to in context.everywhere:
                 wanted.suggest(likely_lookups(shard, transaction, context))

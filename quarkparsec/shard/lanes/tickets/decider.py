@@ -291,9 +291,8 @@ class Decider:
             task.refuse(Obstacle.SHARD_AWAY)
         elif task.misses >= MISSES_MAX:
             task.refuse(Obstacle.NEEDS_TURN)
-        elif (
-            is_costly
-        ):  # those that have had less unpaid time come first, and only its pool knows them
+        elif is_costly:
+            # those that have had less unpaid time come first, and only its pool knows them
             task.refuse(Obstacle.NO_ROOM)
 
     def _judge(

@@ -97,14 +97,14 @@ class Submitter:
         """The windows of this round. The next one keeps only those that prove too small, or too large."""
         caches.windows.clear()
         self._for_turn: Final = deque[Recipient]()
-        ranks, rows = self._work.ranks, self._work.deferred
-        by_rank = sorted(ranks.keys() & rows.keys(), key=lambda each: (ranks[each], each))
+        ranks, queues = self._work.ranks, self._work.deferred
+        by_rank = sorted(ranks.keys() & queues.keys(), key=lambda each: (ranks[each], each))
         for sender in by_rank if self._work.has_turn else ():
-            if self._joins_turn(rows[sender]):
+            if self._joins_turn(queues[sender]):
                 self._for_turn.append(sender)
-        ranked = [each for each in by_rank if rows[each][0].is_ranked]
+        ranked = [each for each in by_rank if queues[each][0].is_ranked]
         in_turn = set(self._for_turn)
-        for sender in _alternating(ranked, rows) if ranked else rows:
+        for sender in _alternating(ranked, queues) if ranked else queues:
             if sender not in in_turn:
                 self._line_up(sender)
 
@@ -176,13 +176,13 @@ class Submitter:
         for sender in dict.fromkeys([each.transaction.sender for each in sent.candidates]):
             self._line_up(sender)
 
-    def _joins_turn(self, row: Sequence[Candidate]) -> bool:
+    def _joins_turn(self, queue: Sequence[Candidate]) -> bool:
         """Whether a sender's next transaction is submitted for the turn."""
         router = self._lane_router
-        if not (takes_tickets(row, router) and row[0].wants_turn):
+        if not (takes_tickets(queue, router) and queue[0].wants_turn):
             return False
-        first = self._work.deferred[self._for_turn[0]][0] if self._for_turn else row[0]
-        joins = router.destination_of(row[0]) == router.destination_of(first)
+        first = self._work.deferred[self._for_turn[0]][0] if self._for_turn else queue[0]
+        joins = router.destination_of(queue[0]) == router.destination_of(first)
         if not joins:
             self._work.ask_for_turn()
         return joins
@@ -227,14 +227,14 @@ class Submitter:
                 yield index, lesson
 
     def _line_up(self, sender: Recipient) -> None:
-        row = self._work.deferred[sender]
-        if not takes_tickets(row, self._lane_router):
+        queue = self._work.deferred[sender]
+        if not takes_tickets(queue, self._lane_router):
             return
-        if row[0].needs_turn:
+        if queue[0].needs_turn:
             self._work.ask_for_turn()
-            row.clear()
+            queue.clear()
         else:
-            self._ready[self._lane_router.destination_of(row[0])].append(sender)
+            self._ready[self._lane_router.destination_of(queue[0])].append(sender)
 
     def _choose(
         self, destination: ShardId, senders: deque[Recipient], *, is_turn: bool = False
@@ -244,20 +244,22 @@ class Submitter:
         gas, size = self._gas_left[destination], 0
         while (senders or again) and gas > 0:
             line = senders or again
-            row = self._work.deferred[line[0]]
-            transaction = row[0].transaction
-            more = len(transaction.raw) + _NEED_BYTES * (2 + len(row[0].needs))
+            queue = self._work.deferred[line[0]]
+            transaction = queue[0].transaction
+            more = len(transaction.raw) + _NEED_BYTES * (2 + len(queue[0].needs))
             if chosen and size + more > SUBMISSION_BYTES_MAX:
                 break
             line.popleft()
-            is_outside = not is_turn and self._is_outside_window(destination, row[0])
+            is_outside = not is_turn and self._is_outside_window(destination, queue[0])
             if is_outside or transaction.gas_limit > self._gas_left[destination]:
-                row.clear()
+                queue.clear()
                 continue
             gas, size = gas - transaction.gas_limit, size + more
-            chosen.append(row.pop(0))
-            is_alike = takes_tickets(row, router) and router.destination_of(row[0]) == destination
-            if is_alike and (is_turn or not row[0].needs_turn):
+            chosen.append(queue.pop(0))
+            is_alike = (
+                takes_tickets(queue, router) and router.destination_of(queue[0]) == destination
+            )
+            if is_alike and (is_turn or not queue[0].needs_turn):
                 again.append(transaction.sender)
         return chosen
 
@@ -376,15 +378,15 @@ def _after_turn(candidate: Candidate, progress: int) -> Candidate:
     return candidate.counted(progress=progress, setbacks=candidate.setbacks + 1)
 
 
-def takes_tickets(row: Sequence[Candidate], lane_router: LaneRouter) -> bool:
+def takes_tickets(queue: Sequence[Candidate], lane_router: LaneRouter) -> bool:
     """Whether a sender's next transaction belongs to lane 2. If it is a transfer to another shard, and only transfers
     follow it, lane 3 has them all.
 
     Lane 3 also has those that move money between two accounts of the same recipient, because code sees only one.
     """
-    if not row:
+    if not queue:
         return False
-    if not lane_router.crosses(row[0]):
+    if not lane_router.crosses(queue[0]):
         return True
-    first = row[0].transaction
-    return first.to != first.sender and not all(map(lane_router.may_follow_transfer, row))
+    first = queue[0].transaction
+    return first.to != first.sender and not all(map(lane_router.may_follow_transfer, queue))

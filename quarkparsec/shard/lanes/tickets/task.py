@@ -69,9 +69,8 @@ class Task:
     def miss(self, used: Needs, lacking: Needs) -> None:
         """Record what an abandoned run has needed. The sender's account stays under the key that has signed."""
         slots = {need.key for need in self.lacking if is_slot(need.key)}
-        met = [
-            need.key for need in used + lacking
-        ]  # a slot that was sought at home is lacking again
+        # a slot that was sought at home is lacking again
+        met = [need.key for need in used + lacking]
         self.has_changed_path = bool(slots) and slots.isdisjoint(met)
         self.has_missed, self.lacking = True, lacking
         self.need(used + lacking)

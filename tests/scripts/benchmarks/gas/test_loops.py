@@ -36,10 +36,11 @@ def test_every_opcode_and_precompiled_contract_is_in_a_loop() -> None:
         for code in [each.code for each in loops()] + [*CALLEES.values()]
         for opcode in opcodes(code)
     }
+    # one PUSH, DUP, SWAP and LOG can represent the others
     families = {
         *range(0x5F, 0xA0),
         *range(0xA0, 0xA5),
-    }  # one PUSH, DUP, SWAP and LOG can represent the others
+    }
     assert {*PRAGUE_OPCODES, op.CLZ} - found - families - ENDS == set()
     names = [loop.name for loop in loops()]
     for recipient in PRECOMPILES["osaka"]:

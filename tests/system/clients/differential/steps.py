@@ -441,7 +441,8 @@ class Script:
         if self._contracts.get(fields.get("to")) not in (
             None,
             "relay",
-        ):  # the estimates themselves differ
+        ):
+            # the estimates themselves differ
             self._do(
                 f"eth_estimateGas {fields} {tag}",
                 lambda node: _is_done(node.ask("eth_estimateGas", fields, tag)),
