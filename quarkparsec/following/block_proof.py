@@ -67,12 +67,13 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
         """The block. `trusted` is the first producer, if the genesis file names none. Raises InvalidInput."""
         producers = Producers(genesis, trusted)
         for packed in self.successions:
-            producers.take(packed)
+            _check_has_no_members(producers.take(packed).root)
         if self.certificate:
             return self._certified(genesis, producers)
         block = producers.first_of(BlockRange.unpack(self.signed))
         if producers.has_members and block.number >= producers.tenure.quorum.since:
-            raise InvalidInput(f"block {block.number} needs a certificate of the members")
+            raise _uncertified(block)
+        _check_has_no_members(block)
         return Proven(block, producers, f"{data(producers.of(block.number))} has signed")
 
     def _certified(self, genesis: Genesis, producers: Producers) -> Proven:
@@ -95,6 +96,16 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
             f"{len(signers)} of {len(quorum.members)} members have certified ({labels})",
             is_certified=True,
         )
+
+
+def _check_has_no_members(block: RootBlock) -> None:
+    """A proof can leave out the block that has introduced the members, but later blocks still name them."""
+    if block.rules is not None and block.rules.members:
+        raise _uncertified(block)
+
+
+def _uncertified(block: RootBlock) -> InvalidInput:
+    return InvalidInput(f"block {block.number} needs a certificate of the members")
 
 
 def pack_headers(headers: Sequence[bytes]) -> bytes:

@@ -8,14 +8,16 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.block_proof import BlockProof, pack_headers
 from quarkparsec.following.block_range import BlockRange
 from quarkparsec.root.members.answers import quorum_changes
+from tests.root.idle_chain import IdleChain
 from tests.simulation.clusters.cluster import Cluster
 from tests.simulation.clusters.consortium import Consortium, members_named
-from tests.simulation.clusters.node import key_of
+from tests.simulation.clusters.node import address_of, key_of
 
 
 @cache
@@ -125,3 +127,30 @@ def test_the_producers_signature_alone_proves_no_block_of_a_chain_with_members()
     block = history().produced(history().nodes["A"].chain.require(1))
     with pytest.raises(InvalidInput, match="needs a certificate"):
         BlockProof([], BlockRange.of([block], 0).pack()).check(history().genesis, None)
+
+
+def late_members(*later_changes):
+    """A chain that has members from block 3 on, and each of its blocks with the signature of the first producer."""
+    coming = 3, {"members": members_named("M0"), "threshold": 1}
+    made = IdleChain(
+        4, [coming, *later_changes], revision=4, producer=f"0x{address_of('A').hex()}"
+    )
+    signatures = (BlockSignature.make(made.genesis, each, key_of("A")) for each in made.blocks)
+    return made.genesis, [
+        BlockRange.of([SignedBlock(block, (), signature)], 0).pack()
+        for block, signature in zip(made.blocks, signatures, strict=True)
+    ]
+
+
+def test_a_block_that_names_members_needs_their_certificate_although_their_coming_is_left_out():
+    genesis, signed = late_members()
+    for successions in ([], [signed[2]]):
+        assert BlockProof(successions, signed[2]).check(genesis, None).block.number == 2
+        with pytest.raises(InvalidInput, match="block 3 needs a certificate"):
+            BlockProof(successions, signed[3]).check(genesis, None)
+
+
+def test_a_later_change_of_the_members_cannot_stand_in_for_their_coming():
+    genesis, signed = late_members((5, {"members": members_named("N0")}))
+    with pytest.raises(InvalidInput, match="block 4 needs a certificate"):
+        BlockProof([signed[4]], signed[1]).check(genesis, None)
