@@ -18,7 +18,9 @@ from cluster.following.fetching import Quantity
 from cluster.following.proving import prove_block
 from cluster.following.source_client import SourceClient
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.signed import rules_after
 from quarkparsec.codec.quantities import data, parse_data, quantity
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -26,6 +28,7 @@ from quarkparsec.following.block_proof import BlockProof, Proven
 from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
 from quarkparsec.root.following.tenures import Tenure
 from quarkparsec.state.account import Account, Spread
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import Hash32, Recipient, Slot, home_key
 
@@ -192,6 +195,12 @@ class LightClient:
             _nodes(tries[1], [max(0, position - 1), position]),
             proof,
         )
+
+
+def is_history_contract(genesis: Genesis, block: RootBlock, recipient: Recipient) -> bool:
+    """Whether an account is the history contract after a block, so that a trie has nothing of it but its balance."""
+    fork = rules_after(genesis, block).fork
+    return recipient == HISTORY_ADDRESS and FEATURES[fork].has_history_contract
 
 
 def _entry(block: RootBlock, recipient: Recipient, key: int, proof: _Home) -> Account | None:

@@ -18,7 +18,12 @@ from cluster.command_line.command import Command
 from cluster.command_line.options import Account, GenesisPath, Url, UserPath, data_dir_option
 from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.fetching import fetched
-from cluster.commands.following.proofs import LightClient, ProvenReceipt, SavedReceipt
+from cluster.commands.following.proofs import (
+    LightClient,
+    ProvenReceipt,
+    SavedReceipt,
+    is_history_contract,
+)
 from cluster.disk.durable import write_file
 from cluster.disk.json_files import read_json_text
 from cluster.disk.leveldb import LevelDBStore
@@ -241,15 +246,11 @@ async def _prove(
             _, proven = await light.block(options["block"])
             _check_members(proven, options)
             account, words = await light.account(proven.block, options["account"], slots)
-            lines = [
-                _proved(proven),
-                f"balance  {account.balance if account else 0}",
-                f"nonce    {account.nonce if account else 0}",
-            ]
-            lines += [
-                f"slot     {slot:#x} = {word:#066x}"
-                for slot, word in zip(slots, words, strict=True)
-            ]
+            lines = [_proved(proven), f"balance  {account.balance if account else 0}"]
+            if is_history_contract(genesis, proven.block, options["account"]):
+                lines += _unproved(slots)
+            else:
+                lines += _nonce_and_words(account.nonce if account else 0, slots, words)
     except InvalidInput as error:
         raise Rejected(f"don't believe {client.name}: {error}") from error
     except QuarkparsecError as error:
@@ -278,6 +279,19 @@ def _proved(proven: Proven) -> str:
     header = proven.block.header
     when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(min(header.timestamp, 2**37)))
     return f"Proved in block {header.number} of {when}, which {proven.voucher}:"
+
+
+def _nonce_and_words(nonce: int, slots: list[int], words: list[int]) -> Iterator[str]:
+    yield f"nonce    {nonce}"
+    for slot, word in zip(slots, words, strict=True):
+        yield f"slot     {slot:#x} = {word:#066x}"
+
+
+def _unproved(slots: list[int]) -> Iterator[str]:
+    yield "nonce    not proved"
+    for slot in slots:
+        yield f"slot     {slot:#x} not proved"
+    yield "This is the history contract (EIP-2935). No trie has its nonce, its code or its slots."
 
 
 def _receipt(receipt: ProvenReceipt, *, names_hash: bool = False) -> Iterator[str]:

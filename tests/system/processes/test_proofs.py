@@ -10,6 +10,7 @@ from trie.exceptions import BadTrieProof
 
 from quarkparsec.chain.signer import Unsigned, sign_native
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
 from quarkparsec.types import home_key
 from tests.patience import PATIENCE_S
@@ -136,3 +137,14 @@ def test_no_other_shard_can_answer_for_an_account(cluster, verify, history) -> N
         for wrong in (only_the_reference, answer | {"home": None}, answer | fewer):
             with pytest.raises((ValueError, BadTrieProof)):
                 verify(*asked, wrong)
+
+
+def test_the_command_proves_only_the_balance_of_the_history_contract(cluster, history) -> None:
+    address, (*_, block, _) = spelled(HISTORY_ADDRESS), history[1]
+    assert int(cluster.rpc("eth_getStorageAt", address, "0x1", block), 16)
+    wanted = "--account", address, "--slot", "1", "--block", str(int(block, 16))
+    code, said = Operator(cluster).run_script("verify", "--url", cluster.url, *wanted)
+    assert (code, said.splitlines()[1:4]) == (
+        0,
+        ["balance  0", "nonce    not proved", "slot     0x1 not proved"],
+    )
