@@ -1,13 +1,24 @@
 """A follower accepts a block range only if all of it leads to the producer's signature."""
 
 import zlib
+from dataclasses import replace as with_fields
 
 import pytest
 from msgspec.structs import replace
 
+from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.errors import InvalidInput
-from quarkparsec.following.block_range import BlockRange, authenticate, inflate
+from quarkparsec.following.block_range import (
+    ROOT_BYTES_MAX,
+    BlockRange,
+    authenticate,
+    inflate,
+    read_root,
+)
+from quarkparsec.types import Demand
+from tests.root.idle_chain import IdleChain
 from tests.simulation.clusters.forger import honest, honest_block, signed
+from tests.simulation.clusters.node import address_of, key_of
 
 
 def range_of(*numbers):
@@ -54,3 +65,33 @@ def test_an_answer_is_inflated_only_up_to_the_limit():
     assert inflate(packed, 1_001) == bytes(1_000)
     with pytest.raises(InvalidInput, match="more than 999 bytes"):
         inflate(packed, 999)
+
+
+def idle_chain(*changes, **fields):
+    return IdleChain(3, changes, revision=4, producer=f"0x{address_of('A').hex()}", **fields)
+
+
+def after_block_0(made, roots):
+    blocks = [
+        SignedBlock(each, (), BlockSignature.make(made.genesis, each, key_of("A")))
+        for each in roots
+    ]
+    return authenticate(made.genesis, None, made.blocks[0], BlockRange.of(blocks, len(blocks)))
+
+
+def test_a_producer_cannot_sign_beyond_its_handover():
+    made = idle_chain((3, {"producer": address_of("B")}))
+    assert len(after_block_0(made, made.blocks[1:3])) == 2
+    with pytest.raises(InvalidInput, match="after block 2, which needs a signature of its own"):
+        after_block_0(made, made.blocks[1:])
+
+
+def test_a_demand_that_differs_from_the_headers_is_refused():
+    made = idle_chain(base_fee_doubling_s=72)
+    with pytest.raises(InvalidInput, match="another demand than its header shows"):
+        after_block_0(made, [with_fields(made.blocks[1], demand=Demand.UNMET)])
+
+
+def test_a_root_block_is_no_larger_than_its_gas_allows():
+    with pytest.raises(InvalidInput, match="larger than its gas allows"):
+        read_root(bytes(ROOT_BYTES_MAX + 1), idle_chain().blocks[1].header)

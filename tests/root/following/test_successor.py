@@ -1,4 +1,4 @@
-"""The base fee of a block follows from the blocks before it, under any rules."""
+"""The base fee and the rules of a block follow from the blocks before it."""
 
 from dataclasses import replace
 
@@ -61,6 +61,13 @@ def test_a_producer_cannot_choose_the_load_or_the_time(lie):
     forged = replace(honest, header=replace(honest.header, extra_data=extra_data))
     assert findings(made, honest, made.blocks[-1]) == []
     assert findings(made, forged, made.blocks[-1]) != []
+
+
+def test_a_chain_has_no_members_before_revision_4():
+    keys = {"producer": "0x" + "11" * 20, "members": [{"address": "0x" + "22" * 20, "label": "A"}]}
+    for revision, wanted in ((4, []), (3, ["members and roles need revision 4 of the rules"])):
+        made = IdleChain(1, revision=revision, **keys)
+        assert findings(made, made.blocks[1], made.blocks[0]) == wanted
 
 
 def test_an_audit_still_skips_through_empty_blocks():

@@ -233,6 +233,12 @@ def a_payment_that_skips_the_contract(epoch):
     return redirect(epoch, lambda wallet, old, there: wallet.sign(old.nonce, ledger_of(there), 1))
 
 
+@forgery("transaction gas limit too high|exceeds block gas limit")
+def more_gas_than_a_transaction_may_have(epoch):
+    gas = epoch.honest.rules.transaction_gas_limit + 1
+    return redirect(epoch, lambda wallet, old, _: wallet.sign(old.nonce, old.to, 1, b"", gas))
+
+
 @forgery("but is none")
 def a_creation_that_is_only_paid_for(epoch):
     return redirect(epoch, lambda wallet, old, _: wallet.sign(old.nonce, None, 1, b"\0", 99_000))
@@ -340,6 +346,25 @@ def a_word_of_33_bytes(epoch):
         return with_values(copy, slots=((OTHER_HASH, b"\1" * 33),))
 
     return epoch.root() if with_leg(epoch, WriteSet, change) else None
+
+
+@forgery("two copies of one account")
+def an_account_that_is_borrowed_twice(epoch):
+    shard_id, block = first(epoch, lambda block: any(each.borrowed for each in block.legs.calls))
+    if block:
+        legs = [
+            each._replace(borrowed=each.borrowed * 2) if isinstance(each, ExecutionLeg) else each
+            for each in block.legs.tickets
+        ]
+        epoch.change(shard_id, tickets=tuple(legs))
+    return epoch.root() if block else None
+
+
+@forgery("has a position beyond")
+def a_position_that_fits_in_no_outline(epoch):
+    shard_id, block = first(epoch, lambda _: True)
+    epoch.change(shard_id, tickets=(*block.legs.tickets, WriteSet(2**32, 10**12, ())))
+    return epoch.root()
 
 
 @forgery("which no other executed")
@@ -451,6 +476,32 @@ def a_split_that_swaps_two_halves(epoch):
     return epoch.with_fields(summaries=(*others, *swapped), shard_count=8)
 
 
+@forgery("can't follow one with 4 shards")
+def two_splits_in_one_block(epoch):
+    return epoch.with_fields(summaries=divide(divide(epoch.honest.summaries)), shard_count=16)
+
+
+@forgery("its sweep went back")
+def a_sweep_without_a_split(epoch):
+    return epoch.root(sweep=lambda _: bytes(20))
+
+
+@forgery("its block has the wrong parent")
+def a_shard_block_with_another_parent(epoch):
+    return epoch.root(
+        header=lambda header: replace(Header.decode(header), parent_hash=OTHER_HASH).encode()
+    )
+
+
+@forgery("isn't carried over")
+def logs_of_a_shard_that_took_no_part(epoch):
+    summaries = tuple(
+        each if each.shard_id in epoch.blocks else each._replace(log_count=1)
+        for each in epoch.honest.summaries
+    )
+    return None if summaries == epoch.honest.summaries else epoch.with_fields(summaries=summaries)
+
+
 # --- the header and the rules
 
 
@@ -490,6 +541,16 @@ def _with_rules(epoch, rules):
 @forgery("recorded too late")
 def a_change_of_rules_for_the_past(epoch):
     return epoch.with_fields(upcoming=(RuleChange(epoch.honest.number, fork="osaka"),))
+
+
+@forgery("rules that no chain can have")
+def a_change_to_impossible_rules(epoch):
+    return epoch.with_fields(upcoming=(RuleChange(epoch.honest.number + 5, code_size_limit=1),))
+
+
+@forgery("a chain without members records an approval")
+def an_approval_without_members(epoch):
+    return epoch.with_fields(upcoming=(RuleChange(epoch.honest.number + 5, approval=b"\1"),))
 
 
 @forgery("owner hasn't appointed")
