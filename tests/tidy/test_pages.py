@@ -20,6 +20,7 @@ GROUPS = {
     "Concepts": "concepts",
     "How-to": "how-to",
     "Reference": "reference",
+    "Specification": "specification",
     "The project": "docs",
 }
 """The folder of each group in the README's table."""
