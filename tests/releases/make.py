@@ -1,5 +1,5 @@
-"""Writes the stored chains of this commit: a stopped chain, a backup of it and a development chain, with their
-answers.
+"""Writes the stored chains of this commit: a stopped chain, a backup of it, a development chain and a chain with
+members, with their answers.
 
     PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
 
@@ -12,12 +12,15 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+from functools import partial
 from pathlib import Path
 
 from tests.conformance.blocks.load import HISTORY, Load
 from tests.conformance.blocks.shown import Shown
 from tests.releases.old_answers import script
 from tests.releases.stored import FOLDER
+from tests.system.followers.clusters import devnet_with, head_of, pay_at, succeeds
+from tests.system.followers.members import KEYS, approve, give_key, listed, until_finalized
 from tests.system.processes.json_rpc import JsonRpc
 from tests.system.processes.operator import Operator
 from tests.system.processes.payers import pay, sign
@@ -40,6 +43,9 @@ LISTS = {
     "minBaseFee": hex(10**9),
 }
 """Rules that hold for the last few transactions."""
+SENDERS = "0x0200000000000000000000000000000000000002"
+SET_ENABLED, READ_ROLE = "0x0aaf7043", "0xeb54dae1"
+"""The selectors of `setEnabled(address)` and `readAllowList(address)` in that list of roles."""
 BLOCKS_AHEAD = 30
 """More than the chain makes before it stops."""
 OF_A_TRANSACTION = (
@@ -107,9 +113,8 @@ def questions(rpc):
 
 
 def answers(cluster, commit, upcoming):
-    rpc, to = JsonRpc(cluster.url), somebody("paid after reopening", 1).address
+    rpc = JsonRpc(cluster.url)
     asked = questions(rpc)
-    nonce = int(rpc.request("eth_getTransactionCount", rich().address, "latest"), 16)
     return {
         "commit": commit,
         "client": rpc.request("web3_clientVersion"),
@@ -118,25 +123,64 @@ def answers(cluster, commit, upcoming):
             {"method": method, "params": params, "answer": {"result": result}}
             for (method, params), result in zip(asked, rpc.request_all(asked), strict=True)
         ],
-        "payment": {"raw": sign(rich(), to, 4_242, nonce), "to": to, "value": hex(4_242)},
+        "payment": next_payment(rpc),
         "upcoming": upcoming,
+    }
+
+
+def calls_of(rpc, *asked):
+    """Requests, each a method and its parameters, with their answers."""
+    return [
+        {"method": method, "params": params, "answer": {"result": rpc.request(method, *params)}}
+        for method, *params in asked
+    ]
+
+
+def next_payment(rpc):
+    """A payment that is signed, but not sent."""
+    to = somebody("paid after reopening", 1).address
+    nonce = int(rpc.request("eth_getTransactionCount", rich().address, "latest"), 16)
+    return {"raw": sign(rich(), to, 4_242, nonce), "to": to, "value": hex(4_242)}
+
+
+def members_answers(cluster, commit):
+    """Let a chain with members give a role, split, and change its rules and its members. Returns what it says."""
+    rpc, customer = JsonRpc(cluster.url), somebody("customer", 1).address[2:].rjust(64, "0")
+    for label in "ab":
+        give_key(cluster, label)
+    succeeds(
+        cluster, "send", "--devnet-account", "0", "--to", SENDERS, "--data", SET_ENABLED + customer
+    )
+    Operator(cluster).request("admin_reshard", 4)
+    approve(cluster, "ab", "--add-member", f"d={KEYS['d'].address}", "--remove-member", "c")
+    approve(cluster, "ad", "--gas-limit", "40000000")
+    pay_at(cluster)
+    Operator(cluster).wait_until_swept()
+    head = until_finalized(cluster)
+    role = "eth_call", {"to": SENDERS, "data": READ_ROLE + customer}, hex(head)
+    assert int(rpc.request(*role), 16) == 1
+    asked = [role, ("qp_getMemberChanges", "0x0"), ("qp_getCertificate", hex(head))]
+    for number in map(hex, range(head + 1)):
+        asked += [
+            (method, number)
+            for method in ("qp_getRules", "debug_getRawBlock", "eth_getBlockReceipts")
+        ]
+    calls = calls_of(rpc, *asked)
+    assert head_of(cluster) == head
+    return {
+        "commit": commit,
+        "options": [],
+        "calls": calls,
+        "payment": next_payment(rpc),
+        "certifies": True,
     }
 
 
 def development_answers(cluster, commit):
     """Let a development chain have its history, and return what it says about it."""
-    rpc, to = JsonRpc(cluster.url), somebody("paid after reopening", 1).address
+    rpc = JsonRpc(cluster.url)
     strangers = [somebody("changed", shard).address for shard in range(4)]
-
-    def recorded(*asked):
-        return [
-            {
-                "method": method,
-                "params": params,
-                "answer": {"result": rpc.request(method, *params)},
-            }
-            for method, *params in asked
-        ]
+    recorded = partial(calls_of, rpc)
 
     def balances():
         return recorded(*(("eth_getBalance", each, "latest") for each in strangers))
@@ -148,7 +192,6 @@ def development_answers(cluster, commit):
     snapshot, then = rpc.request("evm_snapshot"), balances()
     rpc.request("hardhat_setBalance", strangers[2], "0x13")
     numbers = (*range(9), 500_000, 10**6 + 3, 10**6 + 4)
-    nonce = int(rpc.request("eth_getTransactionCount", rich().address, "latest"), 16)
     reverted = {"method": "evm_revert", "params": [snapshot], "answer": {"result": True}}
     return {
         "commit": commit,
@@ -156,7 +199,7 @@ def development_answers(cluster, commit):
         "calls": balances()
         + recorded(*(("eth_getBlockByNumber", hex(each), True) for each in numbers))
         + recorded(*(("eth_getTransactionReceipt", each) for each in sent)),
-        "payment": {"raw": sign(rich(), to, 4_242, nonce), "to": to, "value": hex(4_242)},
+        "payment": next_payment(rpc),
         "after_revert": [reverted, *then],
     }
 
@@ -186,14 +229,23 @@ def main(target):
             path = target / f"{commit[:7]}{suffix}.tar.xz"
             pack(path, folder, member)
             sys.stdout.write(f"{path}\n")
-    write_development_chain(target / f"{commit[:7]}-dev.tar.xz", commit)
+    write_chain(
+        target / f"{commit[:7]}-dev.tar.xz", commit, development_answers, lambda _: ["--dev"]
+    )
+    write_chain(target / f"{commit[:7]}-members.tar.xz", commit, members_answers, with_members)
 
 
-def write_development_chain(path, commit):
+def with_members(folder):
+    roles = {"role_admins": [rich().address], "sender_roles": True}
+    return devnet_with(folder, members=listed("abc"), **roles)
+
+
+def write_chain(path, commit, answers_of, flags_in):
+    """`flags_in` returns the launcher's flags, and may write files into the folder that it is given."""
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)
-        with RunningCluster(folder / "data", "--dev", port=PORT + 20) as cluster:
-            (folder / "answers.json").write_text(json.dumps(development_answers(cluster, commit)))
+        with RunningCluster(folder / "data", *flags_in(folder), port=PORT + 20) as cluster:
+            (folder / "answers.json").write_text(json.dumps(answers_of(cluster, commit)))
         pack(path, folder, "data")
         sys.stdout.write(f"{path}\n")
 

@@ -23,6 +23,7 @@ from tests.releases.old_answers import (
 )
 from tests.releases.stored import FOLDER, recorded, unpack
 from tests.releases.tips import add_tips
+from tests.system.followers.members import until_finalized
 from tests.system.processes.json_rpc import BATCH_MAX, JsonRpc
 from tests.system.processes.payers import FEES
 from tests.system.processes.running_cluster import RunningCluster
@@ -115,6 +116,8 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
             receipt_of = partial(cluster.rpc, "eth_getTransactionReceipt", *call["params"])
             wait_for(receipt_of, "a saved transaction doesn't run")
         go_on(cluster)
+        if "certifies" in then:
+            until_finalized(cluster)
         if "upcoming" in then:
             reach(cluster, then["upcoming"])
         assert differing(cluster, list(filter(is_about_the_past, then["calls"]))) == []

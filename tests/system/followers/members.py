@@ -29,6 +29,15 @@ def signatures(text, labels):
     return [word for each in signed for word in ("--signature", each.signature.to_0x_hex())]
 
 
+def approve(cluster, labels, *options):
+    """Change the rules with these options of `change-rules`, and the signatures of some members."""
+    path = cluster.data_dir.parent / "proposal.txt"
+    path.unlink(missing_ok=True)
+    succeeds(cluster, "change_rules", *options, "--output", str(path))
+    signed = signatures(path.read_text().rstrip("\n"), labels)
+    return succeeds(cluster, "change_rules", "--proposal", str(path), "--yes", *signed)
+
+
 def finalized_of(cluster, tag="finalized"):
     return int(ask(JsonRpc(cluster.url), "eth_getBlockByNumber", tag, False)["number"], 16)
 
