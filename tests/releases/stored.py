@@ -40,6 +40,10 @@ The archives, each with its data format and its contents:
     dcadde9-backup    9   a backup of that chain
     dcadde9-pruned    9   such a chain after pruning
     dcadde9-dev       9   such a development chain, with a snapshot
+    4397567          10   like `f803192`, with revision 4 of the rules
+    4397567-backup   10   a backup of that chain
+    4397567-dev      10   like `ffb7593-dev`, with revision 4 of the rules
+    4397567-members  10   members with certificates, two approved changes, a handoff, a role and a split
 """
 
 import json
