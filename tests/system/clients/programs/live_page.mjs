@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Interface, Wallet, concat, parseEther, toBeHex, toUtf8Bytes } from "ethers";
 import solc from "solc";
+import { whilePaused } from "./pausing.mjs";
 import { complaints, livingIn, page, provider, sees, send, visit, wallet } from "./visitor.mjs";
 import { url } from "./world.mjs";
 
@@ -163,15 +164,11 @@ test("with the launcher's link, a split shows without a reload while payments go
 });
 
 test("a slave that is killed is named, until after it is back", async () => {
-  const launcher = Number(process.env.LAUNCHER_PID);
-  process.kill(launcher, "SIGSTOP");
-  try {
+  await whilePaused([Number(process.env.LAUNCHER_PID)], async () => {
     kill("slave-1");
     await sees("#status", /slave-1 is away. Shards \d, \d, \d and \d are waiting/);
     assert.equal(await page.locator(".column.away").count(), 4);
-  } finally {
-    process.kill(launcher, "SIGCONT");
-  }
+  });
   await sees("#status", "slave-1 is back");
 });
 

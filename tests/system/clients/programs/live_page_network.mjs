@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { whilePaused } from "./pausing.mjs";
 import { livingIn, page, sees, send } from "./visitor.mjs";
 import { url as producerUrl } from "./world.mjs";
 
@@ -50,13 +51,10 @@ test("a follower shows its sources, and their errors as text", async () => {
 
 test("the lag grows while the follower's slave hangs, and ends afterwards", async () => {
   const pids = [Number(FOLLOWER_PID), Number(readFileSync(`${FOLLOWER_DIR}/run/slave-0.pid`))];
-  for (const pid of pids) process.kill(pid, "SIGSTOP");
-  try {
+  await whilePaused(pids, async () => {
     for (let count = 0; count < 3; count++) await send({ to: livingIn(1), value: 1 });
     await sees("#lag", /^([2-9]|\d\d+) blocks$/);
-  } finally {
-    for (const pid of pids.toReversed()) process.kill(pid, "SIGCONT");
-  }
+  });
   await sees("#lag", /^0 blocks$/);
 });
 
