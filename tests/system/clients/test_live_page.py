@@ -133,6 +133,12 @@ def test_a_developer_debugs_with_the_page(tmp_path: Path, toolbox: Toolbox) -> N
         )
 
 
+def test_lists_tell_methods_ages_and_names(tmp_path: Path, toolbox: Toolbox) -> None:
+    with RunningCluster(tmp_path / "data", "--dev", "--http.vhosts", "explorer.test") as cluster:
+        genesis = str(ROOT / "genesis" / "devnet.json")
+        toolbox.run(cluster, "live_page_lists", KEYS[0], CHROMIUM=str(CHROMIUM), GENESIS=genesis)
+
+
 def test_the_page_says_what_is_pruned(tmp_path: Path, toolbox: Toolbox) -> None:
     with RunningCluster(tmp_path / "data", "--keep-blocks", "32") as cluster:
         toolbox.run(cluster, "live_page_pruned", KEYS[0], CHROMIUM=str(CHROMIUM))

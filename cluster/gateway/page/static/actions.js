@@ -4,6 +4,7 @@
 
 import { chain } from "./chain.js";
 import { element, fill, find, kept, write } from "./dom.js";
+import { addressLink } from "./explorer/address.js";
 import { addressField, code, facts, form, link, paragraph } from "./explorer/parts.js";
 import { pay } from "./faucet.js";
 import { call, nodeUrl } from "./node.js";
@@ -42,7 +43,7 @@ export function faucetView() {
   }
   const terms = faucet ? ", once a day. It comes from " : ". It comes from the public test account ";
   return [
-    paragraph(`Play money for any address${terms}`, link("address", account.address), "."),
+    paragraph(`Play money for any address${terms}`, addressLink(account.address), "."),
     form(field, `Send ${ether(faucet ? BigInt(faucet.wei) : GIFT_WEI)}`, give),
   ];
 }

@@ -4,6 +4,8 @@
 // away. These keys are printed in every tutorial, so the number is always 1, and no curve arithmetic is needed.
 
 import { chain } from "./chain.js";
+import { bytesOf } from "./explorer/abi.js";
+import { keccak } from "./keccak.js";
 import { call } from "./node.js";
 import { hex } from "./words.js";
 
@@ -20,7 +22,7 @@ export async function pay({ address: from, key }, to, wei, gas) {
   ]);
   const numbers = [chain.settings.chainId, nonce, 0, 2n * BigInt(price), limit].map(scalar);
   const fields = [...numbers, to.slice(2), scalar(wei), "", []];
-  const digest = await call("web3_sha3", `0x02${rlp(fields)}`);
+  const digest = keccak(bytesOf(`02${rlp(fields)}`));
   const s = (BigInt(digest) + GENERATOR_X * BigInt(key)) % CURVE_ORDER;
   const signature = s > CURVE_ORDER / 2n ? [1, GENERATOR_X, CURVE_ORDER - s] : [0, GENERATOR_X, s];
   return call("eth_sendRawTransactionSync", `0x02${rlp([...fields, ...signature.map(scalar)])}`, RECEIPT_TIMEOUT_MS);

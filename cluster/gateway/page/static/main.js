@@ -6,6 +6,7 @@
 import { showActions } from "./actions.js";
 import { chain } from "./chain.js";
 import { find, kept, write } from "./dom.js";
+import { forgetAnswers } from "./explorer/memory.js";
 import { followLinks, retrySheet } from "./explorer/sheet.js";
 import { showCluster, showOffline } from "./live/cluster.js";
 import * as feed from "./live/feed.js";
@@ -57,6 +58,7 @@ async function readPast() {
       past = await call("page_getHistory");
     }
     chain.head = -1;
+    forgetAnswers();
     for (const part of parts) part.forget();
     take([...past, ...early]);
   } catch {

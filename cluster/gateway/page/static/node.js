@@ -8,6 +8,8 @@ const ANSWER_TIMEOUT_MS = 30_000;
 const SILENCE_MS_MAX = 10_000; // the page asks something every two seconds, so such a connection is dead
 const PRUNED_HISTORY = 4444;
 const REQUEST_BYTES_MAX = 5 * 2 ** 20; // the node hangs up on more
+const BATCH_MAX = 100; // a page of a list fits, and no answer waits for many others
+const RESPONSE_TOO_LARGE = -32003;
 
 export const nodeUrl = new URL(".", location.href).href;
 
@@ -15,9 +17,27 @@ const requests = new Map();
 const subscriptions = new Map();
 let socket = null;
 let lastId = 0;
+/** The ids of the requests for the next batches. */
+const gathered = [];
 
 /** The result of a request. Without a connection, it waits for the next one. Throws the node's error, with its code and data. */
-export function call(method, ...params) {
+export const call = (method, ...params) => request(method, params, (id) => socket.send(requests.get(id).text));
+
+/** A `call` that only reads, and goes in one batch with the others of this moment. It is for what many rows ask. */
+export function batched(method, ...params) {
+  const gather = (id) => gathered.push(id) === 1 && setTimeout(sendGathered);
+  return request(method, params, gather).catch((error) => {
+    if (error.code === RESPONSE_TOO_LARGE) return call(method, ...params); // alone, it may be far larger
+    throw error;
+  });
+}
+
+function sendGathered() {
+  const texts = gathered.splice(0).flatMap((id) => requests.get(id)?.text ?? []);
+  while (texts.length > 0 && socket?.readyState === WebSocket.OPEN) socket.send(`[${texts.splice(0, BATCH_MAX)}]`);
+}
+
+function request(method, params, send) {
   const id = ++lastId;
   const text = JSON.stringify({ jsonrpc: "2.0", id, method, params });
   let timer;
@@ -25,7 +45,7 @@ export function call(method, ...params) {
     if (new TextEncoder().encode(text).length >= REQUEST_BYTES_MAX) throw new Error("that is more than 5 MiB");
     timer = setTimeout(() => reject(new Error("the node doesn't answer")), ANSWER_TIMEOUT_MS);
     requests.set(id, { text, resolve, reject });
-    if (socket?.readyState === WebSocket.OPEN) socket.send(text);
+    if (socket?.readyState === WebSocket.OPEN) send(id);
   }).finally(() => {
     clearTimeout(timer);
     requests.delete(id);
@@ -61,7 +81,7 @@ export function stayConnected(begin, lost) {
     mine.onclose = () => fail("the node can't be reached");
     mine.onmessage = ({ data }) => {
       expectNews();
-      take(JSON.parse(data));
+      [JSON.parse(data)].flat().forEach(take);
     };
     mine.onopen = () => {
       for (const { text } of requests.values()) mine.send(text);

@@ -1,6 +1,10 @@
-// Numbers, amounts and lists as people read them. Amounts never pass through floating point.
+// Numbers, amounts, times, addresses and lists as people read them. Amounts never pass through floating point.
+
+import { hashOfText } from "./keccak.js";
 
 const grouped = new Intl.NumberFormat("en");
+const AGE_UNITS = [[365 * 86_400, "year"], [86_400, "day"], [3_600, "h"], [60, "min"], [1, "s"]];
+const CLOCK_SKEW_S = 5; // the node's clock may be a little ahead of the visitor's
 
 export const number = (value) => grouped.format(typeof value === "string" ? BigInt(value) : value);
 
@@ -14,7 +18,30 @@ export const duration = (ms) => (ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1
 
 export const timeOfDay = (seconds) => new Date(seconds * 1000).toLocaleTimeString();
 
-export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?$/, ".");
+export const moment = (seconds) => new Date(seconds * 1000).toLocaleString(undefined, { timeZoneName: "short" });
+
+/** Such as "3 min ago". The time of a development chain can be in the future. */
+export function ago(seconds) {
+  const past = Date.now() / 1000 - seconds;
+  if (past > -CLOCK_SKEW_S && past < 1) return "just now";
+  const [size, unit] = AGE_UNITS.find(([each]) => Math.abs(past) >= each);
+  const count = Math.floor(Math.abs(past) / size);
+  const span = size >= 86_400 ? counted(count, unit) : `${count} ${unit}`;
+  return past > 0 ? `${span} ago` : `in ${span}`;
+}
+
+/** An address in the mixed case of EIP-55. One of 24 bytes keeps its shard key in small letters, as the node writes it. */
+export function withChecksum(address) {
+  const digits = address.slice(2).toLowerCase();
+  const marks = hashOfText(digits.slice(0, 40)).slice(2, 42);
+  return `0x${digits.replace(/[a-f]/g, (letter, index) => (marks[index] >= "8" ? letter.toUpperCase() : letter))}`;
+}
+
+/** A message, often the node's, with a capital, a full stop, and checksums in its addresses. */
+export function sentence(text) {
+  const checked = text.replace(/\b0x[\da-f]{40}(?:[\da-f]{8})?\b/g, withChecksum);
+  return checked.charAt(0).toUpperCase() + checked.slice(1).replace(/\.?$/, ".");
+}
 
 export const sum = (values) => values.reduce((total, value) => total + value, 0);
 

@@ -17,6 +17,19 @@ test("blocks that are reverted vanish, and those that take their numbers appear"
   assert.equal(await page.locator("#feed li, [data-flow]").count(), 2);
 });
 
+test("the feed has each transaction's method and age", async () => {
+  for (const [transaction, words] of [
+    [{ to: livingIn(1), value: 10n ** 18n }, "Transfer1 ETH"],
+    [{ data: "0x00" }, "Create"],
+    [{ to: livingIn(1), data: "0x095ea7b3" }, "approve"],
+    [{ to: livingIn(1), data: "0x12345678ff" }, "0x12345678shard"],
+  ]) {
+    const line = `#feed a[href$="${(await send(transaction)).hash}"]`;
+    await sees(line, words);
+    await sees(`${line} time[title]`, /^just now$| ago$/);
+  }
+});
+
 test("the supply stays exact when the owner makes money and many blocks", async () => {
   await provider.send("anvil_setBalance", [livingIn(0), "0x1234"]);
   await provider.send("anvil_mine", ["0x200"]);

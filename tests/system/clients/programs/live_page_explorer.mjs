@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 import { ContractFactory, Wallet, id, toBeHex } from "ethers";
-import { livingIn, page, provider, sees, send, visit, wallet } from "./visitor.mjs";
+import { allRows, fitsTheScreen, livingIn, page, provider, section, sees, send, short, shows, visit, wallet } from "./visitor.mjs";
 
 const HOSTILE = "<img src=x onerror=alert(1)>";
 const neighbour = new Wallet(process.env.KEY_IN_SHARD_0, provider);
@@ -14,25 +14,11 @@ async function deploy({ abi, bytecode }, creator, ...values) {
 }
 
 const built = (name) => JSON.parse(readFileSync(`explored/out/${name}.sol/${name}.json`, "utf8"));
-const section = (title) => page.locator("#sheet section", { has: page.locator(`h3:text-is("${title}")`) });
-const shows = (title, hasText) => section(title).filter({ hasText }).waitFor();
 const sell = (amounts) => send({ to: shop.target, data: shop.interface.encodeFunctionData("sell", [coin.target, [buyer, amounts, HOSTILE]]), gasLimit: 2_000_000 });
-
-/** The rows of a section, after all its pages. */
-async function allRows(title) {
-  const [rows, more] = [section(title).locator("tbody tr"), section(title).locator("button")];
-  await rows.first().waitFor();
-  while (await more.count()) {
-    const before = await rows.count();
-    await more.click();
-    await rows.nth(before).waitFor();
-  }
-  return rows.allTextContents();
-}
 
 async function publish(contract) {
   await visit(`address/${contract.target}`);
-  await sees("#sheet dl", contract.target.toLowerCase());
+  await sees("#sheet dl", contract.target);
   await page.setInputFiles("[webkitdirectory]", "explored");
   await page.click("text=Check and publish");
   await sees("#sheet", "match the metadata hash");
@@ -52,7 +38,7 @@ test("without sources, a call tree has shards and bytes, and a standard event is
   await sees(".calls", "0x40c10f19");
   const calls = await page.$$eval(".calls li", (all) => all.map((each) => [each.ariaLevel, each.querySelector(".shard").textContent]));
   assert.deepEqual(calls, [["1", "shard 2"], ["2", "shard 0"], ["2", "shard 0"]]);
-  await sees(".logs li", /Transfer\(from: 0x0+…0000, to: 0xababab…ab01, value: 7\)/);
+  await sees(".logs li", `Transfer(from: 0x000000…0000, to: ${short(buyer)}, value: 7)`);
 });
 
 test("forge's default build-info alone gets advice, and its project's folder gives only the named sources", async () => {
@@ -70,8 +56,8 @@ test("forge's default build-info alone gets advice, and its project's folder giv
 
 test("with sources, inputs, results, events and errors are decoded, and stay text", async () => {
   await visit(`tx/${sale.hash}`);
-  await shows("Input", `order: (buyer: 0xababab…ab01, amounts: [7, 8], note: "${HOSTILE}"))`);
-  await sees(".calls li:last-child", "mint(to: 0xababab…ab01, value: 8)→ 15");
+  await shows("Input", `order: (buyer: ${short(buyer)}, amounts: [7, 8], note: "${HOSTILE}"))`);
+  await sees(".calls li:last-child", `mint(to: ${short(buyer)}, value: 8)→ 15`);
   await sees(".logs li:last-child", /Sold\(buyer: \S+, hash of note: 0x\w{64}, change: -5, tag: 0xc0ffee00\)/);
   await visit(`tx/${(await sell([1, 1001])).hash}`);
   await sees("#sheet dl", `ReasonTooMuch(wanted: 1001, advice: "${HOSTILE}")`);
@@ -90,7 +76,7 @@ test("a contract is read, with arguments of any type", async () => {
     [["nonsense", "1", "[]"], "in JSON"],
   ]) {
     for (const [index, value] of values.entries()) await section("Read").locator("input").nth(index).fill(value);
-    await section("Read").locator("button").click();
+    await section("Read").locator("button.primary").click();
     await sees(".reading output", answer);
   }
 });
@@ -100,7 +86,8 @@ test("a proxy is read with the sources of its implementation", async () => {
   await provider.send("anvil_setCode", [proxy, `0x363d3d373d3d3d363d73${shop.target.slice(2)}5af43d82803e903d91602b57fd5bf3`]); // EIP-1167
   await provider.send("anvil_setStorageAt", [proxy, toBeHex(BigInt(id("eip1967.proxy.implementation")) - 1n), toBeHex(shop.target, 32)]);
   await visit(`address/${proxy}`);
-  await sees("#sheet dl", `Proxy for${shop.target.toLowerCase()}`);
+  await sees("#sheet dl", `Proxy for${shop.target}`);
+  await sees("#sheet dl", "NameShop (proxy)");
   await shows("Read", "sales0");
 });
 
@@ -124,8 +111,8 @@ test("an account's transfers and holdings reach back to the first block, and a c
   await provider.send("anvil_mine", ["0x1000"]);
   await sell(Array(30).fill(1));
   await visit(`address/${buyer}`);
-  await shows("Tokens held", `${HOSTILE}45 <b>C</b>`);
-  const amounts = (await allRows("Token transfers")).map((row) => row.match(/ab01(\d+) <b>/)[1]);
+  await shows("Tokens held", `${HOSTILE} (<b>C</b>)45 <b>C</b>`);
+  const amounts = (await allRows("Token transfers")).map((row) => row.match(/ab01(\d+) <b>/i)[1]);
   assert.deepEqual(amounts, [...Array(30).fill("1"), "8", "7"]);
   await visit(`address/${coin.target}`);
   await shows("Transactions", "through a contract");
@@ -137,11 +124,11 @@ test("an account with more transfers than a search returns has its newest ones, 
   for (const count of [4_000, 4_000, 4_000]) await (await coin.flood(whale, count, { gasLimit: 12_000_000 })).wait();
   await (await other.mint(whale, 999)).wait();
   await visit(`address/${whale}`);
-  await shows("Token transfers", /ab03999 <b>.*?ab034,000 <b>.*?ab033,999 <b>/);
+  await shows("Token transfers", /ab03999 <b>.*?ab034,000 <b>.*?ab033,999 <b>/i);
   await shows("Tokens held", "have been searched");
-  await section("Tokens held").locator("button").click();
+  await section("Tokens held").locator("button.primary").click();
   await shows("Tokens held", /3 <b>C<.b>.*999 <b>C/);
-  await section("Tokens held").locator("button").waitFor({ state: "detached" });
+  await section("Tokens held").locator("button.primary").waitFor({ state: "detached" });
 });
 
 test("on a phone, the cells of a table stand under their headings, and nothing is wider than the screen", async () => {
@@ -149,13 +136,7 @@ test("on a phone, the cells of a table stand under their headings, and nothing i
   for (const [path, last] of [[`address/${buyer}`, "Token transfers"], [`tx/${sale.hash}`, "3 logs"], [`block/${sale.blockNumber}`, "1 transaction"]]) {
     await visit(path);
     await section(last).waitFor();
-    await page.waitForFunction(() => !document.querySelector("#sheet").textContent.includes("Loading…"));
-    const tables = await page.$$eval("#sheet table", (all) =>
-      all.map(({ rows }) => [...rows].map(({ cells }) => [...cells].map((cell) => `${cell.offsetLeft} ${cell.offsetWidth}`).join())),
-    );
-    assert.ok(tables.length > 0);
-    for (const rows of tables) assert.equal(new Set(rows).size, 1, path);
-    assert.ok(await page.$$eval("#sheet, .table", (all) => all.every((each) => each.scrollWidth <= each.clientWidth)), path);
+    await fitsTheScreen(path);
   }
 });
 

@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { getAddress } from "ethers";
 import { whilePaused } from "./pausing.mjs";
-import { livingIn, page, sees, send } from "./visitor.mjs";
+import { livingIn, page, provider, sees, send } from "./visitor.mjs";
 import { url as producerUrl } from "./world.mjs";
 
 const { FOLLOWER_URL, FOLLOWER_DIR, FOLLOWER_PID, EVIDENCE_DIR, MARKUP } = process.env;
@@ -28,6 +29,9 @@ test("a producer counts its followers, and says if it doesn't sign", async () =>
   await page.goto(producerUrl);
   await sees("#status.good", "Producer with 1 follower.");
   await sees("#followers", /^1$/);
+  const producer = getAddress((await provider.send("qp_getCluster", [])).network.producer);
+  assert.equal(await page.textContent("#producer"), producer);
+  assert.equal(await page.getAttribute("#producer button", "aria-label"), `Copy address ${producer}`);
   assert.equal(await page.isVisible("#lag"), false);
   assert.equal(await page.isVisible("#actions >> text=Split"), true);
   changes = { trouble: "this cluster lacks the key" };

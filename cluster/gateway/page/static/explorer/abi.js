@@ -6,9 +6,21 @@ const ELEMENTS_MAX = 50; // decoded of each list
 const DEPTH_MAX = 8;
 const TEXT_BYTES_MAX = 1_000;
 
+export const bytesOf = (digits) => Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
+
 /** Bytes in hex as UTF-8. */
-export function readText(digits) {
-  return new TextDecoder().decode(Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16)));
+export const readText = (digits) => new TextDecoder().decode(bytesOf(digits));
+
+/** A number or an address as 64 digits. */
+export const word = (number) => BigInt.asUintN(256, BigInt(number)).toString(16).padStart(WORD_DIGITS, "0");
+
+export const topicOf = (address) => `0x${word(address)}`;
+
+export const wordCount = (data) => Math.floor((data.length - 2) / WORD_DIGITS);
+
+/** A word of some data as a number; null if the data is too short. */
+export function readWord(data, index = 0) {
+  return index < wordCount(data) ? BigInt(`0x${data.slice(2 + index * WORD_DIGITS, 2 + (index + 1) * WORD_DIGITS)}`) : null;
 }
 
 /** The type of a parameter in solc's JSON, with its canonical `text`. Throws if it is none. */
@@ -86,11 +98,9 @@ export function encode(types, values) {
   return heads + tails;
 }
 
-const word = (number) => BigInt.asUintN(256, BigInt(number)).toString(16).padStart(WORD_DIGITS, "0");
-
 const padded = (digits) => digits.padEnd(Math.ceil(digits.length / WORD_DIGITS) * WORD_DIGITS, "0");
 
-export const utf8Digits = (text) => Array.from(new TextEncoder().encode(text), (byte) => byte.toString(16).padStart(2, "0")).join("");
+const utf8Digits = (text) => Array.from(new TextEncoder().encode(text), (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** Bits where none may be mean that the data is of another type. */
 function decodeWord(type, digits) {

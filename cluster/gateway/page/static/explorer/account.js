@@ -1,45 +1,50 @@
 // Whatever is at an address: a user's account, a contract, or a token.
 
 import { element } from "../dom.js";
-import { call } from "../node.js";
+import { batched, call } from "../node.js";
 import { counted, ether, number } from "../words.js";
+import { encode, typeOf } from "./abi.js";
+import { addressLink, addressText, nameTag, wholeAddressLink } from "./address.js";
 import { holdings } from "./holdings.js";
-import { delegateOf, implementationOf, signatureFinder } from "./interfaces.js";
+import { codeOf, delegateOf, implementationOf, signaturesOf } from "./interfaces.js";
 import { logItem, newestLogs } from "./logs.js";
-import { PAGE_SIZE, blockLink, bytes, code, facts, foreign, fullLink, later, link, list, oldestBlock, paragraph, pruned, section, shardName, table, transactionCells } from "./parts.js";
+import { nameOf } from "./names.js";
+import { PAGE_SIZE, addressField, bytes, code, facts, form, later, link, list, oldestBlock, paragraph, pruned, section, shardName, table } from "./parts.js";
 import { reading } from "./reading.js";
+import { columnsFor, transactionCells } from "./rows.js";
 import { source } from "./source.js";
-import { TRANSFER, tokenReader, tokenSections, topicOf, transferTable, units } from "./token.js";
+import { balanceOf, tokenAt } from "./token.js";
+import { transfersOfAccount, transfersOfToken, units } from "./transfers.js";
 
 /** `key`: the last four bytes of a 24-byte address, if that was given. */
 export async function accountView(address, key) {
-  const methods = ["eth_getBalance", "eth_getTransactionCount", "eth_getCode", "qp_getAddress"];
-  const [balance, nonce, bytecode, place] = await Promise.all(methods.map((method) => call(method, address)));
-  const [tokenAt, signaturesOf] = [tokenReader(), signatureFinder()];
+  const methods = ["eth_getBalance", "eth_getTransactionCount", "qp_getAddress"];
+  const [bytecode, name, balance, nonce, place] = await Promise.all([codeOf(address), nameOf(address), ...methods.map((method) => batched(method, address))]);
   const delegate = delegateOf(bytecode);
   const isContract = bytecode !== "0x" && !delegate;
-  const [token, implementation] = isContract ? await Promise.all([tokenAt(address), implementationOf(address, bytecode)]) : [];
+  const [token, implementation] = isContract ? await Promise.all([tokenAt(address), implementationOf(address)]) : [];
   const latest = historyPage(address, 0);
-  const sides = [[TRANSFER, topicOf(address)], [TRANSFER, null, topicOf(address)]].map((topics) => ({ topics }));
-  const events = () => list("ol.logs", newestLogs([{ address }], (log) => logItem(log, signaturesOf, { withPlace: true })));
+  const events = () => list("ol.logs", newestLogs([{ address }], (log) => logItem(log, { withPlace: true })));
   const content = [
     facts({
-      Address: code(address),
-      Name: token?.name && foreign(token.name),
-      "Total supply": token && token.supply !== null && units(token.supply, token),
+      Address: addressText(address),
+      Name: name && nameTag(name),
+      "Total supply": token && token.supply !== null && units({ amount: token.supply }, token),
       Balance: ether(balance),
       [`Under key 0x${key}`]: key && later(call("qp_getBalance", address + key).then(ether)),
       Nonce: number(nonce),
       "Lives in": [shardName(place.shardId), ", under key ", code(`0x${place.address.slice(-8)}`)],
-      "Delegates to": delegate && fullLink("address", delegate),
-      "Proxy for": implementation && fullLink("address", implementation),
+      "With its key": addressText(place.address),
+      "Delegates to": delegate && wholeAddressLink(delegate),
+      "Proxy for": implementation && wholeAddressLink(implementation),
       Created: isContract && later(creation(address)),
     }),
     bytecode !== "0x" && section("Read", signaturesOf(address).then((signatures) => reading(address, signatures))),
-    token && tokenSections(token),
-    section("Tokens held", holdings(address, latest, tokenAt)),
+    token && section("Balance of a holder", balanceForm(token)),
+    token && section("Transfers", transfersOfToken(address)),
+    section("Tokens held", holdings(address, latest)),
     section("Transactions", history(address, latest)),
-    section(token ? "Token transfers from and to it" : "Token transfers", transferTable(sides, tokenAt)),
+    section(token ? "Token transfers from and to it" : "Token transfers", transfersOfAccount(address)),
     isContract && section("Events", events()),
     isContract && section("Source", source(address, bytecode)),
     isContract && section(`Code, ${counted(bytecode.length / 2 - 1, "byte")}`, bytes(bytecode)),
@@ -47,9 +52,18 @@ export async function accountView(address, key) {
   return { title: (token && "Token") || (isContract && "Contract"), content };
 }
 
+function balanceForm(token) {
+  const holder = addressField();
+  const idField = token.hasIds && element("input", { required: "", placeholder: "id", "aria-label": "Id", spellcheck: false });
+  return form([holder, idField], "Look up", async () => {
+    const id = idField ? BigInt(`0x${encode([typeOf({ type: "uint256" })], [idField.value])}`) : undefined;
+    return units({ amount: await balanceOf(token.address, holder.value.trim(), id), id }, token);
+  });
+}
+
 async function creation(address) {
   const found = await call("ots_getContractCreator", address);
-  return found ? ["by ", link("address", found.creator), " in ", link("tx", found.hash)] : "without a transaction";
+  return found ? ["by ", addressLink(found.creator), " in ", link("tx", found.hash)] : "without a transaction";
 }
 
 const historyPage = (address, before) => call("ots_searchTransactionsBefore", address, before, PAGE_SIZE);
@@ -67,12 +81,8 @@ async function history(address, latest) {
 function transactions(address, firstPage) {
   const waiting = [];
   let [before, isLast] = [0, false];
-  function cells([transaction, receipt]) {
-    const isInternal = ![transaction.from, transaction.to, receipt.contractAddress].includes(address);
-    const [hash, from, to, outcome] = transactionCells(transaction, receipt);
-    return [blockLink(transaction.blockNumber), hash, from, to, [outcome, isInternal && element("small.internal", {}, "through a contract")]];
-  }
-  return table(["Block", "Hash", "From", "To", "Value"], async () => {
+  const cells = ([transaction, receipt]) => transactionCells(transaction, receipt, address);
+  return table(columnsFor(address), async () => {
     if (waiting.length === 0) {
       const { txs, receipts, lastPage } = before ? await historyPage(address, before) : firstPage;
       txs.forEach((each, index) => waiting.push([each, receipts[index]]));

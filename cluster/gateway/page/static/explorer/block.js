@@ -1,9 +1,11 @@
 // A block with its transactions, and a list of the blocks that share a row of the live page.
 
+import { age } from "../age.js";
 import { element } from "../dom.js";
-import { call } from "../node.js";
-import { counted, gwei, hex, number } from "../words.js";
-import { PAGE_SIZE, blockLink, code, facts, fullLink, inPages, moment, section, shardName, table, transactionCells, unknownHash } from "./parts.js";
+import { batched, call } from "../node.js";
+import { counted, gwei, hex, moment, number } from "../words.js";
+import { PAGE_SIZE, blockLink, code, facts, fullLink, inPages, section, shardName, table, unknownHash } from "./parts.js";
+import { columnsFor, transactionCells } from "./rows.js";
 
 export async function blockView(name) {
   const method = name.startsWith("0x") ? "eth_getBlockByHash" : "eth_getBlockByNumber";
@@ -16,7 +18,7 @@ export async function blockView(name) {
     facts({
       Hash: code(block.hash),
       Parent: height > 0 && fullLink("block", block.parentHash),
-      Time: moment(block.timestamp),
+      Time: [age(block.timestamp), `, ${moment(block.timestamp)}`],
       "Gas used": `${number(block.gasUsed)} of ${number(block.gasLimit)}`,
       "Base fee": gwei(block.baseFeePerGas),
       "State root": code(block.stateRoot),
@@ -30,10 +32,10 @@ export async function blockView(name) {
 export async function blocksView(first, last) {
   let next = Number(last);
   async function cells(height) {
-    const count = await call("eth_getBlockTransactionCountByNumber", hex(height));
-    return [blockLink(height), count ? number(count) : "no such block"];
+    const count = await batched("eth_getBlockTransactionCountByNumber", hex(height));
+    return { block: blockLink(height), count: count ? number(count) : "no such block" };
   }
-  const content = await table(["Block", "Transactions"], async () => {
+  const content = await table({ block: "Block", count: "Transactions" }, async () => {
     const length = Math.min(PAGE_SIZE, next - first + 1);
     const rows = await Promise.all(Array.from({ length }, (_, index) => cells(next - index)));
     next -= rows.length;
@@ -42,12 +44,13 @@ export async function blocksView(first, last) {
   return { title: `Blocks ${number(first)} to ${number(last)}`, content };
 }
 
+/** A page is one batch of lookups. ots_getBlockTransactions would read the whole block for each page, and names no shards. */
 function transactions(hashes) {
   async function cells(hash) {
     const methods = ["eth_getTransactionByHash", "eth_getTransactionReceipt", "qp_getTransactionStatus"];
-    const [transaction, receipt, status] = await Promise.all(methods.map((method) => call(method, hash)));
+    const [transaction, receipt, status] = await Promise.all(methods.map((method) => batched(method, hash)));
     if (!receipt) throw new Error("this block is no longer on the chain");
-    return [shardName(status.shardId), ...transactionCells(transaction, receipt)];
+    return { ...transactionCells(transaction, receipt), place: shardName(status.shardId) };
   }
-  return table(["Shard", "Hash", "From", "To", "Value"], inPages(hashes, cells));
+  return table(columnsFor(null, { place: "Shard" }), inPages(hashes, cells));
 }

@@ -3,31 +3,32 @@
 import { element } from "../dom.js";
 import { call } from "../node.js";
 import { ether, number } from "../words.js";
+import { addressLink } from "./address.js";
 import { decodedCall, decodedError, someBytes } from "./decoded.js";
-import { standardSignatures } from "./interfaces.js";
-import { inPages, link, list, paragraph, shardName } from "./parts.js";
+import { STANDARD, signaturesOf } from "./interfaces.js";
+import { PRECOMPILES_END } from "./names.js";
+import { inPages, list, paragraph, shardName } from "./parts.js";
 
-const PRECOMPILES_END = 0x100n; // they run in any shard
 const INDENTS_MAX = 8; // deeper calls would have no room on a phone, so they show their depth as a number
 
-/** `shardOf` returns the shard of an address, and `signaturesOf` its signatures. */
-export async function callTree(trace, executedIn, shardOf, signaturesOf) {
+/** `shardOf` returns the shard of an address. */
+export async function callTree(trace, executedIn, shardOf) {
   const calls = flattened(trace);
   async function item({ type, to, value, gasUsed, input, output, error, depth }) {
     const isCreation = type.startsWith("CREATE");
-    const isAccount = to && BigInt(to) > PRECOMPILES_END;
+    const isAccount = to && BigInt(to) > PRECOMPILES_END; // precompiles run in any shard
     const [shardId, signatures] = isAccount ? await Promise.all([shardOf(to), signaturesOf(to)]) : [executedIn, []];
     const decoded = isCreation ? null : decodedCall(signatures, input);
     const heading = [
       shardName(shardId),
       element("span.quiet", {}, depth > INDENTS_MAX && `depth ${depth}: `, type.toLowerCase()),
-      to && link("address", to),
+      to && addressLink(to),
       BigInt(value ?? 0) > 0n && element("span", {}, ether(value)),
       element("small", {}, `${number(gasUsed)} gas`),
     ];
     const lines = [
       decoded?.shown ?? (!isCreation && input !== "0x" && someBytes(input)),
-      error && element("span.bad", {}, error, output && [": ", (await failureOf(calls, output, signaturesOf)) ?? someBytes(output)]),
+      error && element("span.bad", {}, error, output && [": ", (await failureOf(calls, output)) ?? someBytes(output)]),
       !error && !isCreation && output && ["→ ", decoded?.results(output) ?? someBytes(output)],
     ];
     const place = { "--depth": Math.min(depth, INDENTS_MAX), "aria-level": depth + 1 };
@@ -53,8 +54,8 @@ export function flattened(trace) {
 }
 
 /** Revert data, decoded. Callers pass it on, so the error is known to the last or the first call that ends with it. */
-export async function failureOf(calls, data, signaturesOf) {
+export async function failureOf(calls, data) {
   const failed = calls.filter(({ to, error, output }) => to && error && output === data);
   const targets = failed.length ? [failed.at(-1).to, failed[0].to] : [];
-  return decodedError([...(await Promise.all(targets.map(signaturesOf))).flat(), ...(await standardSignatures())], data);
+  return decodedError([...(await Promise.all(targets.map(signaturesOf))).flat(), ...STANDARD], data);
 }

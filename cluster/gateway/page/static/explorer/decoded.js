@@ -3,12 +3,26 @@
 import { element } from "../dom.js";
 import { number } from "../words.js";
 import { decode, typeOf } from "./abi.js";
-import { code, foreign, link, visible } from "./parts.js";
+import { addressLink } from "./address.js";
+import { SELECTOR_END } from "./interfaces.js";
+import { code, foreign, shortName, visible } from "./parts.js";
 
-const SELECTOR_END = 10;
 const DIGITS_SHOWN = 130;
-const NAME_MAX = 60;
 const HASH = typeOf({ type: "bytes32" });
+
+/** What the checks that Solidity builds in have found. Lua uses the same codes. */
+const PANICS = new Map([
+  [0x00n, "a check of the compiler has failed"],
+  [0x01n, "an assertion has failed"],
+  [0x11n, "arithmetic overflow or underflow"],
+  [0x12n, "division or modulo by zero"],
+  [0x21n, "a number is no value of its enum"],
+  [0x22n, "a byte array in storage is wrongly encoded"],
+  [0x31n, "pop() on an empty array"],
+  [0x32n, "an index is out of bounds"],
+  [0x41n, "too much memory, or too large an array"],
+  [0x51n, "a function variable was called before it was set"],
+]);
 
 /** A call's input, and a function that shows its output. */
 export function decodedCall(signatures, input) {
@@ -25,7 +39,8 @@ export function decodedResults({ outputs }, output) {
 export function decodedError(signatures, data) {
   return firstFitting(signatures, "error", data.slice(0, SELECTOR_END), (signature) => {
     const values = decode(signature.inputs, data.slice(SELECTOR_END));
-    return data.startsWith("0x08c379a0") ? foreign(visible(values[0])) : applied(signature, values); // Error(string)
+    if (signature.text === "Panic(uint256)") return panic(values[0]);
+    return signature.text === "Error(string)" ? foreign(visible(values[0])) : applied(signature, values);
   });
 }
 
@@ -45,7 +60,10 @@ export function decodedEvent(signatures, { topics: [first = "", ...topics], data
 /** The start of some bytes. */
 export const someBytes = (data) => code(data.length > DIGITS_SHOWN ? `${data.slice(0, DIGITS_SHOWN)}…` : data);
 
-export const shortName = (name) => foreign(visible(name.slice(0, NAME_MAX)));
+function panic(cause) {
+  const words = PANICS.get(cause) ?? "a code that Solidity doesn't use";
+  return element("span", {}, element("b", {}, "Panic"), `: ${words} (0x${cause.toString(16).padStart(2, "0")})`);
+}
 
 function attempt(make) {
   try {
@@ -79,7 +97,7 @@ function shown(type, value) {
     const more = value.length - value.elements.length;
     return ["[", named(value.elements.map(() => type.element), value.elements), more > 0 && `, and ${number(more)} more`, "]"];
   }
-  if (type.kind === "address") return link("address", value);
+  if (type.kind === "address") return addressLink(value);
   if (type.kind === "string") return foreign(visible(JSON.stringify(value)));
   return typeof value === "string" ? someBytes(value) : String(value);
 }

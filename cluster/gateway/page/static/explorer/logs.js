@@ -1,9 +1,13 @@
 // Searches the logs of all kept blocks, and shows them.
 
+import { age } from "../age.js";
 import { element } from "../dom.js";
 import { call } from "../node.js";
 import { hex } from "../words.js";
+import { addressLink } from "./address.js";
 import { decodedEvent } from "./decoded.js";
+import { signaturesOf } from "./interfaces.js";
+import { methodTagOf } from "./method.js";
 import { PAGE_SIZE, blockLink, bytes, link, oldestBlock } from "./parts.js";
 
 const FIRST_WINDOW = 64; // blocks. A busy token has too many logs for a wide search
@@ -52,11 +56,12 @@ export function newestLogs(filters, show, isWanted = () => true) {
 }
 
 /** An item of a list "ol.logs". It begins with its contract, or with its place on the chain. */
-export async function logItem(log, signaturesOf, { withPlace = false } = {}) {
-  const { address, topics, data, blockNumber, transactionHash } = log;
+export async function logItem(log, { withPlace = false } = {}) {
+  const { address, topics, data, blockNumber, blockTimestamp, transactionHash } = log;
   const raw = bytes([...topics.map((topic, index) => `topic ${index}  ${topic}`), `data     ${data}`].join("\n"));
-  const decoded = decodedEvent(await signaturesOf(address), log);
-  const heading = withPlace ? [blockLink(blockNumber), link("tx", transactionHash)] : link("address", address);
+  const [signatures, method] = await Promise.all([signaturesOf(address), withPlace && methodTagOf(transactionHash)]);
+  const decoded = decodedEvent(signatures, log);
+  const heading = withPlace ? [link("tx", transactionHash), method, blockLink(blockNumber), age(blockTimestamp)] : addressLink(address);
   const content = decoded ? [element("p", {}, decoded), element("details", {}, element("summary.quiet", {}, "Topics and data"), raw)] : raw;
   return element("li", {}, element("header", {}, heading), content);
 }

@@ -2,9 +2,11 @@
 
 import { element, fill } from "../dom.js";
 import { call } from "../node.js";
-import { ether, number, sentence, shortened } from "../words.js";
+import { number, sentence, shortened } from "../words.js";
 
 export const PAGE_SIZE = 25;
+
+const NAME_MAX = 60;
 
 export const code = (text) => element("code", {}, text);
 
@@ -17,8 +19,12 @@ export const bytes = (text) => element("pre.bytes", { tabindex: 0 }, text);
 /** Text that a stranger chose. It can't turn its neighbours around, or paint over them. */
 export const foreign = (text) => element("bdi", {}, text);
 
-export const visible = (text) => text.replace(/\p{C}/gu, "\ufffd");
+/** Marks the characters that control others, break the line or can't be seen. */
+export const visible = (text) => text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, "\ufffd");
 
+export const shortName = (name) => foreign(visible(name.slice(0, NAME_MAX)));
+
+/** A link to a transaction or a block by its hash. address.js has those to addresses. */
 export const link = (kind, id, text = shortened(id)) => element("a", { href: `#/${kind}/${id}` }, code(text));
 
 export const fullLink = (kind, id) => link(kind, id, id);
@@ -26,8 +32,6 @@ export const fullLink = (kind, id) => link(kind, id, id);
 export const blockLink = (height) => element("a", { href: `#/block/${Number(height)}` }, number(height));
 
 export const shardName = (id) => element("span.shard.hued", { "--shard": Number(id) }, `shard ${Number(id)}`);
-
-export const moment = (timestamp) => new Date(timestamp * 1000).toLocaleString();
 
 /** The first block that isn't pruned; 0 if all are kept, or the node can't say. */
 export const oldestBlock = () => call("eth_capabilities").then(({ blocks }) => Number(blocks.oldestBlock), () => 0);
@@ -55,11 +59,14 @@ export function later(content) {
 
 export const section = (title, content) => element("section", {}, element("h3", {}, title), later(content));
 
-/** A table that grows by pages. `next` returns the cells of further rows, and whether there are more. */
-export function table(headings, next, empty) {
-  const row = (tag, cells) => element("tr", {}, cells.map((cell) => element(tag, {}, cell)));
+/**
+ * A table that grows by pages. `columns` has a heading for each column's name, by which CSS places it. `next` returns
+ * further `rows`, each with its cells by these names, and whether there are more.
+ */
+export function table(columns, next, empty) {
+  const row = (tag, cells) => element("tr", {}, Object.keys(columns).map((name) => element(tag, { "data-column": name }, cells[name])));
   const body = element("tbody", {});
-  const whole = element("div.table", {}, element("table", {}, element("thead", {}, row("th", headings)), body));
+  const whole = element("div.table", {}, element("table", {}, element("thead", {}, row("th", columns)), body));
   return growing(whole, body, (cells) => row("td", cells), next, empty);
 }
 
@@ -89,12 +96,6 @@ export function inPages(items, show) {
     shown += rows.length;
     return { rows, hasMore: shown < items.length };
   };
-}
-
-/** The hash, sender, target and value of a transaction. */
-export function transactionCells({ hash, from, to, value }, receipt) {
-  const outcome = Number(receipt.status) ? ether(value, 6) : element("span.bad", {}, "failed");
-  return [link("tx", hash), link("address", from), to ? link("address", to) : "new contract", outcome];
 }
 
 export function addressField() {

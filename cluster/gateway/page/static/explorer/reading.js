@@ -3,8 +3,8 @@
 import { element } from "../dom.js";
 import { call } from "../node.js";
 import { encode } from "./abi.js";
-import { decodedError, decodedResults, shortName, someBytes } from "./decoded.js";
-import { PAGE_SIZE, form, later, paragraph } from "./parts.js";
+import { decodedError, decodedResults, someBytes } from "./decoded.js";
+import { PAGE_SIZE, form, later, paragraph, shortName } from "./parts.js";
 import { CALL_GAS } from "./token.js";
 
 export function reading(address, signatures) {

@@ -6,6 +6,7 @@ import { fill, find, kept, write } from "../dom.js";
 import { call } from "../node.js";
 import { accountView } from "./account.js";
 import { blockView, blocksView } from "./block.js";
+import { forgetAnswers } from "./memory.js";
 import { failure, paragraph } from "./parts.js";
 import { supplyView } from "./supply.js";
 import { transactionView } from "./transaction.js";
@@ -88,6 +89,7 @@ async function open() {
   if (!sheet.open) sheet.showModal();
   find("#sheet-title").focus();
   if (!chain.settings) return;
+  forgetAnswers();
   try {
     const made = await route.view(...currentPath().toLowerCase().match(route.path).slice(1));
     if (mine !== turn) return;

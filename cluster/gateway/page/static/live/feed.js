@@ -1,7 +1,9 @@
 // Some of the latest transactions. On a busy chain, the list takes only as many as one can read, and it holds still
 // under the pointer and the keyboard's focus.
 
+import { age } from "../age.js";
 import { element, fill, find } from "../dom.js";
+import { methodTag, outlineOf } from "../explorer/method.js";
 import { duration, ether, shortened } from "../words.js";
 
 const LINES_MAX = 9;
@@ -26,17 +28,28 @@ export function add({ number, samples, heardMs }) {
 export function draw() {
   const isPointedAt = lines.length === LINES_MAX && matchMedia("(hover)").matches && list.matches(":hover");
   if (isDrawn || isPointedAt || list.querySelector(":focus-visible")) return;
-  fill(list, lines.map(line));
+  fill(list, lines.map((each) => (each.shown ??= line(each))));
   isDrawn = true;
 }
 
-function line({ hash, to, value, hasData, shardId, receiptMs }) {
-  const deed = hasData ? "call" : ether(value, 6);
+/** A sample lacks a call's selector, and the time of a block that the gateway hasn't seen come. Only those are asked for. */
+function line({ hash, to, value, hasData, shardId, receiptMs, heardMs }) {
+  const [isCall, isTimed] = [to && hasData, Number.isFinite(heardMs)];
+  const method = element("span", {}, !isCall && methodTag({ to, input: "0x" }));
+  const when = element("small", {}, isTimed && age((Date.now() - (performance.now() - heardMs)) / 1000));
+  if (isCall || !isTimed) {
+    outlineOf(hash).then((outline) => {
+      if (isCall) fill(method, outline ? methodTag(outline) : "call");
+      if (!isTimed) fill(when, outline?.blockTimestamp && age(outline.blockTimestamp));
+    });
+  }
   const parts = [
-    element("code", {}, shortened(hash)),
-    element("span", {}, to ? deed : "new contract"),
-    element("small.shard.hued", { "--shard": shardId }, `shard ${shardId}`),
-    element("small", {}, receiptMs !== null && duration(receiptMs)),
+    element("div", {}, element("code", {}, shortened(hash)), method, element("span", {}, (!hasData || BigInt(value) > 0n) && ether(value, 6))),
+    element("div", {}, [
+      element("small.shard.hued", { "--shard": shardId }, `shard ${shardId}`),
+      when,
+      element("small", { title: "Time to receipt" }, receiptMs !== null && duration(receiptMs)),
+    ]),
   ];
   return element("li", {}, element("a", { href: `#/tx/${hash}` }, parts));
 }

@@ -2,7 +2,8 @@
 //
 // A source chooses the words of its errors, so they only ever become text.
 
-import { element, find, write } from "../dom.js";
+import { element, fill, find, write } from "../dom.js";
+import { addressText } from "../explorer/address.js";
 import { counted, number, sentence } from "../words.js";
 
 const follows = (network) => network.role === "follower";
@@ -23,7 +24,8 @@ export function showNetwork(network) {
   find("#lag").parentElement.hidden = !follows(network);
   write(find("#lag"), lag(network));
   write(find("#followers"), number(network.followers));
-  write(find("#producer"), network.producer ?? "nobody yet");
+  const producer = network.producer ?? "nobody yet";
+  if (find("#producer").textContent.toLowerCase() !== producer) fill(find("#producer"), network.producer ? addressText(producer) : producer);
   write(find("#network p"), network.evidence ? "Stopped, because the producer has lied." : trouble);
   const sources = element("ul.sources", { "aria-label": "Sources" }, network.sources.map(source));
   if (!sources.isEqualNode(find("#network .sources"))) find("#network .sources").replaceWith(sources);
