@@ -1,4 +1,6 @@
-"""Drives one pure state machine: feeds it events, and carries out its effects (see quarkparsec.effects).
+"""Drives one pure state machine: feeds it events, and carries out its effects.
+
+quarkparsec/interfaces/effects.py says what those are.
 
 Each driver has one thread, which runs the machine's jobs and writes in the order in which the machine returned them.
 So writes reach the disk in order, and two jobs of the same machine never run at the same time. The machine itself is

@@ -201,5 +201,5 @@ def test_the_certificate_is_the_one_that_earlier_releases_trust() -> None:
 
 
 def test_the_bus_starts_without_the_library_for_certificates() -> None:
-    code = "import sys, cluster.identity; sys.exit('cryptography.x509' in sys.modules)"
+    code = "import sys, cluster.bus.identity; sys.exit('cryptography.x509' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True)

@@ -152,7 +152,8 @@ def test_another_release_or_limit_gets_machine_code_of_its_own(compiler, monkeyp
     ],
 )
 def test_a_node_on_a_fallback_says_what_a_stranger_could_do(module, words, seconds):
-    program = f"import sys; sys.modules[{module!r}] = None; from cluster import engine; engine.warn_of_fallbacks()"
+    program = f"import sys; sys.modules[{module!r}] = None; from cluster.runtime import engine; "
+    program += "engine.warn_of_fallbacks()"
     unset = {**os.environ, engine.VARIABLE: "", "ETH_HASH_BACKEND": "pycryptodome"}
     command = [sys.executable, "-c", program]
     said = subprocess.check_output(command, env=unset, text=True, stderr=subprocess.STDOUT)
