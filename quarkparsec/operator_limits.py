@@ -263,8 +263,8 @@ class Limits(msgspec.Struct, frozen=True):
         Limit(
             "history.proofs",
             TIME,
-            "For how long eth_getProof can prove a block at least, however busy the chain is, if its state is kept. "
-            "0: 90m on an archive chain, and 5m on others.",
+            "The least time for which eth_getProof can prove a block whose state is kept, however busy the chain is. "
+            "0 means 90m on an archive chain, and 5m on others.",
             3_650 * TIME_UNLIMITED_MS,
         ),
     ] = 0
@@ -273,8 +273,8 @@ class Limits(msgspec.Struct, frozen=True):
         Limit(
             "cache.size",
             SIZE,
-            "About how much memory a slave uses to cache the state of the shards that it leads. Each gets a quarter "
-            "at most.",
+            "About how much memory a slave uses to cache the state of the shards that it leads. One shard gets at "
+            "most a quarter of it.",
             CACHES_BYTES,
             least=64_000_000,
         ),

@@ -105,11 +105,11 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     """The `host` and the `port` of its admin port."""
     origins: tuple[str, ...] | None = ()
     """The web pages that may use it, such as `"https://app.example"`. `"*"` is all, and `"localhost"` all that this
-    machine serves. `null` is those of `ws_origins`."""
+    machine serves. With `null`, `ws_origins` applies."""
     hosts: tuple[str, ...] = (LOCALHOST,)
     """The names by which clients may call it, beside IP addresses. `"*"` is all."""
     apis: tuple[str, ...] | None = None
-    """The namespaces that it serves, such as `["eth", "net"]`. `null` is those of `ws_apis`, or else all."""
+    """The namespaces that it serves, such as `["eth", "net"]`. With `null`, `ws_apis` applies, or else all."""
     budget: int | None = None
     """What a client may spend each second; 0 is no limit. `null` is the usual budget, or no limit if `host` is a
     loopback address and no proxy is trusted."""
@@ -236,7 +236,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The path of the genesis file."""
     secret: str
     """The path of 32 random bytes, with mode 0600. Whoever has them belongs to the cluster.
-    [While they are replaced](../how-to/secrets.md), further ones follow them."""
+    [While they are replaced](../how-to/secrets.md), the file holds several secrets."""
     token: str
     """The path of 32 random bytes in hex, with mode 0600. They sign the tokens for the admin port. While they are
     replaced, further lines follow."""

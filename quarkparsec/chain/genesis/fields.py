@@ -25,10 +25,8 @@ FIELDS: Final[Mapping[str, str]] = {
     "fixed_base_fee": "The base fee of every block after block 0, in wei per gas. If it is left out, the fee moves.",
     "coinbase": """The account that receives the tips of every epoch: at its home, or wherever it lives if it is a
         contract.""",
-    "min_epoch_ms": """The minimum time between the beginnings of two epochs. After a busy block, or while no client
-        asks for a receipt, the next one collects transactions for up to 150 ms. After one with more than 750, for up
-        to 250 ms, if blocks are less than half full and quickly made. Each lane gets at least this much time. Below
-        500, ethers 5 can miss events.""",
+    "min_epoch_ms": """The minimum time between the beginnings of two epochs. A busy chain waits
+        [somewhat longer](scheduling.md#the-pace-of-epochs). Below 500, ethers 5 can miss events.""",
     "heartbeat_ms": """How often an idle chain makes a block; 0 means never.""",
     "confirmations": """How many blocks follow the last transaction, at most two a second, for clients that wait for
         confirmations. They also come without a heartbeat. If it is left out, that is 12.""",
@@ -41,10 +39,10 @@ FIELDS: Final[Mapping[str, str]] = {
     "contract_key": """Where new contracts live. `"home"`: under their creator's home key, so contracts end up on all
         shards; with `any_key`, beside a contract that their creation mentions. `"common"`: all under one key, and so
         in one shard, which has to run them all.""",
-    "shuffle": """The order of a shard's own transactions within a block. `"none"`: the highest tip first, and the
-        earlier arrival if tips are equal; but once the calls of one contract have half a block's gas, those of others
-        go first. `"seeded"`: a random order; but in a crowded shard, those with the highest tips come
-        before the others.""",
+    "shuffle": """The order of a shard's own transactions within a block. With `"none"`, the highest tip comes
+        first, and the earlier arrival if tips are equal. Once the calls of one contract fill half a block's gas,
+        other transactions get ahead of them. With `"seeded"`, the order is random, except that a crowded shard takes
+        the highest tips first.""",
     "extra_data": "Up to 32 bytes in block 0.",
     "code_size_limit": """Bytes of a new contract's code: from Ethereum's 24,576, which holds if this is left out, to
         122,880. Init code may have twice as many, within the 128 KiB of a transaction. A byte costs 200 gas, so
@@ -71,8 +69,8 @@ FIELDS: Final[Mapping[str, str]] = {
         contracts that tools expect at these addresses.""",
     "development": """`true` lets everybody who reaches the JSON-RPC port change accounts and the time, and go back to
         earlier blocks. `quarkparsec run --dev` writes such a file. May be left out.""",
-    "migrated": """Written by the migration of data format 2, which fixes all fields of the hash. A new chain on one
-        machine ignores it.""",
+    "migrated": """Written by [a migration](../how-to/migrating.md). It records a digest of the fields that
+        can't be edited later. A new chain on one machine ignores this field.""",
     "spread_contracts": "`true` lets transactions create spread contracts. May be left out.",
     "start_block": """A new chain makes empty blocks up to this one before it runs a transaction, so that contracts
         from a dump or an export see no earlier block than they have stored. Beyond 10,000, only a development chain

@@ -36,7 +36,7 @@ async def get_certificate(node: Node, height: Height) -> dict[str, Any] | None:
 
 
 async def get_member_changes(node: Node, skipped: int) -> list[dict[str, Any]]:
-    """Some of the root blocks that change the members, after so many, each with the former members' certificate."""
+    """A page of the root blocks that change the members, each with the former members' certificate."""
     if node.network.status.certification is None:
         return []
     answer = await node.network.ask_master(ReadQuorumChanges(skipped))
@@ -58,7 +58,7 @@ async def get_root_block(node: Node, height: Height) -> str | None:
 async def exchange_attestations(
     node: Node, client: Client, after: int, shown: list[bytes]
 ) -> dict[str, Any]:
-    """Show attestations of members, and get those of a certificate after a block number, and each member's last."""
+    """Exchange attestations: pass on yours, and get a later block's certificate and each member's latest one."""
     network = node.network
     client.pay(Cost.SUBMIT * len(shown))
     if (status := network.status.certification) is None:

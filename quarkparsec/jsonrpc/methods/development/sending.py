@@ -49,7 +49,7 @@ async def send_transaction(dev_api: DevApi, sending: Sending) -> str:
 
 
 async def sign_transaction(dev_api: DevApi, sending: Sending) -> dict[str, Any]:
-    """Sign a transaction as eth_sendTransaction does, without sending it: `raw`, and its members in `tx`."""
+    """Sign a transaction as eth_sendTransaction does, without sending it: `raw`, and its fields in `tx`."""
     raw, _ = await _complete(dev_api, sending, may_skip_estimate=False)
     transaction = decode_transaction(raw, impersonated_in(raw))
     return {"raw": data(raw), "tx": pending_transaction_view(transaction)}

@@ -22,7 +22,7 @@ from quarkparsec.types import WORD_MAX, Wei
 
 
 async def fill_transaction(node: Node, client: Client, sending: Sending) -> dict[str, Any]:
-    """Choose the nonce, the gas and the fees that a transaction lacks: its members in `tx`, unsigned in `raw`."""
+    """Choose the nonce, the gas and the fees that a transaction lacks: its fields in `tx`, unsigned in `raw`."""
     nonce = sending.call.nonce
     if nonce is None:
         nonce = await node.request(ReadPendingNonce(sending.call.request.sender))
