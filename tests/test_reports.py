@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 from tests.reports import EXPLANATION_CHARACTERS, left_out, summary
 
 SAMPLE = """
@@ -20,6 +22,7 @@ def reports_of(folder, **files):
     return [folder / "report.xml"]
 
 
+@pytest.mark.slow
 def test_skipped_tests_and_files_are_counted_by_their_reasons(tmp_path):
     skipping = "import pytest\n" + "".join(
         f"def test_{n}(): pytest.skip('no etcd')\n" for n in "ab"
@@ -29,6 +32,7 @@ def test_skipped_tests_and_files_are_counted_by_their_reasons(tmp_path):
     assert said.endswith("need.\n     2  no etcd\n     1  no wheel\n")
 
 
+@pytest.mark.slow
 def test_failures_and_errors_are_explained_briefly_and_named_last(tmp_path):
     reports = reports_of(tmp_path, test_sample=SAMPLE)
     said = summary(reports)

@@ -38,6 +38,7 @@ def pruned(name, share):
     return made, first
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BOOKS)
 @pytest.mark.parametrize("share", SHARES)
 def test_what_is_kept_passes_the_audit_and_nothing_else_is_left(name, share):
@@ -92,6 +93,7 @@ def test_a_shard_that_claims_to_have_pruned_more_is_found():
     assert "but the root chain keeps more" in made.findings()[0].reason
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BOOKS)
 @pytest.mark.parametrize("share", SHARES)
 def test_a_shard_is_repaired_from_its_oldest_state(name, share):

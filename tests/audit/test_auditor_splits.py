@@ -31,6 +31,7 @@ def split_of(made: Books) -> RootBlock:
     return next(block for block in blocks if block and block.shard_count > SHARD_COUNT)
 
 
+@pytest.mark.slow
 def test_correct_databases_pass_at_every_epoch_of_a_split_and_its_sweep() -> None:
     for after_power_cut in (False, True):
         made = books_of(_run(), after_power_cut=after_power_cut)
@@ -165,6 +166,7 @@ TAMPERINGS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "tampering", TAMPERINGS, ids=lambda each: f"{each.change.__name__}: {each.words}"
 )

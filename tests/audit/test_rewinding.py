@@ -56,6 +56,7 @@ def contents(_, root, shards):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", range(LAST))
 def test_blocks_states_codes_and_contracts_are_those_of_the_earlier_block(number):
     Rewind(*(ours := databases()), FOLLOWER, number).write()

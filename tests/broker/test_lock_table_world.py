@@ -20,6 +20,7 @@ def _is_circular(successors: Mapping[int, set[int]]) -> bool:
     return False
 
 
+@pytest.mark.slow
 def test_every_ticket_is_decided_and_the_result_is_serializable() -> None:
     attempts = 0
     for seed in SEEDS:
@@ -31,6 +32,7 @@ def test_every_ticket_is_decided_and_the_result_is_serializable() -> None:
     assert attempts > 3 * len(SEEDS), "the runs are full of conflicts"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("giving_way", [GivingWay.NEVER, GivingWay.AT_FIRST])
 def test_deciders_that_wait_instead_of_retrying_cause_a_deadlock(giving_way: GivingWay) -> None:
     stalled = 0

@@ -65,6 +65,7 @@ def random_alloc(random: Random) -> dict[Recipient, dict[str, Any]]:
     return alloc
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("contract_calls", ["any_key", "same_key"])
 @pytest.mark.parametrize("seed", range(4))
 def test_random_calls_give_the_same_answers_as_with_one_shard(

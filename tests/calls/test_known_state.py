@@ -119,6 +119,7 @@ def word(slot: int, value: int) -> tuple[int, bytes, bytes | None]:
     return 1, storage_key(FAR, slot.to_bytes(32)), bytes([value]) if value else None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(8))
 def test_calls_at_any_block_in_any_shard_agree_with_those_of_a_new_sandbox(seed: int) -> None:
     dice, chain = random.Random(seed), Chain(READS_ALL)

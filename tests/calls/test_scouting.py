@@ -86,6 +86,7 @@ class Cluster(ClusterInMemory):
         return super()._answer_query(asked)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [ReadOnlyCall, EstimateGas, ListAccesses, TraceCall])
 @pytest.mark.parametrize("term", ["SLOAD", f"{FIRST} ADD BALANCE", "SLOAD SLOAD"])
 def test_ten_times_the_reads_take_no_more_queries(kind: Any, term: str) -> None:
@@ -128,6 +129,7 @@ def test_calls_that_share_a_message_get_one_short_time() -> None:
     assert timers == [SHARED_CALLS_MS]
 
 
+@pytest.mark.slow
 def test_a_chain_of_reads_takes_a_fixed_number_of_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     runs, cluster = spy(monkeypatch, dispatch, "run_calls"), Cluster(chain(WORDS))
     assert cluster.number() == WORDS + 1

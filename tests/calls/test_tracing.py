@@ -73,6 +73,7 @@ random_chains = settings(
 """Shrinking a whole chain would take minutes."""
 
 
+@pytest.mark.slow
 @random_chains
 @given(chains(programs.codes()))
 def test_every_tracer_answers_for_random_programs_and_alike_in_both_interpreters(build):
@@ -88,6 +89,7 @@ def test_every_tracer_answers_for_random_programs_and_alike_in_both_interpreters
                 assert native == chain.traces(number, options)
 
 
+@pytest.mark.slow
 @random_chains
 @given(chains(st.fixed_dictionaries({each: programs.programs(each) for each in CONTRACTS})))
 def test_the_prestate_of_random_programs_gives_their_receipt_and_the_state_of_diff_mode(build):
@@ -105,6 +107,7 @@ def test_the_differences_of_random_blocks_add_up_to_the_balance_of_the_coinbase(
     build().check_coinbase()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("coinbase", RICH, ids=bytes.hex)
 def test_a_coinbase_that_pays_and_is_paid_in_a_block_is_shown_in_order(coinbase):
     chain = chain_with({CONTRACTS[0]: calling(CONTRACTS[2])}, coinbase=coinbase)
@@ -184,6 +187,7 @@ def chain_with_a_balance_that_returns(payer, caller, taker):
     return chain
 
 
+@pytest.mark.slow
 def test_a_prestate_has_a_balance_that_changes_and_returns_within_the_block():
     orders = set()
     for roles in ROLES:

@@ -50,6 +50,7 @@ def test_a_denial_and_its_end_last():
     assert lists_after(name, {B}, (64, ()), (99, {B}), (5, ())) == {5: set(), 99: {B}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["senders", "deployers", "denied_senders"])
 def test_in_any_sequence_an_edit_bars_its_account_for_good_and_changes_nothing_for_others(name):
     random, upcoming = Random(name), ()

@@ -14,12 +14,14 @@ def loaded_by(module):
     return set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
 
 
+@pytest.mark.slow
 def test_a_master_does_not_load_the_evm():
     loaded = loaded_by("cluster.master.process")
     assert {"cluster.gateway.process", METHODS} <= loaded
     assert EVM not in loaded
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "module", ["cluster.__main__", "cluster.local.launcher", "cluster.commands.operating.status"]
 )

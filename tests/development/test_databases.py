@@ -115,10 +115,12 @@ def kill_after_each_write(history):
             assert count < done or head == after
 
 
+@pytest.mark.slow
 def test_a_kill_keeps_everything_that_was_answered(history):
     kill_after_each_write(history)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20))
 def test_a_power_cut_leaves_a_whole_chain(history, seed):
     chance = random.Random(seed)

@@ -21,6 +21,7 @@ def unsigned():
     return stage.genesis, stage.clusters["C"].master
 
 
+@pytest.mark.slow
 def test_each_source_is_asked_for_it_but_not_again_at_once(unsigned):
     genesis, master = unsigned
     missing, last = MissingSignatures(genesis, master.disk), master.machine.role.tenures.own

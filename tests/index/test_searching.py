@@ -9,6 +9,7 @@ from tests.settings import amount
 pytestmark = pytest.mark.usefixtures("small_segments")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(amount("INDEX_SEEDS", 40, quick=8)))
 def test_searches_agree_with_a_plain_scan(seed):
     live(seed)
@@ -28,6 +29,7 @@ class Counting:
             yield row
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "query",
     [

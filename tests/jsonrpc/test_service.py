@@ -148,6 +148,7 @@ def test_a_refused_transaction_does_not_disturb_its_neighbours(door: Door) -> No
     assert third["error"] == {"code": -32000, "message": "already known"}
 
 
+@pytest.mark.slow
 def test_answers_beyond_the_limit_are_refused_unasked(door: Door, cluster: MemoryCluster) -> None:
     cluster.outcome = bytes(RPC_BATCH_RESPONSE_BYTES_MAX // 16)
     answers = door.exchange([message("eth_call", CALL, id=i) for i in range(40)])

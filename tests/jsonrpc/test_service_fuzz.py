@@ -107,6 +107,7 @@ def test_no_damage_to_a_request_is_our_fault(
     check(busy, body[:start] + insertion + body[stop:])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 @settings(max_examples=settings().max_examples // 4)  # for each of a hundred methods
 @given(data=st.data())

@@ -58,6 +58,7 @@ def test_the_order_of_transactions_does_not_depend_on_delivery() -> None:
     assert len(orders.pop()) > len(candidates), "some missed"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pool", [1, 2, 4])
 def test_a_bounded_pool_never_stalls_on_dependent_transactions(pool: int) -> None:
     row = Label(eager={b"a"}, will={b"a"})

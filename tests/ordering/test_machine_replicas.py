@@ -8,6 +8,8 @@ import sys
 from random import Random
 from typing import Final
 
+import pytest
+
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.ordering.messages import SealOrder, TransactionRequest
 from quarkparsec.ordering.program import Ending, Miss
@@ -46,6 +48,7 @@ def test_the_results_do_not_depend_on_pool_size_or_timing() -> None:
     assert len(all_ends()) == 1
 
 
+@pytest.mark.slow
 def test_the_results_do_not_depend_on_the_hash_seed() -> None:
     program = (
         "from tests.ordering.test_machine_replicas import all_ends; print(sorted(all_ends()))"

@@ -185,6 +185,7 @@ class CrashesOnce(Supervisor):
         return [reply for each in told for reply in super(CrashesOnce, self).step(each)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("at_message", range(1, 41))
 def test_every_transaction_has_one_effect_wherever_the_supervisor_crashes(
     at_message: int, monkeypatch: pytest.MonkeyPatch

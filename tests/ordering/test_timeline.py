@@ -241,6 +241,7 @@ def test_earlier_writes_still_count_after_a_failed_whole_shard() -> None:
 # --- garbage
 
 
+@pytest.mark.slow
 def test_r21_few_versions_of_a_key_are_kept() -> None:
     line = timeline()
     most = 0

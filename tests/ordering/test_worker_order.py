@@ -75,6 +75,7 @@ def test_every_position_is_equally_likely() -> None:
     assert all(60 < firsts.count(sender) < 140 for sender in range(4))
 
 
+@pytest.mark.slow
 def test_the_order_does_not_depend_on_the_hash_seed() -> None:
     program = (
         "from tests.ordering.test_worker_order import *;"

@@ -163,6 +163,7 @@ def play(script, seed):
     return group
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("plant", FOUND_IN)
 def test_a_planted_bug_is_found(plant: Any, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -13,6 +13,7 @@ from quarkparsec.wire.root_queries import FilterOfContracts
 ROOM = FILTER_BYTES_MIN // 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("are_random", [True, False])
 def test_a_full_filter_passes_all_contracts_and_few_others(are_random: bool) -> None:
     numbered = [each.to_bytes(20) for each in range(ROOM + 10_000)]

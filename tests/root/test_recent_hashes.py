@@ -40,6 +40,7 @@ def store() -> MemoryStore:
     return MemoryStore(rows)
 
 
+@pytest.mark.slow
 def test_a_shard_gets_256_hashes_unless_it_asks_for_more(store: MemoryStore) -> None:
     chain = RootStore(store)
     recent, everything = RecentHashes(chain), chain.hashes(0, HEAD)

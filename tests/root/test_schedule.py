@@ -295,6 +295,7 @@ def test_confirmations_also_come_without_a_heartbeat() -> None:
     assert made.due_ms([member(0)], HEAD) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("work", [Work.NONE, Work.PATIENT])
 @pytest.mark.parametrize("heartbeat_ms", [0, 500, 2_000])
 @pytest.mark.parametrize(

@@ -178,6 +178,7 @@ def test_a_serial_history_has_no_anomalies(seed: int) -> None:
     assert check(serial_history(random.Random(seed), COUNT)) == []
 
 
+@pytest.mark.slow
 @settings(max_examples=10)
 @given(seed=st.integers(0, 2**32))
 def test_later_reads_must_see_committed_appends(seed: int) -> None:

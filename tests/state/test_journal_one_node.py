@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -134,6 +135,7 @@ steps = st.tuples(
 transactions = st.tuples(st.sampled_from(KEYS), st.lists(steps, min_size=1, max_size=6))
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(st.lists(st.lists(transactions, max_size=4), min_size=1, max_size=3))
 def test_all_shards_together_are_like_one_node(epochs: list[list[Any]]) -> None:

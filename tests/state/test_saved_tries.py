@@ -16,6 +16,7 @@ def short_periods(monkeypatch):
     monkeypatch.setattr("quarkparsec.state.proof.PROOF_CHANGES_BYTES_MAX", 1_000)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("short_periods")
 @pytest.mark.parametrize("seed", range(6))
 def test_every_state_is_proved_through_restarts_aborts_and_rewinds(seed):

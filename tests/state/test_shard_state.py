@@ -211,6 +211,7 @@ def eager_threads() -> Iterator[None]:
     sys.setswitchinterval(before)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("eager_threads")
 def test_a_view_has_one_consistent_epoch_while_another_thread_commits(tmp_path: Path) -> None:
     store = LevelDBStore(tmp_path / "shard")

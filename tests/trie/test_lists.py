@@ -57,6 +57,7 @@ def joined(count, owned):
     return join_parts(count, [part for own in owned for part in hash_parts(count, own)])
 
 
+@pytest.mark.slow
 def test_the_parts_of_all_shards_give_the_root_at_every_length():
     for count in (*range(300), 511, 512, 513, 4_095, 4_096, 4_097):
         items, owned = shared(count, 1 + count % 5, count)
@@ -64,6 +65,7 @@ def test_the_parts_of_all_shards_give_the_root_at_every_length():
         assert joined(count, owned) == ordered_root(items) == plain, count
 
 
+@pytest.mark.slow
 def test_keys_of_four_bytes_follow_those_of_three():
     items, owned = shared(65_540, 3, 3)
     plain = rebuild(((rlp.encode(n), item) for n, item in enumerate(items)), lambda *_: None)

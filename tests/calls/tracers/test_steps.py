@@ -52,6 +52,7 @@ def test_memory_is_shown_in_words() -> None:
     assert last["memory"] == ["0x" + "1234".rjust(64, "0")]
 
 
+@pytest.mark.slow
 def test_a_trace_that_grows_too_large_ends() -> None:
     scene = SCENES["all gas used"]
     endless = scene | {

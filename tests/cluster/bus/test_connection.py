@@ -360,6 +360,7 @@ def test_a_new_peer_displaces_the_oldest_unauthenticated_one_and_no_authenticate
     run_steadily(scene())
 
 
+@pytest.mark.slow
 @WITH_AND_WITHOUT_TLS
 def test_answers_that_exceed_the_buffer_are_sent_as_fast_as_the_peer_reads(host: str) -> None:
     megabyte = Encoded(b"x" * 2**20)

@@ -79,6 +79,7 @@ def test_the_command_prints_the_abi_as_solidity_does_and_the_init_code(tmp_path:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "words"),
     [

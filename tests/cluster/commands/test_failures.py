@@ -236,6 +236,7 @@ def test_every_command_that_writes_is_tried():
     assert {line.split()[0] for line in REFUSALS} == set(SUBCOMMANDS) - READERS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("line", "words"), REFUSALS.items(), ids=list(REFUSALS))
 def test_a_refusal_changes_nothing(line, words, stopped, invoke):
     before, result = contents(stopped), invoke(line)
@@ -243,6 +244,7 @@ def test_a_refusal_changes_nothing(line, words, stopped, invoke):
     assert contents(stopped) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", WRITERS)
 def test_a_disk_that_fills_up_at_any_file_changes_nothing(line, stopped, invoke, monkeypatch):
     before, open_file = contents(stopped), os.open

@@ -30,6 +30,7 @@ def make(output: Path, *flags: str) -> tuple[int, str]:
     return done.returncode, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_a_new_file_has_the_requested_chain(tmp_path: Path) -> None:
     code, said = make(tmp_path / "mine.json", "--shards", "2")
     genesis = parse_genesis((tmp_path / "mine.json").read_bytes())
@@ -38,6 +39,7 @@ def test_a_new_file_has_the_requested_chain(tmp_path: Path) -> None:
     assert genesis.hash.hex() in said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("output", "flags", "words"),
     [

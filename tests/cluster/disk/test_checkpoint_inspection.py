@@ -50,6 +50,7 @@ def test_a_damaged_database_is_copied_with_its_damage(tmp_path, lost, is_locked)
     assert contents(tmp_path / "copy") | {"LOCK": b""} == contents(tmp_path / "original")
 
 
+@pytest.mark.slow
 def test_copies_of_a_busy_database_have_whole_batches_in_order(tmp_path: Path) -> None:
     stop = threading.Event()
     store = LevelDBStore(tmp_path / "original")

@@ -57,6 +57,7 @@ def test_the_manifest_of_a_closed_database_lists_all_its_files(tmp_path: Path) -
     assert [int(path.stem) for path in tmp_path.glob("*.log")] == [manifest.log_number]
 
 
+@pytest.mark.slow
 def test_all_tables_in_the_manifest_of_an_open_database_exist(database: Path) -> None:
     def look() -> tuple[Manifest, dict[int, int]] | None:
         """A manifest and the sizes of its tables; None if a compaction has changed it meanwhile."""
@@ -76,6 +77,7 @@ def test_all_tables_in_the_manifest_of_an_open_database_exist(database: Path) ->
     assert len(manifest.tables) > 1
 
 
+@pytest.mark.slow
 def test_a_truncated_manifest_reads_as_an_earlier_one(database: Path, tmp_path: Path) -> None:
     whole = read_manifest(database)
     (tmp_path / CURRENT).write_text(whole.name)
@@ -100,6 +102,7 @@ def test_a_manifest_may_be_longer_than_one_block(tmp_path: Path) -> None:
     store.close()
 
 
+@pytest.mark.slow
 def test_a_malformed_manifest_is_corrupt(database: Path, tmp_path: Path) -> None:
     name = read_manifest(database).name
     (tmp_path / CURRENT).write_text(name)

@@ -106,6 +106,7 @@ async def compare(node: ClusterNode, plain: ClusterNode) -> None:
     assert faults == {}
 
 
+@pytest.mark.slow
 def test_cached_and_fresh_reads_agree_after_every_block(tmp_path: Path) -> None:
     async def scene() -> None:
         identity = make_identity(tmp_path, CONTRACTS, heartbeat_ms=0, confirmations=0)

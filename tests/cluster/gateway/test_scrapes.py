@@ -85,6 +85,7 @@ def test_every_role_has_all_metrics_of_the_network(
     assert {name: value for name, value in found.items() if value} == not_zero
 
 
+@pytest.mark.slow
 def test_no_process_loads_the_library_when_it_starts() -> None:
     code = "import sys, cluster.master.process, cluster.slave.process; print(*sys.modules)"
     assert b"prometheus_client" not in subprocess.check_output([sys.executable, "-c", code])

@@ -58,6 +58,7 @@ def names(cluster: MovingCluster) -> list[str]:
     return [slave.name for slave in cluster.master.machine.topology.slaves]
 
 
+@pytest.mark.slow
 def test_a_slave_joins_takes_a_shard_and_leaves_again(tmp_path: Path) -> None:
     async def scene() -> None:
         identity = make_identity(tmp_path, min_epoch_ms=20)
@@ -79,6 +80,7 @@ def test_a_slave_joins_takes_a_shard_and_leaves_again(tmp_path: Path) -> None:
     run_steadily(scene())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", [MoveShard(2, "slave-1"), RemoveSlave("slave-0"), Reshard(8)])
 def test_an_order_waits_for_a_shard_that_is_held_for_a_handover(tmp_path, monkeypatch, order):
     monkeypatch.setattr("cluster.master.moves.SETTLE_MS", 1_000 * PATIENCE_S)
@@ -196,6 +198,7 @@ def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monke
     run_steadily(scene())
 
 
+@pytest.mark.slow
 def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatch):
     for name in (
         "quarkparsec.moving.mover.REJOIN_MS",

@@ -97,6 +97,7 @@ def test_an_unknown_engine_is_refused(monkeypatch):
         wanted_engine()
 
 
+@pytest.mark.slow
 def test_the_launcher_refuses_it_before_it_starts_anything(tmp_path):
     command = [sys.executable, ROOT / "scripts/run_cluster.py", "--data-dir", tmp_path / "data"]
     wrong = {**os.environ, engine.VARIABLE: "fast"}
@@ -141,6 +142,7 @@ def test_another_release_or_limit_gets_machine_code_of_its_own(compiler, monkeyp
     assert len(targets) == 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "words", "seconds"),
     [
@@ -202,6 +204,7 @@ def use_all(*folders):
     return done
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source",
     [

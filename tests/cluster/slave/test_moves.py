@@ -68,6 +68,7 @@ def test_a_shard_moves_with_its_blocks_and_continues_there(tmp_path: Path) -> No
     run_steadily(scene())
 
 
+@pytest.mark.slow
 def test_payments_and_reads_continue_while_a_shard_moves_there_and_back(tmp_path: Path) -> None:
     async def scene() -> None:
         async with running(identity(tmp_path)) as cluster:

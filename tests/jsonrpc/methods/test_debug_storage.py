@@ -136,6 +136,7 @@ def store(chain, contract, slot, value):
     return send(chain, to=contract, data=word(slot) + word(value)[2:])
 
 
+@pytest.mark.slow
 def test_each_transaction_of_a_development_chain_finds_the_earlier_writes(chain):
     writers = Writers(JsonRpc(chain.url))
     chain.request("evm_setAutomine", False)

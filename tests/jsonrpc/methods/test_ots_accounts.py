@@ -65,6 +65,7 @@ def test_creations_and_internal_calls_are_found_without_a_trace(door, cluster) -
     assert cluster.traced == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("search_ms", [0, 1])
 @pytest.mark.parametrize("size", [1, 3, 50])
 def test_the_pages_of_all_shards_are_merged(door, cluster, size, search_ms) -> None:

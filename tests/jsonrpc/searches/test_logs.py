@@ -50,6 +50,7 @@ def test_the_size_of_the_results_is_limited(door, cluster):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_whoever_follows_the_named_ranges_gets_every_log_in_the_fewest_requests(seed, monkeypatch):
     monkeypatch.setattr(logs, "PAGE_LOGS_MIN", 1)
@@ -77,6 +78,7 @@ def test_a_search_that_takes_too_long_names_what_half_of_its_time_covered(door, 
     assert len(door.request("eth_getLogs", between(3, 6))) == 4
 
 
+@pytest.mark.slow
 def test_one_block_is_read_however_long_that_takes(door, cluster):
     seal(cluster, {0: 12_000})
     cluster.search_ms = 2 * SEARCH_TIME_MS

@@ -22,6 +22,7 @@ def role_with(names, sources=(), range_count=0, early=None):
     return Role(genesis, store, settings, importer, Effects()), RootStore(store).head()
 
 
+@pytest.mark.slow
 def test_a_producer_does_not_hand_over_to_a_key_of_its_own():
     role, head = role_with("AB")
     role.check_hands_over(head, address_of("C"))

@@ -149,6 +149,7 @@ def test_a_watched_execution_ends_when_its_time_is_up() -> None:
         watch(scene_with("JUMPDEST 0 JUMP"), Notes(), trial, gas_limit=10_000_000)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(40))
 def test_a_run_knows_the_same_callees_as_a_watcher_sees(seed: int) -> None:
     contracts = [recipient(number) for number in range(1, 5)]

@@ -55,6 +55,7 @@ def as_reference(name: str, value: Any) -> Any:
     return value
 
 
+@pytest.mark.slow
 @given(typed_values())
 def test_encoding_is_the_ecosystems(typed: list[tuple[str, Any]]) -> None:
     names, values = [name for name, _ in typed], [value for _, value in typed]

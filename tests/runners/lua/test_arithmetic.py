@@ -51,6 +51,7 @@ COMPARISONS: dict[str, Callable[[int, int], bool]] = {
 }
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None)
 @given(NUMBERS, st.sampled_from(list(OPERATORS)), NUMBERS)
 def test_an_operator_is_pythons_or_overflows(a: int, sign: str, b: int) -> None:
@@ -65,12 +66,14 @@ def test_an_operator_is_pythons_or_overflows(a: int, sign: str, b: int) -> None:
         assert result.panic == OVERFLOW
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(BITS, st.sampled_from(list(BIT_OPERATORS)), BITS | st.integers(0, 300))
 def test_bits_are_those_of_256_bit_words(a: int, sign: str, b: int) -> None:
     assert evaluate(f"{a} {sign} {b}") == BIT_OPERATORS[sign](a, b)
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(NUMBERS, st.sampled_from(list(COMPARISONS)), NUMBERS)
 def test_numbers_of_all_sizes_can_be_compared(a: int, sign: str, b: int) -> None:

@@ -126,6 +126,7 @@ ODD_VALUES = (
 LIBRARY = sorted(name.decode() for name in Runtime()._lua.parts[b"library"][b"functions"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", LIBRARY)
 def test_no_arguments_do_more_than_fail_the_program(name: str) -> None:
     """Any other error would give up the whole transaction, whoever has called the contract."""

@@ -172,6 +172,7 @@ def test_a_string_is_never_taken_for_a_number(expression: str) -> None:
     assert outcome(f"{body} return s + 1").reason.endswith("a number expected, not string")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("body", ENDLESS.values(), ids=ENDLESS.keys())
 def test_what_has_no_end_runs_out_of_gas(body: str) -> None:
     result = outcome(body, gas=1_000_000)

@@ -61,6 +61,7 @@ def literal(key: Key) -> str:
     return f"({key})" if isinstance(key, int) else "'" + key.replace("\0", "\\0") + "'"
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None)
 @given(STEPS)
 def test_a_table_has_what_was_put_there(steps: list[tuple[Key, int | None]]) -> None:
@@ -76,6 +77,7 @@ def test_a_table_has_what_was_put_there(steps: list[tuple[Key, int | None]]) -> 
     assert found.output[64:].rstrip(b"\x00").decode() == expected
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(
     st.lists(st.integers(0, 9), max_size=6),

@@ -59,6 +59,7 @@ def test_a_replay_gives_the_same_header_and_receipts() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_the_roots_do_not_depend_on_the_hash_seed() -> None:
     program = (
         "from tests.shard.blocks.test_replay import *;"

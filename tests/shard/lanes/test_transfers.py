@@ -217,6 +217,7 @@ def test_random_transfers_arrive_once(wishes: list[tuple[int, int, int]], seed: 
     assert {at: shards.balance(at) for at in targets} == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_random_payments_under_keys_reach_users_there_and_contracts_where_they_live(seed) -> None:
     random, contracts = Random(seed), [contract_at(key) for key in range(4)]

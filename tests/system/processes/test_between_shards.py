@@ -29,10 +29,7 @@ from tests.system.processes.web3_wallets import (
     word,
 )
 
-pytestmark = [
-    pytest.mark.processes,
-    pytest.mark.quick(promise="all shards commit a block, or none does"),
-]
+pytestmark = pytest.mark.processes
 
 
 def test_a_transfer_to_another_shard_is_one_transaction_with_one_receipt(

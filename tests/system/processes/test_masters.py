@@ -42,7 +42,6 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningCluster
         yield running
 
 
-@pytest.mark.quick(promise="no single machine can stop it")
 def test_receipts_stay_when_the_leading_master_is_killed(cluster: RunningCluster) -> None:
     w3: Any = cluster.web3()
     receipt = send(w3, ALICE, to=BOB.address, value=1, **FEES)

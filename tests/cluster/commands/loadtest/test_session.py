@@ -58,6 +58,7 @@ def _load(
     return run_steadily(run())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shard_count", [1, 4])
 @pytest.mark.parametrize("batch", [1, 25])
 def test_every_transaction_is_committed_and_checked(shard_count: int, batch: int) -> None:
@@ -74,6 +75,7 @@ def test_every_transaction_is_committed_and_checked(shard_count: int, batch: int
     assert node.crossed == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Transfers, TokenTransfers])
 @pytest.mark.parametrize(("percent", "crossing"), [(0, 0), (10, 12), (50, 60), (100, 120)])
 def test_the_share_of_transactions_between_shards_is_exact(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from itertools import islice
 
+import pytest
 from eth_account import Account
 from eth_utils import to_checksum_address
 from hypothesis import given, settings
@@ -64,6 +65,7 @@ def test_the_wallets_depend_only_on_the_seed() -> None:
     assert not set(first) & set(other)
 
 
+@pytest.mark.slow
 def test_signing_in_several_processes_gives_the_same_result() -> None:
     signers = list(islice(wallets(b"seed"), 4))
     count = SIGNED_BY_ONE_PROCESS_MAX // 4 + 1

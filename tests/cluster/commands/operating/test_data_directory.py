@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments", [("repair", "--shard", "2"), ("reshard", "--shards", "8"), ("rebalance",)]
 )

@@ -256,6 +256,7 @@ def test_a_connection_without_a_request_is_closed(monkeypatch: pytest.MonkeyPatc
     run(scene)
 
 
+@pytest.mark.slow
 def test_a_client_that_does_not_read_is_disconnected_and_its_answer_dropped(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -71,6 +71,7 @@ def test_a_console_that_nobody_reads_holds_up_nothing_and_works_again_later() ->
         assert reader.read(2**21) == b"again"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("log_format", [None, "text", "json"])
 @pytest.mark.parametrize(
     ("ending", "named"),

@@ -46,6 +46,7 @@ def output_of(*parts):
     return subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "order", [(WRECKING, IMPORTING), (IMPORTING, WRECKING)], ids=["before", "after"]
 )

@@ -73,6 +73,7 @@ def test_the_memory_of_deep_calls_goes_back_to_the_system():
     assert psutil.Process().memory_info().rss - before < 50 * 2**20
 
 
+@pytest.mark.slow
 def test_frames_beyond_the_arena_run_in_the_plain_interpreter():
     counting = f"1 400000 MSTORE 32 0 2000 0 0 ADDRESS GAS CALL POP 0 MLOAD 1 ADD {returning(1)}"
     assert int.from_bytes(alike(assemble(counting), gas=2**60).output) == CALL_DEPTH_MAX + 1

@@ -22,6 +22,7 @@ SEARCHED = 20_000
 """Seeds, of which hundreds show each planted mistake. No lucky one is needed, and the first ends the search."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("batch", range(BATCHES))
 def test_random_programs_have_the_same_results_in_both_interpreters(batch):
     for seed in range(batch * BATCH, (batch + 1) * BATCH):

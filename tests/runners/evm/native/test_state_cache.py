@@ -107,6 +107,7 @@ def compare(seed):
     require_agreement(block.results, f"seed {seed}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("batch", range(BATCHES))
 def test_random_blocks_have_the_same_results_in_both_interpreters(batch):
     for seed in range(batch * BATCH, (batch + 1) * BATCH):
@@ -164,6 +165,7 @@ SHOWN_BY = {
 """For each planted mistake, the programs and steps of a block."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plant", SHOWN_BY)
 def test_a_mistake_in_the_cache_is_found_by_its_script_and_by_random_blocks(plant, monkeypatch):
     programs, steps = SHOWN_BY[plant]

@@ -21,6 +21,7 @@ from tests.runners.evm.precompiles.alt_bn128_points import (
 scalars = st.integers(1, reference.curve_order - 1)
 
 
+@pytest.mark.slow
 @settings(max_examples=20)
 @given(scalars, scalars)
 def test_sums_equal_the_references(left: int, right: int) -> None:

@@ -85,6 +85,7 @@ def test_a_bad_input_is_refused(number: int, data: bytes) -> None:
         at(number).run(data)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("add", "point"), [(ours.g1_add, g1), (ours.g2_add, g2)])
 def test_sums_equal_the_references(add: Run, point: Callable[[int], bytes]) -> None:
     dice, infinity = random.Random(0), bytes(len(point(1)))

@@ -38,6 +38,7 @@ def test_our_point_equals_the_one_in_the_setup_file() -> None:
     assert bytes.fromhex(words[2 + G1_POINTS + 1]) == kzg.SECRET_ON_G2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", [0, 7])
 def test_a_valid_opening_returns_two_constants(value: int) -> None:
     assert library_says(opened(value))

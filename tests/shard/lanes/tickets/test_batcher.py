@@ -135,6 +135,7 @@ def calls_of(senders: Sequence[Wallet], count: int, to: Recipient, gas: int) -> 
     return [sign(senders[who], nonce, to, gas_limit=gas) for nonce, who in turns]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("home", [0, 1], ids=["senders beside it", "senders elsewhere"])
 def test_two_hundred_transactions_take_as_many_messages_as_ten(home: int, seed: int) -> None:
@@ -203,6 +204,7 @@ def appending(executing: Sequence[int], each: int) -> tuple[Neighbours, list[Tra
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize("each", [10, 50])
 @pytest.mark.parametrize("executing", [(0,), (0, 1), (0, 1, 3)], ids=str)

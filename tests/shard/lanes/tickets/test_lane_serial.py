@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from random import Random
 
+import pytest
 from hypothesis import given
 
 from quarkparsec.chain.block import BodyEntry
@@ -64,6 +65,7 @@ def home_of_state(shards: Neighbours, who: Recipient) -> int:
     return shards.contracts.get(who, home_key(who)) % len(shards.states)
 
 
+@pytest.mark.slow
 @TURNS
 @given(WISHES, NETWORKS)
 def test_several_shards_do_the_same_as_one(

@@ -54,6 +54,7 @@ def senders_in(rounds: Iterable[Settled]) -> list[Recipient]:
     return [entry.sender for block in blocks for entry in block.entries]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ticket_lead", [0, 20])
 @pytest.mark.parametrize("deadline_ms", [6, 20, 200])
 def test_a_counter_is_exact_and_starves_nobody(deadline_ms: int, ticket_lead: int) -> None:
@@ -107,6 +108,7 @@ def test_a_pause_costs_its_shard_one_lock_for_each_batch() -> None:
         assert locks == [LockType.READ] * (len(SHARDS) - 1)
 
 
+@pytest.mark.slow
 def test_exactly_the_calls_after_a_pause_in_the_serial_order_fail() -> None:
     """Senders of all shards pause the token and let it run again, each time amid the calls of others."""
     shards, token = known_token()

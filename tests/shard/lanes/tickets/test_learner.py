@@ -53,6 +53,7 @@ def payments(shards: Neighbours, token: Recipient, home: ShardId) -> list[Transa
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("home", SHARDS)
 def test_a_call_with_formulas_runs_once(runs: Counter[bytes], home: ShardId) -> None:
     shards, token = funded(home)
@@ -65,6 +66,7 @@ def test_a_call_with_formulas_runs_once(runs: Counter[bytes], home: ShardId) -> 
     assert [runs[each.hash] for each in later] == [1] * len(later)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("home", SHARDS)
 def test_a_restarted_shard_finds_the_formulas_again(runs: Counter[bytes], home: ShardId) -> None:
     """The restarted shard has the token's code already."""

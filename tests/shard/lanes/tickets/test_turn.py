@@ -48,6 +48,7 @@ def end_of_walk(counts: dict[int, int], links: int, slots: int = 2**256) -> int:
     return slot
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize(
     "network", [{}, {"lost": 0.1, "repeated": 0.2}, SLOW], ids=["quick", "faulty", "slow"]
@@ -88,6 +89,7 @@ def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several(monke
     assert shards.epoch > SETBACKS_MAX
 
 
+@pytest.mark.slow
 def test_a_long_chain_that_changes_once_near_its_end_is_walked_again(monkeypatch):
     monkeypatch.setattr(turn_run, "FETCHES", 16)
     turns = SETBACKS_MAX + 4
@@ -114,6 +116,7 @@ def test_a_walk_that_is_new_in_every_block_ends_within_the_fetches_that_it_is_ow
     assert statuses(shards, [sign(ALICE, 0, contract_at(0), gas_limit=4_000_000)], **SLOW) == [1]
 
 
+@pytest.mark.slow
 def test_a_longer_walk_that_is_new_in_every_block_is_dropped_unpaid():
     shards = Neighbours({TABLE: VISITING, contract_at(0): walking(FETCHES + 8, "NUMBER")})
     call = sign(ALICE, 0, contract_at(0), gas_limit=4_000_000)

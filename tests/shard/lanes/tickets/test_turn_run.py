@@ -66,6 +66,7 @@ def test_700_prices_under_the_number_of_the_block_are_stored_on_any_network(netw
     assert [shards.slot(TABLE, each) for each in slots] == [1, 700]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("links", [1, 3, 20, 100])
 def test_winners_that_follow_from_a_walk_are_paid_in_one_turn_on_a_slow_network(links):
     visit = f"32 32 32 0 0 {word_of(TABLE)} GAS CALL POP 64 0 SHA3 0 MSTORE "
@@ -73,6 +74,7 @@ def test_winners_that_follow_from_a_walk_are_paid_in_one_turn_on_a_slow_network(
     in_one_turn(Neighbours({TABLE: VISITING, CALLER: code}), **SLOW)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["1 ADD", "0 MSTORE 32 0 SHA3"], ids=["in a row", "hashed"])
 def test_a_walk_over_3000_stored_links_ends_in_one_turn_on_a_slow_network(step, runs):
     """Slot 0 has the list's last link, and each call with data appends 600 more."""
