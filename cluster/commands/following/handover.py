@@ -98,13 +98,19 @@ def main(
     elif appoint:
         _appoint(data_dir, options, yes=yes)
     else:
-        head = int(ask_admin(data_dir, "admin_status")["epoch"], 16)
-        _confirm(
-            f"If a block after {head:,} has been signed, there will be two histories, and followers stop.",
-            yes=yes,
-        )
+        _confirm(_risk_of_resuming(ask_admin(data_dir, "admin_status")), yes=yes)
         ask_admin(data_dir, "admin_resume")
         click.echo("This cluster produces and signs from now on.")
+
+
+def _risk_of_resuming(status: Mapping[str, Any]) -> str:
+    """A producer that signs nothing has still made blocks. So its head isn't where two histories would part."""
+    network, outcome = status["network"], "there will be two histories, and followers stop."
+    if network["role"] == "follower":
+        return f"If a block after {int(status['epoch'], 16):,} has been signed, {outcome}"
+    reason = (network["trouble"] or "").partition(";")[0]
+    note = f"Note: {reason}.\n" if reason else ""
+    return f"{note}If its key has signed any block that this chain lacks, whatever the number, {outcome}"
 
 
 def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: bool) -> None:

@@ -7,6 +7,7 @@ import pytest
 import requests
 from eth_account import Account
 
+from cluster.commands.following.handover import _risk_of_resuming
 from cluster.following.keys import add_key
 from quarkparsec.following.block_range import BlockRange
 from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY
@@ -220,6 +221,7 @@ def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to
     ):
         pay_at(producer)
         succeeds(producer, "backup", str(backup))
+        saved = head_of(producer)
         pay_at(producer, 2)
         head = catch_up(follower, producer)
         producer.stop()
@@ -237,6 +239,9 @@ def test_a_restored_producer_signs_nothing_until_it_has_caught_up_and_is_told_to
                 "no warning",
             )
             assert restored.rpc("qp_getSignedBlocks", head_of(restored) + 1, 1)["batch"] == ""
+            risk = _risk_of_resuming(Operator(restored).request("admin_status"))
+            assert f"backup of block {saved}," in risk
+            assert "whatever the number" in risk
         with cluster_in(tmp_path, "restored", "--follow", follower.url) as restored:
             assert catch_up(restored, follower) >= head
             wait_for(
