@@ -8,7 +8,7 @@ import { OTHER_HOST, allRows, fitsTheScreen, livingIn, page, provider, section, 
 import { url } from "./world.mjs";
 
 const MULTICALL = "0xcA11bde05977b3631167028862bE2a173976CA11";
-const HOSTILE = `Multicall3\u202e\u2028\n<img src=x>${"W".repeat(300)}`;
+const HOSTILE = `Multicall3\u201d\u202e\u2028\n<img src=x>${"W".repeat(300)}`;
 const LARGE_ID = 2n ** 255n;
 
 const sources = { "Listed.sol": { content: readFileSync("listed/Listed.sol", "utf8") } };
@@ -109,7 +109,7 @@ test("every well-known contract of the genesis file has its name, and so has a p
 
 test("a token's name is short, harmless text that stands after its address, and isn't taken for a well-known one", async () => {
   await visit(`tx/${gift.hash}`);
-  await sees("#sheet dd .address", `${poser.target} Multicall3\ufffd\ufffd\ufffd<img src=x>WWW`);
+  await sees("#sheet dd .address", `${poser.target} Multicall3'\ufffd\ufffd\ufffd<img src=x>WWW`);
   const name = page.locator("#sheet dd .name");
   assert.match(await name.textContent(), /^.{60,80}… \(USDC\)$/);
   assert.ok((await name.boundingBox()).width <= 220);
@@ -222,6 +222,29 @@ test("nothing is wider than a phone, a tablet or a desktop", async () => {
       await fitsTheScreen(`${path} at ${width}`);
     }
   }
+});
+
+test("holdings that can't be read are an error instead of a shorter list, and come back with the connection", async () => {
+  let mishap;
+  await page.routeWebSocket(/./, (socket) => {
+    const node = socket.connectToServer();
+    socket.onMessage((text) => {
+      const asked = [JSON.parse(text)].flat();
+      if (!mishap || !asked.some(({ params }) => params[0]?.data === `0x70a08231${toBeHex(ann.address, 32).slice(2)}`)) return node.send(text);
+      mishap(socket, asked);
+    });
+  });
+  mishap = (socket, asked) => socket.send(JSON.stringify(asked.map(({ id }) => ({ id, error: { code: -32002, message: "a shard is down" } }))));
+  await page.goto("about:blank");
+  await visit(`address/${ann.address}`);
+  await shows("Tokens held", "A shard is down.");
+  mishap = (socket) => {
+    mishap = null;
+    socket.close();
+  };
+  await open(`address/${ann.address}`);
+  await shows("Tokens held", "1.5 WETH");
+  assert.equal(mishap, null);
 });
 
 test("an age goes on counting, and has the exact time as its title", async () => {

@@ -13,6 +13,7 @@ import { TRANSFER, TRANSFERS_BY_ID, transferOf, units } from "./transfers.js";
 /** WETH9 emits these instead of a Transfer when it wraps and unwraps ether. */
 const WRAPPINGS = ["Deposit(address,uint256)", "Withdrawal(address,uint256)"].map(hashOfText);
 
+const CONTRACT_FAILURES = [3, -32000]; // a revert, and any other end of the EVM
 const ASKED_MAX = 4 * PAGE_SIZE; // for one page. Many tokens that an account once got are gone
 
 /** `latest`: the account's latest transactions. They name tokens that emit no events. */
@@ -36,9 +37,8 @@ export async function holdings(holder, latest) {
   }
 
   async function cells({ address, id }) {
-    const token = await tokenAt(address);
-    const amount = (token || id !== undefined) && (await balanceOf(address, holder, id).catch(() => 0n));
-    return amount ? { token: addressLink(address, { kind: "token" }), balance: units({ amount, id }, token) } : null;
+    const [token, amount] = await Promise.all([tokenAt(address), balanceOf(address, holder, id).catch(zeroIfItFails)]);
+    return amount && (token || id !== undefined) ? { token: addressLink(address, { kind: "token" }), balance: units({ amount, id }, token) } : null;
   }
 
   const shown = await table({ token: "Token", balance: "Balance" }, async () => {
@@ -52,6 +52,12 @@ export async function holdings(holder, latest) {
     return { rows, hasMore: candidates.count > 0 || searched < head };
   });
   return [extent, shown];
+}
+
+/** A contract that fails holds nothing. After any other error, the list would look complete although it isn't. */
+function zeroIfItFails(error) {
+  if (!CONTRACT_FAILURES.includes(error.code)) throw error;
+  return 0n;
 }
 
 /** What is still to be asked for, each once. Those with ids come last, because one batch can have thousands. */

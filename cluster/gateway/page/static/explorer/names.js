@@ -9,6 +9,8 @@ export const PRECOMPILES_END = 0x100n;
 
 const SEARCHES_MAX = 250; // at once. A page of a list has fewer addresses, but decoded values can have thousands
 
+const QUOTES = /[\p{Pi}\p{Pf}"„〝-〟＂]/gu; // a name must not seem to close the quotes that it stands in
+
 /** Those of the included genesis files, and those whose addresses the node fixes. No user can put other code there. */
 const WELL_KNOWN = {
   "0x4e59b44847b379578588920ca78fbf26c0b4956c": "deterministic deployment proxy",
@@ -44,7 +46,7 @@ async function search(address) {
   if (bytecode === "0x" || delegateOf(bytecode)) return null;
   if (WELL_KNOWN[address]) return { text: WELL_KNOWN[address], isWellKnown: true };
   const text = tokenName(await tokenAt(address)) || (await sourceName(address));
-  return text ? { text, isWellKnown: false } : null;
+  return text ? { text: text.replace(QUOTES, "'"), isWellKnown: false } : null;
 }
 
 const precompiles = remembered(async () => Object.entries((await batched("eth_config")).current.precompiles));

@@ -52,8 +52,14 @@ export function facts(values) {
 
 /** Something that is still being loaded. If that fails, the rest of the view stays. */
 export function later(content) {
-  const place = element("div", {}, paragraph("Loading…"));
-  Promise.resolve(content).catch(failure).then((loaded) => fill(place, loaded));
+  const place = element("div.unfinished", {}, paragraph("Loading…"));
+  Promise.resolve(content).then(
+    (loaded) => {
+      place.classList.remove("unfinished");
+      fill(place, loaded);
+    },
+    (error) => fill(place, failure(error)),
+  );
   return place;
 }
 

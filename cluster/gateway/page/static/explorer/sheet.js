@@ -54,9 +54,9 @@ export function followLinks() {
   open();
 }
 
-/** There is a new connection. Load the sheet again if it has failed, or has been waiting for that. */
+/** There is a new connection. Load the sheet again if it or one of its sections has failed, or has been waiting for that. */
 export function retrySheet() {
-  if (!isComplete) open();
+  if (!isComplete || (sheet.open && sheet.querySelector(".unfinished"))) open();
 }
 
 function leave() {

@@ -19,7 +19,7 @@ const PUSH4 = "63";
 
 /** What a contract says about itself as a token; null if it isn't one. With `hasIds`, it keeps a balance for each id. */
 export const tokenAt = remembered(async (address) => {
-  const askAll = (...inputs) => Promise.all(inputs.map((data) => ask(address, data).catch(() => "0x")));
+  const askAll = (...inputs) => Promise.all(inputs.map((data) => ask(address, data).catch(emptyIfAnswered)));
   const [balance, support] = (await askAll(BALANCE_OF + word(address), SUPPORTS_ERC_1155)).map((data) => readWord(data));
   const hasIds = balance === null && support === 1n;
   if (balance === null && !hasIds) return null;
@@ -29,6 +29,12 @@ export const tokenAt = remembered(async (address) => {
   if (!(hasIds || name || symbol || supply || (await canTransfer(address)))) return null;
   return { address, name, symbol, supply, hasIds, decimals: decimals <= DECIMALS_MAX ? Number(decimals) : 0 };
 });
+
+/** An error of the node has a code. Without one, the connection was lost, which says nothing about a contract. */
+function emptyIfAnswered(error) {
+  if (error.code === undefined) throw error;
+  return "0x";
+}
 
 /** With an `id`, as ERC-1155 asks. */
 export async function balanceOf(address, holder, id) {
