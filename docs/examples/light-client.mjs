@@ -6,9 +6,12 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { inflateSync } from 'node:zlib'
-import { concat, fromRlp, hexToString, keccak256, pad, recoverMessageAddress, size, toHex, toRlp } from 'viem'
+import {
+  concat, fromRlp, hexToString, isAddress, keccak256, pad, recoverMessageAddress, size, toHex, toRlp,
+} from 'viem'
 
 const MAX_PAGES = 1024 // Without a bound, whoever has a signing key could keep the client busy for ever.
+const ANCHOR_MAX_ALONE = 256 // After a later anchor, reading all headers back to block 0 would take too long.
 const HALF_ORDER = 0x7fffffffffffffffffffffffffffffff5d576e7357a4501ddfe92f46681b20a0n
 const EMPTY_TRIE = keccak256('0x80')
 const NO_ACCOUNT = { balance: 0n, storageRoot: EMPTY_TRIE, spread: false }
@@ -51,6 +54,7 @@ function decode(hex) {
 /** Checks what the caller has passed. A mistake there is a TypeError, and never the node's fault. */
 function argument(value, length, name) {
   if (!isBytes(value) || size(value) !== length) throw new TypeError(`${name} must be 0x and ${2 * length} digits`)
+  if (length === 20 && !isAddress(value)) throw new TypeError(`${value} has a wrong checksum (EIP-55)`)
   return value.toLowerCase()
 }
 
@@ -263,6 +267,7 @@ export class LightClient {
     this.#request = request
     this.#anchor = { number, hash: argument(hash, 32, "the anchor's hash") }
     if (genesis !== undefined) this.#anchor.genesis = argument(genesis, 32, 'the genesis hash')
+    else if (number > ANCHOR_MAX_ALONE) throw new TypeError('such a late anchor needs the genesis hash, too')
   }
 
   /** Proves a block, or without a number the newest that the node admits to. */
@@ -325,7 +330,7 @@ export class LightClient {
 
   async #call(method, ...params) {
     const result = await (async () => this.#request(method, params))().catch((cause) => {
-      throw new ProofError(`${method} failed: ${cause?.message}`, { cause })
+      throw new ProofError(`${method} failed: ${cause?.cause?.message ?? cause?.message}`, { cause })
     })
     const pending = method === 'qp_getCertificate' || method === 'qp_getSignedRoot'
     return check(result != null, `the node has no answer to ${method}(${params})`, pending) && result
@@ -418,7 +423,7 @@ export class LightClient {
       if (signer === producers.findLast(({ since }) => since <= number).address) {
         return check(!block.rules.quorum.members.length, 'the node has hidden the coming of the members') && block
       }
-      check(!retried, `block ${number} isn't signed by its producer`)
+      check(!retried, `block ${number} isn't signed by its producer, or the genesis hash is wrong`)
       await this.#followProducers(state) // A handover may just have happened.
     }
 
@@ -453,7 +458,7 @@ async function main() {
   const options = { 'anchor-block': { type: 'string', default: '1' }, genesis: { type: 'string' } }
   const { values, positionals: [url, hash, command, ...args] } = parseArgs({ options, allowPositionals: true })
   if ({ receipt: 1, balance: 1, slot: 2 }[command] !== args.length) throw new TypeError('wrong arguments')
-  if (!/^https?:$/.test(new URL(url).protocol)) throw new TypeError('the URL must begin with http:// or https://')
+  if (!/^https?:\/\/./.test(url)) throw new TypeError('the URL must begin with http:// or https://')
   const client = new LightClient(httpRequest(url), { hash, number: +values['anchor-block'], genesis: values.genesis })
   for (let tries = 1; ; tries++) {
     try {

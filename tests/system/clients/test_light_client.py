@@ -151,6 +151,13 @@ def check_command(toolbox, case):
         "not proved: block 1 lacks the trusted hash",
     )
     assert command(toolbox, url, anchor, "balance", "bob")[0] == 2
+    for symptom, arguments in {
+        "wrong checksum": (url, anchor, "balance", rich().address.replace("0xf", "0xF")),
+        "needs the genesis hash": (url, anchor, "balance", BOB, "--anchor-block=5000"),
+        "must begin with http": (url.removeprefix("http://"), anchor, "balance", BOB),
+    }.items():
+        status, said = command(toolbox, *arguments)
+        assert (status, symptom in said) == (2, True), said
 
 
 def check_planted(toolbox, case):
