@@ -44,7 +44,7 @@ CHANGE = {"gasLimit": hex(20_000_000)}
 PREPARE = """
 import sys
 from pathlib import Path
-from cluster.local.directory.layout import DEVNET, DataDirectory, Options
+from cluster.local.layout import DEVNET, DataDirectory, Options
 port = int(sys.argv[2])
 DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1, 100, 3))
 """
