@@ -3,8 +3,8 @@
 The root chain is copied first. So the copy of each shard is at the head of that chain, or later. Later does no harm,
 because a shard keeps its recent history.
 
-A shard may move to another slave while the databases are copied. Then the copying starts again from the root chain,
-which says where the shard is now.
+A shard may move to another slave while the databases are copied, or a replica may be replaced. Then the copying starts
+again from the root chain, which says where the shard is now.
 
 A replica may be missing: it is on another host, or being copied anew. One replica of each shard is enough.
 
@@ -14,6 +14,7 @@ A development chain may go back meanwhile. So its copies are brought to the last
 from __future__ import annotations
 
 import os
+import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
@@ -97,7 +98,7 @@ def _copy_all(data_dir: Path, folder: Path, open_ones: ExitStack) -> _Copies:
         try:
             with copying.held:
                 return copying.run()
-        except InvalidInput:
+        except (InvalidInput, FileNotFoundError, shutil.Error):
             if attempt == COPY_TRIES_MAX:
                 raise
     raise AssertionError("the last attempt returns or raises")
@@ -161,7 +162,7 @@ class _Copying:
         name = shard_folder(shard_id)
         store = self._copy(here[0], Path(slave) / name)
         is_own = here[0].name.startswith(name)
-        return store if is_own or read_place(store).shard_count < topology.shard_count else None
+        return store if is_own or _is_undivided(store, topology) else None
 
     def _copy(self, path: Path, name: Path) -> LevelDBStore:
         if path not in self._held_still:
@@ -170,6 +171,14 @@ class _Copying:
             self._data_dir / path, self._folder / name, is_locked=self._held_still[path]
         )
         return _open(self._folder / name, self._open_ones)
+
+
+def _is_undivided(parent: LevelDBStore, topology: Topology) -> bool:
+    """Whether a shard's database still holds the half that was split off."""
+    try:
+        return read_place(parent).shard_count < topology.shard_count
+    except (Corrupt, InvalidInput):
+        return False  # the audit of the parent itself reports the damage
 
 
 def _open(path: Path, open_ones: ExitStack) -> LevelDBStore:

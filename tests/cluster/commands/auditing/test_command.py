@@ -12,6 +12,8 @@ from typing import Any
 
 import pytest
 
+from cluster.commands.auditing import opening
+from cluster.disk.checkpoint import copy_to_inspect
 from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.legs import Credit, CreditsFrom
 from quarkparsec.interfaces.store import prefix_stop
@@ -19,6 +21,8 @@ from quarkparsec.shard.blocks import rows as block_rows
 from quarkparsec.types import Epoch, Wei
 from tests.cluster.commands.auditing.tampering import a_wei_more, audit, with_store
 from tests.patience import PATIENCE_S
+from tests.system.faults.damage import ruin
+from tests.system.faults.rounds import wait_until_settled
 from tests.system.processes.running_cluster import ROOT, RunningCluster
 from tests.system.processes.web3_wallets import ALICE, BOB, CAROL, FEES, counter_code, send, word
 
@@ -140,6 +144,41 @@ def test_a_cluster_without_one_of_its_databases_is_refused(stopped: Path) -> Non
     result = audit(stopped)
     assert (result.exit_code, "is not a database" in result.stderr) == (2, True)
     assert not (stopped / SHARD).exists()
+
+
+def test_a_damaged_replica_is_reported_while_its_slave_lacks_another_shard(tmp_path: Path) -> None:
+    """Shard 2 might have just been split off from shard 0, but that replica can't say so."""
+    with RunningCluster(tmp_path / "data", "--replicas", "3") as cluster:
+        send(cluster.web3(), ALICE, to=CAROL.address, value=7, **FEES)
+        wait_until_settled(cluster.url)
+    slave = cluster.data_dir / "slave-1"
+    shutil.rmtree(slave / "shard-0002")
+    with_store(slave / "shard-0000", LevelDBStore.flush)
+    for table in (slave / "shard-0000").glob("*.ldb"):
+        ruin(table)
+    found = json.loads(audit(cluster.data_dir, "--json").stdout)
+    assert {(each["shard_id"], each["slave"]) for each in found["findings"]} == {(0, "slave-1")}
+    assert "slave-1's replica of shard 2 is not here, so it was not checked" in found["unchecked"]
+
+
+def test_a_shard_that_is_away_while_it_is_copied_is_copied_again(
+    stopped: Path, monkeypatch
+) -> None:
+    """A slave renames the folder of a replica that has moved, or that it replaces."""
+    away = []
+
+    def copy_while_away(database: Path, copy: Path, **options: bool) -> None:
+        if database == stopped / SHARD and not away:
+            away.append(database.rename(database.with_suffix(".gone")))
+            try:
+                shutil.copytree(database, copy)
+            finally:
+                away[0].rename(database)
+        copy_to_inspect(database, copy, **options)
+
+    monkeypatch.setattr(opening, "copy_to_inspect", copy_while_away)
+    result = audit(stopped)
+    assert (len(away), result.exit_code) == (1, 0), result.output
 
 
 def a_wei_more_in_a_credit(store: LevelDBStore) -> Epoch:
