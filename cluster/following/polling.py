@@ -24,7 +24,7 @@ from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.following.block_range import range_bytes_max
 from quarkparsec.following.evidence import Evidence
 from quarkparsec.following.follower import Follower
-from quarkparsec.following.sources import NAME_BYTES, introduction, read_answer
+from quarkparsec.following.sources import FETCH_WAIT_MS, NAME_BYTES, introduction, read_answer
 from quarkparsec.following.tenure_exchange import exchange, tell
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.machine import RootMachine
@@ -222,7 +222,8 @@ class SourcePoller:
             # If the machine has stopped, the master will be closed.
             with contextlib.suppress(QuarkparsecError):
                 self._driver.run(lambda: follower.take(now_ms(), url, request, answer, found))
-            if not request.wait_ms:  # gateways must soon learn of a source that has come up
+            # Gateways must soon learn of a source that has come up, or has found a way to the producer.
+            if request.wait_ms < FETCH_WAIT_MS:
                 self._report()
         return ""
 

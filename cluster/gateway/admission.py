@@ -12,7 +12,7 @@ and whatever arrives while its senders are recovered. It never waits for transac
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
 leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
 because its pool may be gone (quarkparsec/gateway/resubmission.py). After a handover, the new producer is offered
-those, and all that the pools have.
+those, and all that the pools have, until it has accepted or refused them.
 
 A follower only checks the form of a transaction, and forwards it.
 """
@@ -26,6 +26,7 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from itertools import compress
 from typing import Final, NamedTuple
 
 from cluster.following.forwarding import Forwarder
@@ -47,6 +48,7 @@ from quarkparsec.gateway.fee_cap import check_fee
 from quarkparsec.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.node import Acknowledged
+from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, UNAVAILABLE, RpcError
 from quarkparsec.limits import FRAME_BYTES_MAX, RESEND_MS, SHARDS_MAX
 from quarkparsec.queries.pool import ReadWaiting
 from quarkparsec.queries.table import read_response
@@ -58,9 +60,6 @@ from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
 _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """Stands in for the sender, so that only the producer recovers it."""
-
-HAND_ON_TRIES: Final = 30
-"""How often a former producer's gateway asks again for a pool whose shard doesn't answer."""
 
 GATHERED_BYTES_MAX: Final = FRAME_BYTES_MAX // 4
 """A batch with so many bytes takes no further request. All of it may go to one slave."""
@@ -282,12 +281,15 @@ class Admission:
         valid, refused = self._decode_all(raws, 0, _ANYBODY)
         outcomes = await self.forwarder.submit([raws[each] for each in valid]) if valid else ()
         verdicts = refused | dict(zip(valid, outcomes, strict=True))
+        if not self.forwarder.is_needed:  # this cluster has become the producer meanwhile
+            again = [each for each in valid if _is_temporary(verdicts[each])]
+            verdicts |= zip(again, await self.submit([raws[each] for each in again]), strict=True)
         return [verdicts[each] for each in range(len(raws))]
 
     async def _hand_on_pools(self) -> None:
         """Give the new producer what waits in this cluster's pools. The gateways remember only the latest."""
-        shard_id, tries = ShardId(0), HAND_ON_TRIES
-        while self.forwarder.is_needed and tries:
+        shard_id, deadline_ms = ShardId(0), now_ms() + self._router.limits.pool_lifetime_ms
+        while self.forwarder.is_needed and now_ms() < deadline_ms:
             query = ReadWaiting(shard_id, None, FRAME_BYTES_MAX // 2)
             try:
                 if shard_id == self._router.root.head().shard_count:
@@ -295,7 +297,6 @@ class Admission:
                 answer = await self._router.request(query)
                 waiting = await asyncio.to_thread(read_response, query, answer)
             except Unavailable:
-                tries -= 1
                 await asyncio.sleep(RESEND_MS / 1000)
                 continue
             except TooManyResults:
@@ -314,9 +315,20 @@ class Admission:
         task.add_done_callback(self._repeated.discard)
 
     async def _repeat(self, raws: Sequence[bytes]) -> None:
-        """Submit transactions again, a few at a time. Most are refused, because they are in a block by now."""
+        """Submit transactions again, a few at a time. Most are refused, because they are in a block by now.
+
+        An own shard's return brings a new offer. Nothing announces that a new producer is ready, so that one is asked
+        again, for as long as a pool would keep the transactions.
+        """
+        deadline_ms = now_ms() + self._router.limits.pool_lifetime_ms
         for start in range(0, len(raws), ADMISSION_BATCH_MAX):
-            await self.submit(raws[start : start + ADMISSION_BATCH_MAX])
+            some = raws[start : start + ADMISSION_BATCH_MAX]
+            while some:
+                verdicts = await self.submit(some)
+                if not self.forwarder.is_needed or now_ms() >= deadline_ms:
+                    break
+                if some := list(compress(some, map(_is_temporary, verdicts))):
+                    await asyncio.sleep(RESEND_MS / 1000)
 
     def _wanted_count(self) -> int:
         """The transactions with which a batch has messages of a good size for all slaves."""
@@ -461,6 +473,13 @@ class Admission:
         self._local.note(now_ms(), {each.hash: sent for each, sent in accepted}, shard_count)
         if accepted and self.forwarder.is_needed:  # the handover has overtaken them
             self._offer([each.raw for each, _ in accepted])
+
+
+def _is_temporary(verdict: Verdict) -> bool:
+    """Whether a forwarded transaction was refused only for now: the producer is out of reach, busy, or limits rates."""
+    if isinstance(verdict, RpcError):
+        return verdict.code in (UNAVAILABLE, LIMIT_EXCEEDED)
+    return isinstance(verdict, Unavailable)
 
 
 def _by_hash(acks: Sequence[TransactionAck]) -> dict[Hash32, Acknowledged]:

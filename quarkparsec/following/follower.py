@@ -164,7 +164,9 @@ class Follower:
                 now_ms, url, earlier if is_allowed else "its history lacks a certified block"
             )
             return []
-        if tenures.ahead and answer.tenure != self.tenure:  # it may lead to a deposed producer
+        # Such a source leads to a former producer. If that is this cluster, requests would go round in a loop.
+        lacks_handover = answer.head < tenures.own.since - 1
+        if lacks_handover or (tenures.ahead and answer.tenure != self.tenure):
             answer = answer._replace(hops=None)
         self._sources.answered(now_ms, url, request, answer)
         if not blocks or self.accusation or not self._role.follows:

@@ -118,6 +118,8 @@ class _Source:
     paused_until_ms: int = 0
     probed_ms: int | None = None
     is_syncing: bool = False
+    wait_ms: int = FETCH_WAIT_MS
+    """How long it is asked to hold the next request."""
 
 
 class Sources:
@@ -154,7 +156,7 @@ class Sources:
         """What to ask a source that is due."""
         if url != self._current or not has_room:
             return Request(tip + 1, 0, known, 0)
-        wait_ms = 0 if self._sources[url].trouble else FETCH_WAIT_MS
+        wait_ms = 0 if self._sources[url].trouble else self._sources[url].wait_ms
         return Request(tip + 1, RANGE_BLOCKS_MAX, known, wait_ms)
 
     def answered(self, now_ms: int, url: str, request: Request, answer: Answer) -> None:
@@ -165,6 +167,13 @@ class Sources:
                 now_ms, url, f"it claims to have block {request.first}, but doesn't send it"
             )
             return
+        # After a handover, a way to the producer appears within moments, and no block need end the request then.
+        if answer.hops is not None:
+            source.wait_ms = FETCH_WAIT_MS
+        elif source.trouble or source.hops is not None:
+            source.wait_ms = PAUSE_MS_MIN
+        else:
+            source.wait_ms = min(FETCH_WAIT_MS, 2 * source.wait_ms)
         source.head, source.hops, source.trouble = answer.head, answer.hops, ""
         source.probed_ms, source.is_syncing = now_ms, answer.is_syncing
         if request.blocks and not answer.packed:

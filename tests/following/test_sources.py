@@ -1,4 +1,4 @@
-"""When a follower counts as in sync."""
+"""When a follower counts as in sync, and how long its source may hold a request."""
 
 from quarkparsec.following.sources import IN_SYNC_MS, NEAR_BLOCKS_MAX, Answer, Request, Sources
 
@@ -36,3 +36,11 @@ def test_a_follower_is_behind_while_its_nearest_source_is():
     assert sources.is_syncing(1, 10)
     sources.answered(2, "b", PROBE, Answer(10, 0))
     assert not sources.is_syncing(2, 10)
+
+
+def test_a_source_that_has_just_lost_its_way_is_soon_asked_again_and_then_less_often():
+    sources, waits_ms = in_sync_at_block_10("a"), []
+    for hops in (1, *[None] * 6, 0, None):
+        sources.answered(1, "a", PROBE, Answer(10, hops))
+        waits_ms.append(sources.request("a", 10, None, has_room=True).wait_ms)
+    assert waits_ms == [2_000, 125, 250, 500, 1_000, 2_000, 2_000, 2_000, 125]

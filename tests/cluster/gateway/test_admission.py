@@ -15,6 +15,7 @@ from cluster.gateway.router import Router
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.types import Stage, home_key, shard_of
+from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.session import Role
 from tests.cluster.one_loop import (
     ALICE,
@@ -82,6 +83,29 @@ def test_without_a_connection_to_the_cluster_a_transaction_is_unavailable(tmp_pa
         admission.close()
 
     run_steadily(scene())
+
+
+def test_a_follower_that_becomes_the_producer_admits_what_it_could_not_forward(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    raws = [b"\x02\xc0", transfer(ALICE, BOB), transfer(ALICE, BOB, 1)]
+
+    async def scene() -> list[Any]:
+        async with running(make_identity(tmp_path)) as (router, admission):
+            producing = router.root.network
+
+            async def take_over(_: list[bytes]) -> list[Any]:
+                router.root.network = producing
+                return [Unavailable("no source"), Rejected("the old producer's reason")]
+
+            monkeypatch.setattr(admission.forwarder, "submit", take_over)
+            router.root.network = NetworkStatus(follows=True)
+            return await admission.submit(raws)
+
+    malformed, admitted, refused = run_steadily(scene())
+    assert isinstance(malformed, InvalidInput)
+    assert admitted.transaction_hash == keccak(raws[1])
+    assert str(refused) == "the old producer's reason"
 
 
 def test_a_single_transaction_does_not_wait_behind_batches(

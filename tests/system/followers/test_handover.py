@@ -10,7 +10,7 @@ from eth_account import Account
 from cluster.commands.following.handover import _risk_of_resuming
 from cluster.following.keys import add_key
 from quarkparsec.following.block_range import BlockRange
-from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY
+from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, PRUNED_HISTORY, UNAVAILABLE
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.followers.clusters import (
     BOB,
@@ -31,6 +31,7 @@ from tests.system.followers.clusters import (
     wait_for_more,
 )
 from tests.system.followers.sources import changing, source
+from tests.system.processes.failover import paused
 from tests.system.processes.json_rpc import JsonRpc, Refused
 from tests.system.processes.operator import Operator
 
@@ -72,6 +73,51 @@ def test_a_waiting_transaction_that_no_gateway_remembers_goes_to_the_new_produce
             succeeds(first, "handover", second.url)
             second.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
             wait_for(lambda: second.rpc("eth_getTransactionReceipt", waiting), "it is left behind")
+
+
+def test_nothing_is_forwarded_to_a_successor_that_would_still_forward_it_back(tmp_path):
+    with (
+        cluster_in(tmp_path, "first", *devnet_with(tmp_path)) as first,
+        follower_of(first, tmp_path) as second,
+    ):
+        waiting = first.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 1))
+        until_ready(second)
+        successor = network_of(second)["candidate"]
+        with paused(second, "slave-0"):
+            Operator(first).request("admin_handOver", successor, second.url, 0)
+            wait_for(lambda: "has a way" in (network_of(first)["trouble"] or ""), "it has a way")
+            with pytest.raises(RuntimeError, match=r"-32002.*no source has a way"):
+                first.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
+        until_ready(first)
+        first.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
+        wait_for(lambda: second.rpc("eth_getTransactionReceipt", waiting), "it is left behind")
+
+
+def test_a_waiting_transaction_is_offered_until_the_new_producer_can_take_it(tmp_path):
+    """The first offers get no proper answer, and the next ones are refused for now."""
+    busy, limited = ({"error": {"code": code}} for code in (UNAVAILABLE, LIMIT_EXCEEDED))
+    refusals = [limited, limited, busy, busy, None, None]
+
+    def refuse_at_first(request):
+        if isinstance(request, list) and refusals:
+            refusal = refusals.pop()
+            yield json.dumps(
+                refusal and [{"id": each["id"], **refusal} for each in request]
+            ).encode()
+        else:
+            yield from changing(second.url)(request)
+
+    with (
+        cluster_in(tmp_path, "first", *devnet_with(tmp_path)) as first,
+        follower_of(first, tmp_path) as second,
+        source(refuse_at_first) as url,
+    ):
+        waiting = first.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 1))
+        until_ready(second)
+        succeeds(first, "handover", url)
+        second.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
+        wait_for(lambda: second.rpc("eth_getTransactionReceipt", waiting), "it is left behind")
+    assert not refusals
 
 
 def test_the_owner_appoints_a_follower_once_the_producer_is_lost(tmp_path):
