@@ -77,6 +77,8 @@ test("the keyboard alone searches by number, hash and address", async () => {
     [payment.hash, "Succeeded"],
     [payment.blockHash, block],
     [` ${wallet.address} `, "Lives in"],
+    [wallet.address.replace(/[A-F]/, (letter) => letter.toLowerCase()), "wrong checksum"],
+    [wallet.address.toLowerCase(), "Lives in"],
     [HOSTILE, "not a block number"],
     ["999,999", "no block 999999"],
     ["0".repeat(64), "No transaction or block"],

@@ -4,6 +4,7 @@ import { faucetView, splitView, walletView } from "../actions.js";
 import { chain } from "../chain.js";
 import { fill, find, kept, write } from "../dom.js";
 import { call } from "../node.js";
+import { withChecksum } from "../words.js";
 import { accountView } from "./account.js";
 import { blockView, blocksView } from "./block.js";
 import { forgetAnswers } from "./memory.js";
@@ -107,8 +108,15 @@ function show(title, content) {
 }
 
 async function search(text) {
+  if (hasWrongChecksum(currentPath())) throw new Error("that address has a wrong checksum (EIP-55), so a digit may be mistyped");
   location.replace(`#/${await pathOf(text)}`);
   return [];
+}
+
+/** An address whose letters all have one case has no checksum. */
+function hasWrongChecksum(path) {
+  const [, digits = ""] = path.match(/^search\/(?:0x)?([\da-f]{40})(?:[\da-f]{8})?$/i) ?? [];
+  return /[a-f]/.test(digits) && /[A-F]/.test(digits) && withChecksum(`0x${digits}`) !== `0x${digits}`;
 }
 
 async function pathOf(text) {

@@ -41,11 +41,14 @@ export function transferOf({ topics, data }) {
 /** A part of a transfer, or a balance. `decimals` don't hold for what has an id. */
 export function units({ amount, id }, token) {
   const symbol = token?.symbol && [" ", foreign(token.symbol)];
-  if (id === undefined) return [decimal(amount, token?.decimals ?? 0), symbol];
+  if (id === undefined) return [breakable(decimal(amount, token?.decimals ?? 0)), symbol];
   const digits = String(id);
   const shown = digits.length > ID_DIGITS_MAX ? `${digits.slice(0, 4)}…${digits.slice(-4)}` : digits;
   return [amount !== undefined && `${number(amount)} × `, element("span.id", { title: digits }, `no. ${shown}`), symbol];
 }
+
+/** On a narrow screen, a long number breaks after a separator, not within a group of digits. */
+const breakable = (digits) => digits.split(/(?<=[,.])/).map((group, index) => [index > 0 && element("wbr", {}), group]);
 
 /** The transfers among a transaction's logs, as a table; null if there are none. */
 export function transfersIn(logs) {
