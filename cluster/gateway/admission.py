@@ -476,7 +476,7 @@ class Admission:
 
 
 def _is_temporary(verdict: Verdict) -> bool:
-    """Whether a forwarded transaction was refused only for now: the producer is out of reach, busy, or limits rates."""
+    """Whether a forwarded transaction was refused only for now: the producer is out of reach, or busy."""
     if isinstance(verdict, RpcError):
         return verdict.code in (UNAVAILABLE, LIMIT_EXCEEDED)
     return isinstance(verdict, Unavailable)

@@ -15,6 +15,7 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
+from quarkparsec.state.spreading import SENDER_LIST
 from tests.conformance.blocks.load import HISTORY, Load
 from tests.conformance.blocks.shown import Shown
 from tests.releases.old_answers import script
@@ -43,7 +44,7 @@ LISTS = {
     "minBaseFee": hex(10**9),
 }
 """Rules that hold for the last few transactions."""
-SENDERS = "0x0200000000000000000000000000000000000002"
+SENDERS = f"0x{SENDER_LIST.hex()}"
 SET_ENABLED, READ_ROLE = "0x0aaf7043", "0xeb54dae1"
 """The selectors of `setEnabled(address)` and `readAllowList(address)` in that list of roles."""
 BLOCKS_AHEAD = 30

@@ -3,8 +3,8 @@
 The root chain is copied first. So the copy of each shard is at the head of that chain, or later. Later does no harm,
 because a shard keeps its recent history.
 
-A shard may move to another slave while the databases are copied, or a replica may be replaced. Then the copying starts
-again from the root chain, which says where the shard is now.
+A shard may move to another slave while the databases are copied, or a replica may be replaced. Then the copying
+starts again from the root chain, which says where the shard is now.
 
 A replica may be missing: it is on another host, or being copied anew. One replica of each shard is enough.
 
