@@ -37,7 +37,16 @@ from quarkparsec.shard.events import (
 )
 from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.shard.states import Absent, Committing, Crossing, Idle, Joining, Replaying
+from quarkparsec.shard.states import (
+    Absent,
+    Committing,
+    Crossing,
+    Idle,
+    Joining,
+    Replaying,
+    Settling,
+    Splitting,
+)
 from quarkparsec.shard.txpool.starvation import StarvationDetector
 from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, is_new_to, is_superseded
 from quarkparsec.types import Epoch, Hash32, ShardId
@@ -64,10 +73,10 @@ class Siblings(Protocol):
         """A shard has admitted or committed transactions."""
 
     def half_created(self, shard_id: ShardId) -> None:
-        """The database of a new half is complete. Open the shard unless it is open."""
+        """The database of a new half is complete. Open the shard, unless it is open or waits for `hand_over`."""
 
     def hand_over(self, effect: HandOver) -> None:
-        """Hand over the waiting transactions of a new half."""
+        """Hand over the waiting transactions of a new half, and open it."""
 
     def tell_replica(self, order: ToReplica) -> None:
         """Send a message to another replica of a shard."""
@@ -265,6 +274,12 @@ class LeaderShard(OpenShard):
         return "" if refusal.startswith("nonce too low") else refusal
 
     # --- a split
+
+    @property
+    def coming_half(self) -> ShardId | None:
+        """The new half, from the start of a split until its transactions are handed over."""
+        now = self.machine.state
+        return now.child if isinstance(now, Splitting | Settling) else None
 
     def _announced(self, effect: Any) -> None:
         """Handle announcements. Those of blocks are only counted: gateways hear of them from the master."""

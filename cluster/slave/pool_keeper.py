@@ -86,7 +86,8 @@ class PoolKeeper:
     def take(self, stranded: Iterable[Stranded]) -> None:
         """Keep transactions until a pool has them."""
         self._keep(stranded)
-        self.deliver_soon()
+        if self._stranded and not self._is_closed:  # later, because their shard may be in a step
+            self._plan(self._loop.call_soon(self._deliver))
 
     def take_pool(self, shard: LeaderShard, error: BaseException | None = None) -> None:
         """Keep the transactions of a shard that is being closed, perhaps because of an `error`."""
@@ -144,10 +145,10 @@ class PoolKeeper:
             )
         return Cleared(count)
 
-    def deliver_soon(self) -> None:
-        """Offer what is stranded, before any request that begins or is woken after this call."""
+    def deliver(self) -> None:
+        """Offer what is stranded. Call this in the step that opens a shard, so that no request sees an empty pool."""
         if self._stranded and not self._is_closed:
-            self._plan(self._loop.call_soon(self._deliver))
+            self._deliver()
 
     async def hand_on(self) -> None:
         """Give other slaves a copy of everything, because this one is about to stop."""

@@ -4,8 +4,8 @@ A replica whose leader is elsewhere belongs to cluster/slave/replicas.py. When a
 database is closed by one and opened by the other.
 
 The shards of a new chain are created from the genesis file, and only when the slave receives its first topology. If a
-folder is missing later, it was lost. A shard that comes from a split or a move is opened as soon as its folder
-exists, because such a folder is complete from the start.
+folder is missing later, it was lost. The folder of a shard that comes from a split or a move is complete from the
+start. A new half is opened once the old half has also handed over its waiting transactions.
 
 If a shard fails or can't be opened, the slave's other shards continue. The shard stays down until it is reopened (see
 cluster/slave/down_shards.py).
@@ -172,6 +172,7 @@ class ShardRegistry:
                 self._is_up(shard_id)
                 or shard_id in self._retiring
                 or shard_id in self._down_shards
+                or self._awaits_pool(shard_id)
             ):
                 continue
             folder = self.folders.shard(shard_id)
@@ -184,7 +185,7 @@ class ShardRegistry:
                 self._bring_up(shard_id, partial(self._open, shard_id))
         for shard in self.led.values():
             shard.state.share_memory(self._sharers)
-        self.pools.deliver_soon()
+        self.pools.deliver()
 
     def _close_former(self, led: set[ShardId], followed: set[ShardId]) -> None:
         """Close the shards that this slave no longer leads, and those whose leader has changed."""
@@ -308,8 +309,8 @@ class ShardRegistry:
     def half_created(self, shard_id: ShardId) -> None:
         if shard_id in self._known.followed_by(self._name):
             self.reconcile()
-        elif not self._is_up(shard_id):
-            self._open_in_thread(shard_id)
+        else:
+            self._open_half(shard_id)
 
     def tell_replica(self, order: ToReplica) -> None:
         self._peers.tell(order.slave, order.message)
@@ -322,6 +323,16 @@ class ShardRegistry:
 
     def hand_over(self, effect: HandOver) -> None:
         self.pools.take(map(Stranded, effect.candidates, effect.arrived_ms))
+        if effect.shard_id in self.shards:
+            self._open_half(effect.shard_id)
+
+    def _open_half(self, shard_id: ShardId) -> None:
+        if not self._is_up(shard_id) and not self._awaits_pool(shard_id):
+            self._open_in_thread(shard_id)
+
+    def _awaits_pool(self, shard_id: ShardId) -> bool:
+        """Whether the shard is a new half whose waiting transactions are still in the old half's pool."""
+        return any(shard.coming_half == shard_id for shard in self.led.values())
 
     # --- within
 
@@ -370,6 +381,7 @@ class ShardRegistry:
         self._opening.discard(shard_id)
         if not self._is_closed and shard_id not in self._known.followed_by(self._name):
             self._bring_up(shard_id, opening.result)
+            self.pools.deliver()
             return
         if opening.exception() is None:
             opening.result().close()
@@ -393,7 +405,6 @@ class ShardRegistry:
             with contextlib.suppress(Unavailable):
                 # it has already stopped; `failed` has the reason
                 shard.driver.start()
-            self.pools.deliver_soon()
         self._opened.set()
         self._opened = asyncio.Event()
 
