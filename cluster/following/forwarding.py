@@ -34,7 +34,7 @@ FORWARDED_MAX: Final = 500
 """The number of transactions in one request to a source."""
 
 SOURCE_WAIT_MS: Final = 2_000
-"""How long a transaction waits for a source, just after a start or a handover."""
+"""How long a transaction waits for a way to the producer. It waits START_WAIT_MS for a successor to take over."""
 
 _POLL_S: Final = 0.02
 _STAGES: Final = {stage.name.lower(): stage for stage in Stage}
@@ -184,14 +184,17 @@ class Forwarder:
         return BodyEntry(raw, decode_transaction(raw, cluster=self._chain_id).sender, ShardKey(0))
 
     async def _until_source(self) -> None:
-        for _ in range(int(SOURCE_WAIT_MS / 1000 / _POLL_S)):
-            if (
-                nearest(self._root.network.sources)
-                or self._root.network.has_evidence
-                or not self.is_needed
-            ):
+        """Wait for a way to the producer. The limit is short, unless a successor is still taking over."""
+        now_s = asyncio.get_running_loop().time
+        end_s = now_s() + SOURCE_WAIT_MS / 1000
+        last_s = now_s() + START_WAIT_MS / 1000
+        while now_s() < min(end_s, last_s):
+            network = self._root.network
+            if nearest(network.sources) or network.has_evidence or not network.follows:
                 return
             await asyncio.sleep(_POLL_S)
+            if _is_being_handed_over(network):
+                end_s = now_s() + SOURCE_WAIT_MS / 1000
 
     async def _until_heard(self) -> None:
         """After a start, wait until a source has answered the master, or all have failed."""
@@ -220,6 +223,16 @@ class Forwarder:
             except Unavailable as error:
                 reason = f"{client.name}: {error}"
         raise Unavailable(f"this node is a follower, and can't reach the producer: {reason}")
+
+
+def _is_being_handed_over(network: NetworkStatus) -> bool:
+    """Whether the chain has been handed over, and a source that hasn't failed has no block of the successor yet."""
+    tenure = network.tenure
+    if tenure is None or not tenure.handovers:
+        return False
+    return any(
+        each.trouble in ("", UNHEARD) and each.head < tenure.since for each in network.sources
+    )
 
 
 def _first_few(raws: Sequence[bytes]) -> Sequence[bytes]:

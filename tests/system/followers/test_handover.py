@@ -2,12 +2,14 @@
 
 import json
 from base64 import b64decode
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 import requests
 from eth_account import Account
 
 from cluster.commands.following.handover import _risk_of_resuming
+from cluster.following.forwarding import SOURCE_WAIT_MS
 from cluster.following.keys import add_key
 from quarkparsec.following.block_range import BlockRange
 from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, PRUNED_HISTORY, UNAVAILABLE
@@ -75,8 +77,9 @@ def test_a_waiting_transaction_that_no_gateway_remembers_goes_to_the_new_produce
             wait_for(lambda: second.rpc("eth_getTransactionReceipt", waiting), "it is left behind")
 
 
-def test_nothing_is_forwarded_to_a_successor_that_would_still_forward_it_back(tmp_path):
+def test_a_transaction_waits_for_a_slow_successor_that_would_still_forward_it_back(tmp_path):
     with (
+        ThreadPoolExecutor(1) as wallet,
         cluster_in(tmp_path, "first", *devnet_with(tmp_path)) as first,
         follower_of(first, tmp_path) as second,
     ):
@@ -86,10 +89,9 @@ def test_nothing_is_forwarded_to_a_successor_that_would_still_forward_it_back(tm
         with paused(second, "slave-0"):
             Operator(first).request("admin_handOver", successor, second.url, 0)
             wait_for(lambda: "has a way" in (network_of(first)["trouble"] or ""), "it has a way")
-            with pytest.raises(RuntimeError, match=r"-32002.*no source has a way"):
-                first.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
-        until_ready(first)
-        first.rpc("eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
+            sending = wallet.submit(first.rpc, "eth_sendRawTransaction", sign(rich(), BOB, 1, 0))
+            assert not wait([sending], 1.5 * SOURCE_WAIT_MS / 1000).done
+        assert sending.result()
         wait_for(lambda: second.rpc("eth_getTransactionReceipt", waiting), "it is left behind")
 
 
