@@ -10,9 +10,7 @@ The more slaves there are, the more messages a batch falls into. So it then gath
 and whatever arrives while its senders are recovered. It never waits for transactions that haven't arrived.
 
 If a shard has been split or moved meanwhile, its transactions come back and are sent again. The same happens if its
-leader is away and another replica will replace it. A shard that was away is offered the latest transactions again,
-because its pool may be gone (quarkparsec/gateway/resubmission.py). After a handover, the new producer is offered
-those, and all that the pools have, until it has accepted or refused them.
+leader is away and another replica will replace it. cluster/gateway/resubmitter.py takes care of accepted ones.
 
 A follower only checks the form of a transaction, and forwards it.
 """
@@ -21,16 +19,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import logging
 from collections import defaultdict, deque
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from itertools import compress
 from typing import Final, NamedTuple
 
 from cluster.following.forwarding import Forwarder
 from cluster.gateway.pointer_post import PointerPost
+from cluster.gateway.resubmitter import Resubmitter, Verdict, is_temporary
 from cluster.gateway.router import Router
 from cluster.limits import (
     ADMISSION_BATCH_MAX,
@@ -42,20 +39,16 @@ from cluster.limits import (
 from cluster.runtime.driver import now_ms
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.transaction import UNPROTECTED, Transaction, decode_transaction
-from quarkparsec.errors import QuarkparsecError, Rejected, TooManyResults, Unavailable
+from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.gateway.backpressure import Backpressure
 from quarkparsec.gateway.fee_cap import check_fee
 from quarkparsec.gateway.resubmission import LocalTransactions
 from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.node import Acknowledged
-from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, UNAVAILABLE, RpcError
-from quarkparsec.limits import FRAME_BYTES_MAX, RESEND_MS, SHARDS_MAX
-from quarkparsec.queries.pool import ReadWaiting
-from quarkparsec.queries.table import read_response
+from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.structures.cache import Cache
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId
 from quarkparsec.wire.development import refusal_of
-from quarkparsec.wire.operations import PoolsCleared
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
 _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
@@ -63,10 +56,6 @@ _ANYBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 
 GATHERED_BYTES_MAX: Final = FRAME_BYTES_MAX // 4
 """A batch with so many bytes takes no further request. All of it may go to one slave."""
-
-log = logging.getLogger("gateway")
-
-Verdict = Acknowledged | QuarkparsecError
 
 _Waiting = dict[int, Transaction]
 """Transactions without a verdict, by their positions in a batch."""
@@ -189,7 +178,7 @@ class _Entrance:
 
 
 class Admission:
-    """Takes raw transactions, and acknowledges them or gives the reason for their refusal; a `PoolListener`."""
+    """Takes raw transactions, and acknowledges them or gives the reason for their refusal."""
 
     def __init__(
         self, router: Router, *, development: bool = False, takes_unprotected: bool = False
@@ -208,10 +197,9 @@ class Admission:
         self._local: Final = LocalTransactions()
         self._first_epochs: Final = Cache[Hash32, Epoch](BLOCK_WAITS_MAX)
         """The acknowledged epochs of the latest transactions that came alone."""
-        self._repeated: Final[set[asyncio.Task[None]]] = set()
-        """Tasks that offer transactions again."""
+        self._resubmitter: Final = Resubmitter(router, self._local, self.submit)
         self.forwarder: Final = Forwarder(router.root, router.genesis.chain_id)
-        router.subscribe(self)
+        router.subscribe(self._resubmitter)
 
     async def submit(self, raws: Sequence[bytes]) -> list[Verdict]:
         """Add transactions to the pools of their shards. Returns an acknowledgement or an error for each."""
@@ -262,73 +250,14 @@ class Admission:
         self._pointers.close()
         self._threads.shutdown(wait=False, cancel_futures=True)
 
-    def on_new_pools(self, shards: Sequence[ShardId]) -> None:
-        self._local.forget_expired(now_ms(), self._router.limits.pool_lifetime_ms)
-        self._offer(self._local.of(shards))
-
-    def on_new_role(self) -> None:
-        self.on_new_pools(list(map(ShardId, range(SHARDS_MAX))))
-        if self.forwarder.is_needed:
-            self._begin(self._hand_on_pools())
-
-    def on_cleared(self, cleared: PoolsCleared) -> None:
-        self._local.forget_cleared(now_ms(), cleared)
-
-    def on_way_back(self) -> None:
-        self._local.clear()
-
     async def _forward(self, raws: Sequence[bytes]) -> list[Verdict]:
         valid, refused = self._decode_all(raws, 0, _ANYBODY)
         outcomes = await self.forwarder.submit([raws[each] for each in valid]) if valid else ()
         verdicts = refused | dict(zip(valid, outcomes, strict=True))
         if not self.forwarder.is_needed:  # this cluster has become the producer meanwhile
-            again = [each for each in valid if _is_temporary(verdicts[each])]
+            again = [each for each in valid if is_temporary(verdicts[each])]
             verdicts |= zip(again, await self.submit([raws[each] for each in again]), strict=True)
         return [verdicts[each] for each in range(len(raws))]
-
-    async def _hand_on_pools(self) -> None:
-        """Give the new producer what waits in this cluster's pools. The gateways remember only the latest."""
-        shard_id, deadline_ms = ShardId(0), now_ms() + self._router.limits.pool_lifetime_ms
-        while self.forwarder.is_needed and now_ms() < deadline_ms:
-            query = ReadWaiting(shard_id, None, FRAME_BYTES_MAX // 2)
-            try:
-                if shard_id == self._router.root.head().shard_count:
-                    return
-                answer = await self._router.request(query)
-                waiting = await asyncio.to_thread(read_response, query, answer)
-            except Unavailable:
-                await asyncio.sleep(RESEND_MS / 1000)
-                continue
-            except TooManyResults:
-                log.warning("shard %d has too many waiting transactions to hand on", shard_id)
-            else:
-                by_nonce = sorted(waiting, key=lambda each: each.transaction.nonce)
-                await self._repeat([each.transaction.raw for each in by_nonce])
-            shard_id = ShardId(shard_id + 1)
-
-    def _offer(self, raws: Sequence[bytes]) -> None:
-        self._begin(self._repeat(raws))
-
-    def _begin(self, offering: Coroutine[None, None, None]) -> None:
-        task = asyncio.get_running_loop().create_task(offering)
-        self._repeated.add(task)
-        task.add_done_callback(self._repeated.discard)
-
-    async def _repeat(self, raws: Sequence[bytes]) -> None:
-        """Submit transactions again, a few at a time. Most are refused, because they are in a block by now.
-
-        An own shard's return brings a new offer. Nothing announces that a new producer is ready, so that one is asked
-        again, for as long as a pool would keep the transactions.
-        """
-        deadline_ms = now_ms() + self._router.limits.pool_lifetime_ms
-        for start in range(0, len(raws), ADMISSION_BATCH_MAX):
-            some = raws[start : start + ADMISSION_BATCH_MAX]
-            while some:
-                verdicts = await self.submit(some)
-                if not self.forwarder.is_needed or now_ms() >= deadline_ms:
-                    break
-                if some := list(compress(some, map(_is_temporary, verdicts))):
-                    await asyncio.sleep(RESEND_MS / 1000)
 
     def _wanted_count(self) -> int:
         """The transactions with which a batch has messages of a good size for all slaves."""
@@ -472,14 +401,7 @@ class Admission:
         self._router.placement.remember([(each, sent.frame_key) for each, sent in accepted])
         self._local.note(now_ms(), {each.hash: sent for each, sent in accepted}, shard_count)
         if accepted and self.forwarder.is_needed:  # the handover has overtaken them
-            self._offer([each.raw for each, _ in accepted])
-
-
-def _is_temporary(verdict: Verdict) -> bool:
-    """Whether a forwarded transaction was refused only for now: the producer is out of reach, or busy."""
-    if isinstance(verdict, RpcError):
-        return verdict.code in (UNAVAILABLE, LIMIT_EXCEEDED)
-    return isinstance(verdict, Unavailable)
+            self._resubmitter.offer([each.raw for each, _ in accepted])
 
 
 def _by_hash(acks: Sequence[TransactionAck]) -> dict[Hash32, Acknowledged]:

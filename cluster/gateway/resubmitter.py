@@ -1,0 +1,117 @@
+"""Offers accepted transactions again when their pool may be gone.
+
+A shard that was away, or has a new leader, is offered the gateway's latest transactions
+(quarkparsec/gateway/resubmission.py). After a handover, the new producer is offered those, and all that the pools
+have, until it has accepted or refused them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from itertools import compress
+from typing import Final
+
+from cluster.gateway.router import Router
+from cluster.limits import ADMISSION_BATCH_MAX
+from cluster.runtime.driver import now_ms
+from quarkparsec.errors import QuarkparsecError, TooManyResults, Unavailable
+from quarkparsec.gateway.resubmission import LocalTransactions
+from quarkparsec.jsonrpc.node import Acknowledged
+from quarkparsec.jsonrpc.rpc_error import LIMIT_EXCEEDED, UNAVAILABLE, RpcError
+from quarkparsec.limits import FRAME_BYTES_MAX, RESEND_MS, SHARDS_MAX
+from quarkparsec.queries.pool import ReadWaiting
+from quarkparsec.queries.table import read_response
+from quarkparsec.types import ShardId
+from quarkparsec.wire.operations import PoolsCleared
+
+log = logging.getLogger("gateway")
+
+Verdict = Acknowledged | QuarkparsecError
+
+
+class Resubmitter:
+    """The `PoolListener` of one gateway."""
+
+    def __init__(
+        self,
+        router: Router,
+        local: LocalTransactions,
+        submit: Callable[[Sequence[bytes]], Awaitable[list[Verdict]]],
+    ) -> None:
+        self._router: Final = router
+        self._local: Final = local
+        self._submit: Final = submit
+        self._tasks: Final[set[asyncio.Task[None]]] = set()
+
+    def offer(self, raws: Sequence[bytes]) -> None:
+        """Submit transactions again, in the background."""
+        self._begin(self._repeat(raws))
+
+    def on_new_pools(self, shards: Sequence[ShardId]) -> None:
+        self._local.forget_expired(now_ms(), self._router.limits.pool_lifetime_ms)
+        self.offer(self._local.of(shards))
+
+    def on_new_role(self) -> None:
+        self.on_new_pools(list(map(ShardId, range(SHARDS_MAX))))
+        if self._follows:
+            self._begin(self._hand_on_pools())
+
+    def on_cleared(self, cleared: PoolsCleared) -> None:
+        self._local.forget_cleared(now_ms(), cleared)
+
+    def on_way_back(self) -> None:
+        self._local.clear()
+
+    @property
+    def _follows(self) -> bool:
+        return self._router.root.network.follows
+
+    async def _hand_on_pools(self) -> None:
+        """Give the new producer what waits in this cluster's pools. The gateways remember only the latest."""
+        shard_id, deadline_ms = ShardId(0), now_ms() + self._router.limits.pool_lifetime_ms
+        while self._follows and now_ms() < deadline_ms:
+            query = ReadWaiting(shard_id, None, FRAME_BYTES_MAX // 2)
+            try:
+                if shard_id == self._router.root.head().shard_count:
+                    return
+                answer = await self._router.request(query)
+                waiting = await asyncio.to_thread(read_response, query, answer)
+            except Unavailable:
+                await asyncio.sleep(RESEND_MS / 1000)
+                continue
+            except TooManyResults:
+                log.warning("shard %d has too many waiting transactions to hand on", shard_id)
+            else:
+                by_nonce = sorted(waiting, key=lambda each: each.transaction.nonce)
+                await self._repeat([each.transaction.raw for each in by_nonce])
+            shard_id = ShardId(shard_id + 1)
+
+    def _begin(self, offering: Coroutine[None, None, None]) -> None:
+        task = asyncio.get_running_loop().create_task(offering)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _repeat(self, raws: Sequence[bytes]) -> None:
+        """Submit transactions again, a few at a time. Most are refused, because they are in a block by now.
+
+        An own shard's return brings a new offer. Nothing announces that a new producer is ready, so that one is asked
+        again, for as long as a pool would keep the transactions.
+        """
+        deadline_ms = now_ms() + self._router.limits.pool_lifetime_ms
+        for start in range(0, len(raws), ADMISSION_BATCH_MAX):
+            some = raws[start : start + ADMISSION_BATCH_MAX]
+            while some:
+                verdicts = await self._submit(some)
+                if not self._follows or now_ms() >= deadline_ms:
+                    break
+                if some := list(compress(some, map(is_temporary, verdicts))):
+                    await asyncio.sleep(RESEND_MS / 1000)
+
+
+def is_temporary(verdict: Verdict) -> bool:
+    """Whether a forwarded transaction was refused only for now: the producer is out of reach, or busy."""
+    if isinstance(verdict, RpcError):
+        return verdict.code in (UNAVAILABLE, LIMIT_EXCEEDED)
+    return isinstance(verdict, Unavailable)
