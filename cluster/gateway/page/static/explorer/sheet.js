@@ -2,7 +2,7 @@
 
 import { faucetView, splitView, walletView } from "../actions.js";
 import { chain } from "../chain.js";
-import { fill, find, kept, write } from "../dom.js";
+import { element, fill, find, kept, write } from "../dom.js";
 import { call } from "../node.js";
 import { withChecksum } from "../words.js";
 import { accountView } from "./account.js";
@@ -94,7 +94,7 @@ async function open() {
   try {
     const made = await route.view(...currentPath().toLowerCase().match(route.path).slice(1));
     if (mine !== turn) return;
-    show(made.title || route.title, made.content ?? made);
+    show(made.title || route.title, [checksumWarning(), made.content ?? made]);
     isComplete = true;
   } catch (error) {
     if (mine === turn) show(route.title, failure(error));
@@ -108,14 +108,20 @@ function show(title, content) {
 }
 
 async function search(text) {
-  if (hasWrongChecksum(currentPath())) throw new Error("that address has a wrong checksum (EIP-55), so a digit may be mistyped");
-  location.replace(`#/${await pathOf(text)}`);
+  // A mistyped address keeps its case, so that its account comes with a warning.
+  const typed = currentPath().replace(/^search\/(?:0x)?/i, "address/0x");
+  location.replace(`#/${hasWrongChecksum(typed) ? typed : await pathOf(text)}`);
   return [];
+}
+
+function checksumWarning() {
+  const words = "That address has a wrong checksum (EIP-55), so a digit may be mistyped.";
+  return hasWrongChecksum(currentPath()) && element("p.warn", { role: "alert" }, words);
 }
 
 /** An address whose letters all have one case has no checksum. */
 function hasWrongChecksum(path) {
-  const [, digits = ""] = path.match(/^search\/(?:0x)?([\da-f]{40})(?:[\da-f]{8})?$/i) ?? [];
+  const [, digits = ""] = path.match(/^(?:address|token)\/0x([\da-f]{40})(?:[\da-f]{8})?$/i) ?? [];
   return /[a-f]/.test(digits) && /[A-F]/.test(digits) && withChecksum(`0x${digits}`) !== `0x${digits}`;
 }
 
