@@ -180,8 +180,8 @@ def test_no_gateway_offers_cleared_transactions_again(tmp_path: Path) -> None:
                 await entrance.submit([*gapped[ALICE], *gapped[CAROL]])
                 assert await node.clear_pools(WHO) == 2
                 await other.root.request(ReadRootBlock(0, b""))  # answered after the notice
-                entrance.on_new_pools(shards)
-                await asyncio.gather(*entrance._repeated)
+                entrance._resubmitter.on_new_pools(shards)
+                await asyncio.gather(*entrance._resubmitter._tasks)
                 assert await waiting(node) == gapped[CAROL]
                 status = await node.transaction_status(keccak(gapped[ALICE][0]))
                 assert (status.stage, status.reason) == (
