@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import wraps
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec.quantities import data, quantity
@@ -18,10 +18,12 @@ from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting, WaitingTransaction
 from quarkparsec.types import Recipient, ShardId
 
+Result = TypeVar("Result")
+
 
 async def get_status(node: Node) -> dict[str, str]:
     """The number of executable transactions, and of those that wait for an earlier nonce or for money."""
-    sizes = await node.request_all([ReadPoolSize(shard) for shard in _shards(node)])
+    sizes = await _of_all_shards(node, lambda ids: node.request_all(list(map(ReadPoolSize, ids))))
     return {
         "pending": quantity(sum(size.pending for size in sizes)),
         "queued": quantity(sum(size.queued for size in sizes)),
@@ -66,17 +68,28 @@ async def _by_sender(node: Node, view: Callable[[Transaction], Any]) -> dict[str
 
 async def read_waiting(node: Node, sender: Recipient | None) -> Sequence[WaitingTransaction]:
     """The waiting transactions of all shards. They are asked in turn, because the limit is for all together."""
-    waiting: list[WaitingTransaction] = []
-    left_bytes = TXPOOL_BYTES_MAX
-    for shard in _shards(node):
-        some = await node.request(ReadWaiting(shard, sender, left_bytes))
-        left_bytes -= sum(len(each.transaction.raw) for each in some)
-        waiting += some
-    return waiting
+
+    async def read(shards: Sequence[ShardId]) -> list[WaitingTransaction]:
+        waiting: list[WaitingTransaction] = []
+        left_bytes = TXPOOL_BYTES_MAX
+        for shard in shards:
+            some = await node.request(ReadWaiting(shard, sender, left_bytes))
+            left_bytes -= sum(len(each.transaction.raw) for each in some)
+            waiting += some
+        return waiting
+
+    return await _of_all_shards(node, read)
 
 
-def _shards(node: Node) -> list[ShardId]:
-    return [ShardId(shard) for shard in range(node.head().shard_count)]
+async def _of_all_shards(
+    node: Node, read: Callable[[Sequence[ShardId]], Awaitable[Result]]
+) -> Result:
+    """Read all pools. If the shards are split meanwhile, start over: the new halves have taken transactions along."""
+    while True:
+        count = node.head().shard_count
+        result = await read(list(map(ShardId, range(count))))
+        if node.head().shard_count == count:
+            return result
 
 
 def _summary(transaction: Transaction) -> str:

@@ -16,6 +16,7 @@ from quarkparsec.chain.transaction import Authorization
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.methods import txpool
 from quarkparsec.jsonrpc.pages import page
 from quarkparsec.queries.accounts import (
     Prove,
@@ -44,10 +45,12 @@ from quarkparsec.wire.root_queries import ReadRootBlock
 from quarkparsec.wire.session import Role
 from tests.cluster.gateway.node_scenes import ask, send
 from tests.cluster.moving_cluster import until
+from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import (
     ALICE,
     BOB,
     CAROL,
+    KEYS,
     PLACED,
     admit,
     contract,
@@ -245,3 +248,34 @@ def test_shards_whose_leaders_have_no_link_are_not_healthy(tmp_path):
         assert (status, "slave-0 can't reach slave-1" in text) == (503, True)
 
     ask(tmp_path, scene)
+
+
+@pytest.mark.parametrize(
+    ("method", "count_of"),
+    [
+        (txpool.get_status, lambda answer: int(answer["queued"], 16)),
+        (txpool.get_content, lambda answer: len(answer["queued"])),
+    ],
+)
+def test_a_split_that_overtakes_a_read_of_the_txpool_hides_nothing(
+    tmp_path, monkeypatch, method, count_of
+):
+    async def scene():
+        identity = make_identity(tmp_path)
+        async with running(identity) as (router, admission):
+            node, request = ClusterNode(identity, router, admission, "test"), router.request
+            await admission.submit([typed(key=key, nonce=5) for key in KEYS])
+
+            async def split():
+                await node.reshard(8)
+                await until(lambda: node.head().shard_count == 8)
+
+            async def after_the_split(query):
+                await splitting
+                return await request(query)
+
+            splitting = asyncio.create_task(split())
+            monkeypatch.setattr(router, "request", after_the_split)
+            assert count_of(await method(node)) == len(KEYS)
+
+    run_steadily(scene())
