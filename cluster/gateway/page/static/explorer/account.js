@@ -9,7 +9,7 @@ import { holdings } from "./holdings.js";
 import { codeOf, delegateOf, implementationOf, signaturesOf } from "./interfaces.js";
 import { logItem, newestLogs } from "./logs.js";
 import { nameOf } from "./names.js";
-import { PAGE_SIZE, addressField, bytes, code, facts, form, later, link, list, oldestBlock, paragraph, pruned, section, shardName, table } from "./parts.js";
+import { PAGE_SIZE, addressField, breakable, bytes, code, facts, form, later, link, list, oldestBlock, paragraph, pruned, section, shardName, table } from "./parts.js";
 import { reading } from "./reading.js";
 import { columnsFor, transactionCells } from "./rows.js";
 import { source } from "./source.js";
@@ -30,7 +30,7 @@ export async function accountView(address, key) {
       Address: addressText(address),
       Name: name && nameTag(name),
       "Total supply": token && token.supply !== null && units({ amount: token.supply }, token),
-      Balance: ether(balance),
+      Balance: breakable(ether(balance)),
       [`Under key 0x${key}`]: key && later(call("qp_getBalance", address + key).then(ether)),
       Nonce: number(nonce),
       "Lives in": [shardName(place.shardId), ", under key ", code(`0x${place.address.slice(-8)}`)],

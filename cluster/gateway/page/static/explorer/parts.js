@@ -16,6 +16,9 @@ export const failure = (error) => element("p.bad", { role: "alert" }, sentence(e
 
 export const bytes = (text) => element("pre.bytes", { tabindex: 0 }, text);
 
+/** On a narrow screen, a long number breaks after a separator, not within a group of digits. */
+export const breakable = (digits) => digits.split(/(?<=[,.])/).map((group, index) => [index > 0 && element("wbr", {}), group]);
+
 /** Text that a stranger chose. It can't turn its neighbours around, or paint over them. */
 export const foreign = (text) => element("bdi", {}, text);
 

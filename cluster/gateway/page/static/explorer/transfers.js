@@ -8,7 +8,7 @@ import { readWord, topicOf, wordCount } from "./abi.js";
 import { addressLink } from "./address.js";
 import { newestLogs } from "./logs.js";
 import { methodTagOf } from "./method.js";
-import { blockLink, foreign, inPages, link, table } from "./parts.js";
+import { blockLink, breakable, foreign, inPages, link, table } from "./parts.js";
 import { columnsFor, endCells } from "./rows.js";
 import { tokenAt } from "./token.js";
 
@@ -46,9 +46,6 @@ export function units({ amount, id }, token) {
   const shown = digits.length > ID_DIGITS_MAX ? `${digits.slice(0, 4)}…${digits.slice(-4)}` : digits;
   return [amount !== undefined && `${number(amount)} × `, element("span.id", { title: digits }, `no. ${shown}`), symbol];
 }
-
-/** On a narrow screen, a long number breaks after a separator, not within a group of digits. */
-const breakable = (digits) => digits.split(/(?<=[,.])/).map((group, index) => [index > 0 && element("wbr", {}), group]);
 
 /** The transfers among a transaction's logs, as a table; null if there are none. */
 export function transfersIn(logs) {
