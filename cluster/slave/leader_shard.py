@@ -22,6 +22,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.interfaces.effects import Tick
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.queries.shard import Shard
+from quarkparsec.queries.table import decode_query
 from quarkparsec.replication.leader import Regrouped, lead
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup
@@ -68,6 +69,9 @@ class Siblings(Protocol):
 
     def is_elsewhere(self, shard_id: ShardId) -> bool:
         """Whether only other slaves hold a shard."""
+
+    def expects_pool(self, shard_id: ShardId) -> bool:
+        """Whether the former leader is still passing on its pool. Then the shard's `serve_waiting` is called."""
 
     def note_activity(self, shard_id: ShardId) -> None:
         """A shard has admitted or committed transactions."""
@@ -208,7 +212,8 @@ class LeaderShard(OpenShard):
             self.driver.step(self._siblings.head_log.commit_for(self.machine))
 
     def answer_at_once(self, asked: QueryRequest) -> Response | None:
-        return None if self.complete_until > self.epoch else super().answer_at_once(asked)
+        is_behind = self.complete_until > self.epoch or self.expects_pool
+        return None if is_behind else super().answer_at_once(asked)
 
     async def reached(self, epoch: int) -> None:
         epoch = max(epoch, self.complete_until)
@@ -243,6 +248,20 @@ class LeaderShard(OpenShard):
         await self._until(lambda: not self.is_shut)
 
     # --- transactions of an earlier pool
+
+    @property
+    def expects_pool(self) -> bool:
+        """Whether waiting transactions may still be on their way from the former leader."""
+        return self._siblings.expects_pool(self.shard_id)
+
+    async def pool_arrived(self) -> None:
+        """Wait until they have arrived, or the wait is given up. Raises Unavailable."""
+        await self._until(lambda: not self.expects_pool)
+
+    async def handle(self, asked: QueryRequest) -> Response:
+        if self.expects_pool and decode_query(asked.query).reads_pool:
+            await self.pool_arrived()
+        return await super().handle(asked)
 
     def take_over(self, stranded: Sequence[Stranded]) -> bool:
         """Offer transactions to the pool. Returns whether its verdicts are final.

@@ -6,6 +6,7 @@ this slave and has checked them, or until the slave that leads it has saved them
 what is stranded.
 
 A slave that stops also gives a copy to another replica, so that the next leader needn't wait for its return.
+A new leader whose predecessor still runs waits a moment for that one's pool before it shows its own.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, stranded
 from quarkparsec.types import ShardId, shard_of
 from quarkparsec.wire.operations import Cleared, ClearPools
 from quarkparsec.wire.queries import Nothing
-from quarkparsec.wire.replication import PoolPassedOn
+from quarkparsec.wire.replication import AwaitPool, PoolPassedOn
 
 POOL_PART_TRANSACTIONS: Final = 200
 """Transactions in one message to another slave: at most 25 MB, usually 30 kB."""
@@ -43,6 +44,12 @@ DELIVERY_RETRY_MS: Final = 500
 
 HAND_ON_MS: Final = 2_000
 """How long a slave that stops tries to reach other replicas. Its journal has the transactions in any case."""
+
+POOL_WAIT_MS: Final = 2_000
+"""How long a new leader waits for the former one's pool. Only reads of the pool wait, and blocks don't."""
+
+TOPOLOGY_POLL_MS: Final = 10
+"""How often a former leader looks whether it has heard of its successor. All slaves do at nearly the same time."""
 
 RELAPSE_MS: Final = 600_000
 """A shard that fails by a bug twice within this time loses its pool, which may have the cause."""
@@ -76,6 +83,8 @@ class PoolKeeper:
         self._saved: Final = frozenset(self._stranded)
         """The transactions from the journal."""
         self._passing: Final[dict[ShardId, asyncio.Task[None]]] = {}
+        self.expected: Final[dict[ShardId, asyncio.Task[None]]] = {}
+        """The shards whose former leader is still passing on its pool, and the tasks that wait for that."""
         self._failed_ms: Final[dict[ShardId, int]] = {}
         self._loop: Final = asyncio.get_running_loop()
         self._next: asyncio.Handle | None = None
@@ -121,6 +130,19 @@ class PoolKeeper:
         self.hear(message)
         if not await self._journal.save():
             raise Unavailable(f"{self._name} can't save waiting transactions")
+        return Nothing()
+
+    def expect(self, former: str, request: AwaitPool) -> None:
+        """This slave leads a shard now. Note that its pool is incomplete, unless the former leader is away."""
+        if former not in self._peers.unreachable() and request.shard_id not in self.expected:
+            self.expected[request.shard_id] = self._loop.create_task(self._await(former, request))
+
+    async def passed_on(self, request: AwaitPool) -> Nothing:
+        """Answer a new leader once the attempt to give it the pool is over. It withdraws a slow request."""
+        while (known := self._topology()) is None or known.version < request.topology:  # noqa: ASYNC110 - nobody tells
+            await asyncio.sleep(TOPOLOGY_POLL_MS / 1000)
+        if (passing := self._passing.get(request.shard_id)) is not None:
+            await asyncio.wait((passing,))
         return Nothing()
 
     async def clear(self, order: ClearPools) -> Cleared:
@@ -175,7 +197,7 @@ class PoolKeeper:
         """Save the pools, and what is stranded."""
         self._is_closed = True
         self._plan(None)
-        for task in self._passing.values():
+        for task in (*self._passing.values(), *self.expected.values()):
             task.cancel()
         self._journal.close()
 
@@ -239,6 +261,14 @@ class PoolKeeper:
         """A saved transaction whose shard has stood still gets a new lifetime, as in geth: no block could take it."""
         is_saved = stranded.hash in self._saved
         return stranded._replace(arrived_ms=self._started_ms) if is_saved else stranded
+
+    async def _await(self, former: str, request: AwaitPool) -> None:
+        with contextlib.suppress(QuarkparsecError, TimeoutError):
+            async with asyncio.timeout(POOL_WAIT_MS / 1000):
+                await self._peers.request(former, request)
+        del self.expected[request.shard_id]
+        if (shard := self._led.get(request.shard_id)) is not None:
+            shard.serve_waiting()
 
     def _begin_passing(self, leader: str, shard_id: ShardId, stranded: Sequence[Stranded]) -> None:
         if shard_id not in self._passing:

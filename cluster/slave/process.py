@@ -64,7 +64,13 @@ from quarkparsec.wire.member_status import (
 )
 from quarkparsec.wire.moves import MoveOrder
 from quarkparsec.wire.operations import ClearPools, MakeReady
-from quarkparsec.wire.replication import FromLeader, PoolPassedOn, ReadReplica, StreamReport
+from quarkparsec.wire.replication import (
+    AwaitPool,
+    FromLeader,
+    PoolPassedOn,
+    ReadReplica,
+    StreamReport,
+)
 from quarkparsec.wire.root_queries import TopologyChanged
 from quarkparsec.wire.session import Peer, Role
 
@@ -253,9 +259,11 @@ class Slave:
             raise Rejected(f"{peer.name} is not a member of this cluster")
 
     def _check_may_ask(self, peer: Peer, message: Message) -> None:
-        """Raise Rejected for a slave whose request isn't about a copy of a shard, a call, or its former pool."""
+        """Raise Rejected for a slave whose request isn't about a copy of a shard, a call, or a pool that moves."""
         self._check_belongs(peer)
-        is_allowed = isinstance(message, CopyQuery | queries.QueryRequest | PoolPassedOn)
+        is_allowed = isinstance(
+            message, CopyQuery | queries.QueryRequest | PoolPassedOn | AwaitPool
+        )
         if peer.role is Role.SLAVE and not is_allowed:
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
 
@@ -287,6 +295,7 @@ class Slave:
             MakeReady: self._make_ready,
             ClearPools: self.registry.pools.clear,
             PoolPassedOn: self.registry.pools.answer,
+            AwaitPool: self.registry.pools.passed_on,
         }
 
     def _keep_pointers(self, message: queries.KeepPointers) -> queries.Nothing:

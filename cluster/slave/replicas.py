@@ -27,6 +27,9 @@ class Peers(Protocol):
     def tell(self, name: str, message: Message) -> None:
         """Send another slave a notice. It is dropped while the slave is away."""
 
+    def unreachable(self) -> tuple[str, ...]:
+        """The slaves without a connection."""
+
 
 class Replicas:
     """All backup replicas of one slave."""

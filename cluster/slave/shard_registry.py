@@ -50,7 +50,7 @@ from quarkparsec.wire.member_status import (
     ReplicaReport,
     ReplicaStage,
 )
-from quarkparsec.wire.replication import StreamReport
+from quarkparsec.wire.replication import AwaitPool, StreamReport
 
 log = logging.getLogger("slave")
 
@@ -157,6 +157,16 @@ class ShardRegistry:
         if topology != (known or self.remembered()):
             save_topology(self._topology_path, topology)
         self._topology = topology
+        if known is not None:
+            self._expect_pools(known, topology)
+
+    def _expect_pools(self, before: Topology, now: Topology) -> None:
+        """A backup replica that begins to lead lacks the pool. A shard that moves here brings its own."""
+        for shard_id in set(before.followed_by(self._name)) & set(now.shards_of(self._name)):
+            self.pools.expect(before.holder(shard_id), AwaitPool(shard_id, now.version))
+
+    def expects_pool(self, shard_id: ShardId) -> bool:
+        return shard_id in self.pools.expected
 
     def reconcile(self) -> None:
         """Open the shards that this slave leads or follows now. Close all others, and delete what it doesn't hold."""
@@ -172,7 +182,7 @@ class ShardRegistry:
                 self._is_up(shard_id)
                 or shard_id in self._retiring
                 or shard_id in self._down_shards
-                or self._awaits_pool(shard_id)
+                or self._is_being_split_off(shard_id)
             ):
                 continue
             folder = self.folders.shard(shard_id)
@@ -327,10 +337,10 @@ class ShardRegistry:
             self._open_half(effect.shard_id)
 
     def _open_half(self, shard_id: ShardId) -> None:
-        if not self._is_up(shard_id) and not self._awaits_pool(shard_id):
+        if not self._is_up(shard_id) and not self._is_being_split_off(shard_id):
             self._open_in_thread(shard_id)
 
-    def _awaits_pool(self, shard_id: ShardId) -> bool:
+    def _is_being_split_off(self, shard_id: ShardId) -> bool:
         """Whether the shard is a new half whose waiting transactions are still in the old half's pool."""
         return any(shard.coming_half == shard_id for shard in self.led.values())
 

@@ -57,6 +57,9 @@ class TransactionLookup:
             async for shard in shards:
                 with shard.in_use():
                     here = look(shard.machine, shard.blocks(), Hash32(request.hash))
+                    if here is None and shard.expects_pool:
+                        await shard.pool_arrived()
+                        here = look(shard.machine, shard.blocks(), Hash32(request.hash))
                 heads.append(shard.complete_until)
                 found = kind.best((found, here))
                 if found is not None and kind.is_final(found):

@@ -260,6 +260,10 @@ class ReadPendingNonce(KeyQuery[int, Nonce], frozen=True, kw_only=True):
     def since(self) -> Epoch:
         return Epoch(self.head)
 
+    @property
+    def reads_pool(self) -> bool:
+        return True
+
     def handle(self, shard: Shard) -> int:
         pending = shard.pending_nonce(self.recipient)
         if pending is not None:

@@ -40,6 +40,10 @@ class SentTransaction(Struct, frozen=True, array_like=True):
 class ReadPoolSize(ShardQuery[PoolSize, PoolSize], frozen=True):
     """Count the waiting transactions."""
 
+    @property
+    def reads_pool(self) -> bool:
+        return True
+
     def handle(self, shard: Shard) -> PoolSize:
         pool = shard.pool()
         queued = pool.count_queued()
@@ -55,6 +59,10 @@ class ReadWaiting(ShardQuery[list[SentTransaction], Sequence[WaitingTransaction]
     sender: Recipient | None
     bytes_max: int
     """The total size of the transactions."""
+
+    @property
+    def reads_pool(self) -> bool:
+        return True
 
     def handle(self, shard: Shard) -> list[SentTransaction]:
         pool = shard.pool()

@@ -45,6 +45,11 @@ class Query(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=Tru
         """The epoch after which its account is to be found; None for the latest one."""
         return None
 
+    @property
+    def reads_pool(self) -> bool:
+        """Whether the answer depends on the waiting transactions."""
+        return False
+
     def under(self, key: ShardKey) -> Self:
         """This query under a shard key, unless it already has one or doesn't depend on it."""
         return self

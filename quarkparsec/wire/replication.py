@@ -114,6 +114,14 @@ class PoolPassedOn(Struct, frozen=True, tag=True):
     transactions: list[PooledTransaction]
 
 
+class AwaitPool(Struct, frozen=True, tag=True):
+    """From a new leader to the former one: answer once you have passed on the shard's pool: Nothing."""
+
+    shard_id: ShardId
+    topology: int
+    """The version that names the new leader. The former one may not know it yet."""
+
+
 class ReadReplica(AtShard, frozen=True):
     """From the master to a slave: read what its replica of a shard has: ReplicaState."""
 
@@ -130,7 +138,9 @@ class ReplicaState(BusMessage, frozen=True):
 
 
 FromLeader = Attached | Behind | Write | SplitWrite
-ReplicationMessage = StreamReport | FromLeader | PoolPassedOn | ReadReplica | ReplicaState
+ReplicationMessage = (
+    StreamReport | FromLeader | PoolPassedOn | AwaitPool | ReadReplica | ReplicaState
+)
 
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(WriteBatch)

@@ -45,7 +45,6 @@ from quarkparsec.wire.root_queries import ReadRootBlock
 from quarkparsec.wire.session import Role
 from tests.cluster.gateway.node_scenes import ask, send
 from tests.cluster.moving_cluster import until
-from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import (
     ALICE,
     BOB,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import errno
 from contextlib import ExitStack, closing
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -16,12 +17,15 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import DiskFull, InvariantBroken, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS
+from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
+from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
+from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.shard import failure
 from quarkparsec.shard.states import Idle
 from quarkparsec.types import ShardId
 from quarkparsec.wire.operations import Cleared, ClearPools
-from quarkparsec.wire.queries import Admit, Submission
+from quarkparsec.wire.queries import Admit, FindTransaction, QueryRequest, Submission
 from quarkparsec.wire.replication import PoolPassedOn
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until
@@ -296,18 +300,69 @@ async def test_two_slaves_that_take_each_other_for_the_leader_lose_nothing(scene
     await until(lambda: scene.pool("slave-1") == {LATER})
 
 
-@played()
-async def test_a_slave_that_stops_leaves_a_copy_with_another_replica(scene):
-    await scene.send(LATER)
+async def with_backup(scene):
+    """The other slave becomes a backup replica of the shard, whose pool has a payment. Returns the next topology."""
+    await scene.send(FIRST)
     other = await scene.start("slave-1")
     scene.patch.setattr(other.registry.replicas, "keep", lambda *_: None)
     before, _ = scene.shard(), scene.moved()
     scene.follow(scene.topology.moved(Move(SHARD, "slave-1", is_more=True)))
     await until(lambda: scene.shard() is not before and scene.pool())
+    return scene.topology.led(SHARD, "slave-1")
+
+
+@played()
+async def test_a_slave_that_stops_leaves_a_copy_with_another_replica(scene):
+    led = await with_backup(scene)
     with closing(scene.slaves.pop("slave-0")) as stopping:  # its port closes first
         await stopping.registry.pools.hand_on()
-    scene.follow(scene.topology.led(SHARD, "slave-1"))
-    await until(lambda: scene.pool("slave-1") == {LATER})
+    scene.follow(led)
+    await until(lambda: scene.pool("slave-1") == {FIRST})
+
+
+def read(scene, query):
+    """Ask the other slave as its port does: at once if that is possible."""
+
+    async def ask(slave, asked):
+        answer = slave.answer_at_once(GATEWAY, asked) or await slave.handle(GATEWAY, asked)
+        return read_response(query, answer.value)
+
+    asked = QueryRequest(SHARD, 4, encode_query(query))
+    return asyncio.create_task(ask(scene.slaves["slave-1"], asked))
+
+
+@played()
+async def test_a_new_leader_shows_its_pool_only_once_the_former_one_has_passed_it_on(scene):
+    scene.patch.setattr(pool_keeper, "POOL_WAIT_MS", 10**9)
+    led, new = await with_backup(scene), scene.slaves["slave-1"]
+    new.follow(led)
+    await until(lambda: scene.shard("slave-1"))
+    scene.patch.setattr(scene.shard("slave-1"), "caught_up", AsyncMock())  # there is no master
+    alice = recipient_of(ALICE)
+    nonce, size = read(scene, ReadPendingNonce(alice)), read(scene, ReadPoolSize(SHARD))
+    content = read(scene, ReadWaiting(SHARD, None, 2**20))
+    search = FindTransaction(keccak(FIRST), 0, likely=(SHARD,))
+    finding = asyncio.create_task(new.handle(GATEWAY, search))
+    assert await read(scene, ReadAccount(alice, 0))  # other reads don't wait
+    scene.slaves["slave-0"].follow(led)
+    assert (await nonce, await size, len(await content)) == (1, (1, 0), 1)
+    assert (await finding).found is not None
+
+
+@played()
+async def test_a_new_leader_gives_up_on_the_pool_of_a_former_one_that_hears_of_nothing(scene):
+    scene.patch.setattr(pool_keeper, "POOL_WAIT_MS", 50)
+    led = await with_backup(scene)
+    scene.slaves["slave-1"].follow(led)
+    assert await read(scene, ReadPoolSize(SHARD)) == (0, 0)
+
+
+@played()
+async def test_a_new_leader_does_not_wait_for_a_former_one_that_is_away(scene):
+    led, new = await with_backup(scene), scene.slaves["slave-1"]
+    new.lanes.unreachable = lambda: ("slave-0",)
+    new.follow(led)
+    assert not new.registry.expects_pool(SHARD)
 
 
 @played()
