@@ -216,6 +216,8 @@ class Forwarder:
         await self._until_heard()
         status = self._root.network
         reason = status.trouble or "no source has a way to it"
+        if _is_being_handed_over(status):
+            reason = "the new producer hasn't taken over yet, try again in a moment"
         for source in nearest(status.sources):
             client = self._clients.setdefault(source.url, SourceClient(source.url))
             try:

@@ -41,4 +41,5 @@ def test_a_transaction_waits_long_only_for_a_successor_that_is_taking_over(
 
     verdict, waited_ms = run_steadily(scene())
     assert isinstance(verdict, Unavailable)
+    assert ("hasn't taken over yet" in str(verdict)) == (limit_ms == LONG_MS)
     assert limit_ms <= waited_ms < limit_ms + SHORT_MS
