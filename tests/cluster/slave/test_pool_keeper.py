@@ -300,9 +300,9 @@ async def test_two_slaves_that_take_each_other_for_the_leader_lose_nothing(scene
     await until(lambda: scene.pool("slave-1") == {LATER})
 
 
-async def with_backup(scene):
+async def with_backup(scene, waiting=FIRST):
     """The other slave becomes a backup replica of the shard, whose pool has a payment. Returns the next topology."""
-    await scene.send(FIRST)
+    await scene.send(waiting)
     other = await scene.start("slave-1")
     scene.patch.setattr(other.registry.replicas, "keep", lambda *_: None)
     before, _ = scene.shard(), scene.moved()
@@ -313,11 +313,11 @@ async def with_backup(scene):
 
 @played()
 async def test_a_slave_that_stops_leaves_a_copy_with_another_replica(scene):
-    led = await with_backup(scene)
+    led = await with_backup(scene, LATER)
     with closing(scene.slaves.pop("slave-0")) as stopping:  # its port closes first
         await stopping.registry.pools.hand_on()
     scene.follow(led)
-    await until(lambda: scene.pool("slave-1") == {FIRST})
+    await until(lambda: scene.pool("slave-1") == {LATER})
 
 
 def read(scene, query):
