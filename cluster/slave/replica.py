@@ -76,7 +76,9 @@ class Replica:
         """What this replica does."""
         if self.shard is None:
             return ReplicaReport(self._shard_id, self._stage, 0, self._waits_for)
-        return ReplicaReport(self._shard_id, ReplicaStage.FOLLOWING, self.shard.epoch)
+        is_behind = self.shard.fell_behind.is_set()
+        stage = ReplicaStage.CATCHING_UP if is_behind else ReplicaStage.FOLLOWING
+        return ReplicaReport(self._shard_id, stage, self.shard.epoch)
 
     async def end(self) -> None:
         """Close the database. It stays on the disk."""

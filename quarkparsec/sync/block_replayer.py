@@ -14,11 +14,11 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.errors import Corrupt, invariant
-from quarkparsec.interfaces.store import Store
+from quarkparsec.interfaces.store import Store, WriteBatch
 from quarkparsec.limits import HISTORY_WINDOW
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.replay import replay
-from quarkparsec.shard.blocks.rows import incarnation_batch, root_batch
+from quarkparsec.shard.blocks.rows import FOLLOWED, incarnation_batch, root_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.shard.shard_chain import commit_batch
@@ -78,7 +78,7 @@ class BlockReplayer:
         header = block.header
         invariant(header.number > self._header.number, "blocks are followed in order")
         before, last = root_hashes[:-1], root_hashes[-1]
-        self._store.write(root_batch(self._store, Epoch(header.number - 1), before), sync=False)
+        self._write(root_batch(self._store, Epoch(header.number - 1), before))
         parents = header.parent_hash, header.parent_beacon_block_root
         if parents != (self._header.hash, self._blocks.root_hash(header.number - 1)):
             raise Corrupt(f"block {header.number} doesn't follow the copy's last block")
@@ -90,7 +90,7 @@ class BlockReplayer:
             self._blocks.root_hash,
         )
         built = replay(self._state, block, opening)
-        self._store.write(commit_batch(self._store, header.number, (last,), built), sync=False)
+        self._write(commit_batch(self._store, header.number, (last,), built))
         self._state.commit(built.state)
         self._header, self._root = header, RootPlace(header.number, last)
 
@@ -116,12 +116,16 @@ class BlockReplayer:
 
     def reach(self, epoch: Epoch, root_hashes: Sequence[Hash32]) -> None:
         """Note the root blocks up to `epoch`, which have no block of this shard. `root_hashes` are the last ones."""
-        self._store.write(root_batch(self._store, epoch, root_hashes), sync=False)
+        self._write(root_batch(self._store, epoch, root_hashes))
         self._root = RootPlace(epoch, root_hashes[-1])
 
     def settle(self) -> None:
         """Make everything so far durable."""
-        self._store.write(incarnation_batch(self._blocks.incarnation()), sync=True)
+        self._write(incarnation_batch(self._blocks.incarnation()), sync=True)
+
+    def _write(self, batch: WriteBatch, *, sync: bool = False) -> None:
+        # The database leaves its place in the leader's stream. Without one, it attaches by its applied position.
+        self._store.write(batch | {FOLLOWED: None}, sync=sync)
 
 
 class OnlyGenesis(Corrupt):

@@ -1,7 +1,10 @@
 """Scenarios of three masters and three replicas. At first, slave n leads shard n."""
 
+from unittest.mock import patch
+
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.interfaces.effects import Tick
+from quarkparsec.replication import stream
 from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.leader import ReplicaSaid
 from quarkparsec.shard.states import Idle
@@ -152,3 +155,22 @@ def master_and_leader_fail_between_the_record_of_a_change_and_its_block(scene):
     while len(scene.checker.roots) <= change.block:
         _commit_a_payment(scene)
     assert scene.checker.roots[-1].rules.gas_limit == change.gas_limit
+
+
+@scenario(shards=1, stage=ReplicatedScene)
+def a_backup_that_has_missed_more_than_its_leader_keeps_counts_again(scene):
+    leader = scene.shards[0]
+    _commit_a_payment(scene)
+    scene.settle()
+    with patch.object(stream, "KEPT_WRITES_MAX", 4):
+        scene.kill(scene.slaves["slave-2"])
+        for _ in range(4):
+            _commit_a_payment(scene)
+        scene.restart(scene.slaves["slave-2"])
+        scene.until_seen(FellBehind)
+    machine = leader.machine
+    scene.wait(1_000)
+    scene.kill(scene.slaves["slave-1"])
+    _commit_a_payment(scene)
+    assert leader.machine is machine, "the leader has given up for lack of a majority"
+    scene.restart(scene.slaves["slave-1"])
