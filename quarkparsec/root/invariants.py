@@ -20,7 +20,9 @@ from quarkparsec.root.states import (
     State,
     WritingRootBlock,
     is_undecided,
+    takes_part,
 )
+from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Commit, Join, Welcome
 
 
@@ -69,3 +71,11 @@ def check_answers(state: State) -> None:
             (last.round, last.lane) == (state.plan.round, state.lane),
             "root rule 5: answers count only for the current round and lane",
         )
+
+
+def check_appointment(state: State, shard_id: ShardId) -> None:
+    """Rule 7: the shard has just got another leader."""
+    invariant(
+        not isinstance(state, WritingRootBlock) and not takes_part(state, shard_id),
+        "root rule 7: a leader is appointed only while its shard is in no round",
+    )

@@ -15,6 +15,7 @@ at the end lists the events that each state handles. Rules, which `invariants` c
 5. Answers count only from joined members and for the current round.
 6. A shard never applies a block that isn't on the root chain. So if one has more than the root chain, the root chain
    has lost its end, and the master stops. Otherwise, it would begin a second history.
+7. A shard gets another leader only while no round can commit a block of the former one.
 
 A request of an operator (more shards, other slaves, a shard on another slave) is refused with Rejected before
 anything changes, or is under way when the call returns: see `rearrangement`, and `rule_changes` for new rules.
@@ -300,10 +301,14 @@ class RootMachine:
             raise Rejected("a root block is being written")
         if not has_block(replica, self._head.summaries[shard_id].block_hash):
             raise Rejected(f"{slave} lacks the last block of shard {shard_id}")
-        if deposes and (member := self._members[shard_id]).joined:
+        member = self._members[shard_id]
+        # A shard that has sealed its block and started over isn't joined, but its round could still commit.
+        if deposes if member.joined else takes_part(self._state, shard_id):
             self._now_ms = now_ms
             self._state = self._exclude(self._state, member, f"{slave} takes over")
-        return self.request(now_ms, self._rearrangement.lead, shard_id, slave)
+        effects = self.request(now_ms, self._rearrangement.lead, shard_id, slave)
+        invariants.check_appointment(self._state, shard_id)
+        return effects
 
     def prefer(self, now_ms: int, shard_id: ShardId, slave: str) -> list[Effect]:
         """Choose the replica that should lead a shard. Raises Rejected."""

@@ -47,10 +47,15 @@ class Driven:
     """The machine, its store, its messages and its announcements."""
 
     def __init__(
-        self, store: MemoryStore | None = None, *, holding: bool = False, start_block: int = 0
+        self,
+        store: MemoryStore | None = None,
+        *,
+        holding: bool = False,
+        start_block: int = 0,
+        replicas: int = 1,
     ) -> None:
         self.store = MemoryStore() if store is None else store
-        open_root_chain(self.store, GENESIS, SLAVES)
+        open_root_chain(self.store, GENESIS, SLAVES, replicas)
         self.machine = RootMachine(replace(GENESIS, start_block=start_block), self.store)
         self.said: list[wire.FromMaster] = []
         self.announced: list[EpochCommitted] = []
