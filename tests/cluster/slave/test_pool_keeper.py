@@ -257,8 +257,13 @@ async def test_a_former_leader_keeps_the_pool_until_the_new_one_has_saved_it(sce
     scene.follow(scene.moved())
     await scene.slaves["slave-0"].registry.all_retired()
     scene.stop()
-    await scene.start()
-    await scene.start("slave-1")
+    journal = (await scene.start("slave-1")).registry.pools._journal
+    with pytest.MonkeyPatch.context() as full_disk:
+        full_disk.setattr(journal, "save", AsyncMock(return_value=False))
+        former = (await scene.start()).registry.pools
+        await until(lambda: journal.save.await_count > 2 or not former._stranded)
+        assert len(former._stranded) == 2
+        assert LATER in scene.journal.read_bytes()
     await until(lambda: not scene.journal.exists())
     assert LATER in (scene.identity.folder / "slave-1" / JOURNAL_FILE).read_bytes()
     assert scene.pool("slave-1") == {FIRST, LATER}
@@ -344,7 +349,18 @@ async def test_a_new_leader_shows_its_pool_only_once_the_former_one_has_passed_i
     search = FindTransaction(keccak(FIRST), 0, likely=(SHARD,))
     finding = asyncio.create_task(new.handle(GATEWAY, search))
     assert await read(scene, ReadAccount(alice, 0))  # other reads don't wait
-    scene.slaves["slave-0"].follow(led)
+    former, arrives = scene.slaves["slave-0"], asyncio.Event()
+    request = former.lanes.request
+
+    async def slowly(other, message):
+        await arrives.wait()
+        return await request(other, message)
+
+    former.lanes.request = slowly
+    former.follow(led)
+    early, _ = await asyncio.wait((nonce, size, content, finding), timeout=0.3)
+    assert not early
+    arrives.set()
     assert (await nonce, await size, len(await content)) == (1, (1, 0), 1)
     assert (await finding).found is not None
 

@@ -6,6 +6,7 @@ from itertools import permutations
 
 import pytest
 
+from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import appointment_text, numbered
 from quarkparsec.crypto.signatures import hash_message, sign_hash
@@ -15,6 +16,7 @@ from quarkparsec.following.tenure_exchange import highest_of
 from quarkparsec.root.following.tenures import Tenure, Tenures
 from quarkparsec.root.store import TENURE_ROW, portable_rows
 from tests.simulation.clusters.cluster import first_disks
+from tests.simulation.clusters.consortium import members_named
 from tests.simulation.clusters.forger import honest, honest_block, signed
 from tests.simulation.clusters.node import address_of, key_of
 
@@ -147,3 +149,11 @@ def test_the_proof_survives_a_restart_and_a_backup_and_goes_once_the_chain_has_i
     store.write({TENURE_ROW: b"\x91\x92\xc4\0\xc4\0"}, sync=True)
     with pytest.raises(Corrupt, match="the proof of the highest tenure"):
         Tenures(genesis, store)
+
+
+@pytest.mark.parametrize("field", ["producer", "owner"])
+def test_the_producers_key_alone_ends_no_tenure_on_a_chain_with_members(field):
+    genesis, handover = honest().genesis, change(10, "A", **{field: "B"})
+    tenure = Tenure.first(genesis)
+    assert tenure.admits(genesis, handover)
+    assert not tenure._replace(quorum=Quorum(members_named("M0"), 1)).admits(genesis, handover)

@@ -1,0 +1,64 @@
+"""Whoever lacks the blocks accepts other members only with the former ones' certificate of that very block."""
+
+from functools import cache
+
+import pytest
+
+from quarkparsec.chain.members.attestations import Certificate, Statement, split_signatures
+from quarkparsec.errors import InvalidInput
+from quarkparsec.following.quorums import Quorums
+from tests.simulation.clusters.consortium import Consortium, members_named, signed_by
+
+FORMER, LATER = ("M0", "M1"), ("N0", "N1")
+
+
+@cache
+def chain():
+    """A genesis file, and the last block before other members."""
+    run = Consortium(0, (3, 2))
+    run.change_rules("A", FORMER, members=members_named(*LATER), threshold=2)
+    run.run_for(2_000)
+    blocks = run.nodes["A"].chain
+    return run.genesis, blocks.block(blocks.head().next_rules.quorum.since - 1)
+
+
+def certificate(signers=FORMER, **changes):
+    genesis, block = chain()
+    statement = Statement(0, block.number, block.hash)._replace(**changes)
+    signatures = signed_by(signers, statement.text(genesis.hash))
+    return Certificate(statement, split_signatures(signatures))
+
+
+def after(encoded_certificate):
+    genesis, block = chain()
+    quorums = Quorums(genesis, genesis.rules.quorum)
+    quorums.take(block.encode(), encoded_certificate)
+    return quorums
+
+
+def test_after_a_certified_change_only_the_new_members_certify_later_blocks():
+    quorums, since = after(certificate().encode()), chain()[1].number + 1
+    assert quorums.check(certificate(LATER, since=since, number=since)) == quorums.last
+    assert quorums.check(certificate()).since == 0
+    with pytest.raises(InvalidInput, match="by other members"):
+        quorums.check(certificate(number=since))
+
+
+@pytest.mark.parametrize(
+    ("changes", "words"),
+    [
+        ({"block_hash": b"\7" * 32}, "certificate of another block"),
+        ({"number": 1_000}, "certificate of another block"),
+        ({"since": 1}, "by other members"),
+        ({"signers": FORMER[:1]}, "only 1 did"),
+        ({"signers": LATER}, "is no member's"),
+    ],
+)
+def test_any_other_certificate_changes_no_members(changes, words):
+    with pytest.raises(InvalidInput, match=words):
+        after(certificate(**changes).encode())
+
+
+def test_a_change_needs_a_certificate():
+    with pytest.raises(InvalidInput, match="without a certificate"):
+        after(b"")
