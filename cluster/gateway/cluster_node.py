@@ -233,6 +233,7 @@ class ClusterNode:
             self._genesis.shard_count,
             trouble.clock,
             self._host_count,
+            slaves.topology.hosts(),
         )
 
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:

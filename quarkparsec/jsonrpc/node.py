@@ -212,6 +212,8 @@ class ClusterView(NamedTuple):
     """What is wrong with the master's clock, and what to do about it."""
     host_count: int = 1
     """On how many machines the configuration has masters and slaves."""
+    hosts: tuple[tuple[str, ...], ...] = ()
+    """The names of the slaves on each host."""
 
     def starving(self, shard_id: ShardId) -> Starving | None:
         """The transaction that has starved longest in a shard. A follower makes no blocks, so it starves none."""

@@ -25,7 +25,7 @@ from typing import Any, Final, get_args
 
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Tick, WakeAt
-from quarkparsec.moving.plan import Fleet, check_drain, check_move, next_of_drain
+from quarkparsec.moving.plan import Fleet, check_drain, check_move, move_to_lead, next_of_drain
 from quarkparsec.moving.states import (
     AwaitingArrival,
     AwaitingClosedPool,
@@ -149,6 +149,8 @@ class Mover:
         """Move a shard. Raises Rejected."""
         self._check_rest()
         check_move(self.fleet, move)
+        if not (move.instead_of or move.is_more):
+            move = move_to_lead(self.fleet.topology, move.shard_id, move.slave)
         self._now_ms = now_ms
         self._state = self._fetch(move)
         return self._take_effects()

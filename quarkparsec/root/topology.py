@@ -39,6 +39,8 @@ class Move(NamedTuple):
     """The slave that loses its replica; "" for the leader."""
     is_more: bool = False
     """Whether the group gets one more replica, and nobody loses one."""
+    is_preferred: bool = False
+    """Whether the new replica should lead, although it doesn't replace the leader's."""
 
 
 class ShardGroup(Struct, frozen=True, array_like=True):
@@ -119,6 +121,13 @@ class Topology(Struct, frozen=True, array_like=True):
         """The shards of which a slave has a replica that doesn't lead, ascending."""
         return tuple(shard_id for shard_id in self.held_by(name) if self.holder(shard_id) != name)
 
+    def hosts(self) -> tuple[tuple[str, ...], ...]:
+        """The names of the slaves on each host."""
+        found: dict[str, list[str]] = {}
+        for slave in self.slaves:
+            found.setdefault(slave.host, []).append(slave.name)
+        return tuple(map(tuple, found.values()))
+
     def divided(self) -> Topology:
         """This topology after a split: both halves of each shard are in its old places."""
         return self._next(groups=self.groups * 2)
@@ -154,6 +163,8 @@ class Topology(Struct, frozen=True, array_like=True):
         if old not in group.replicas:
             raise Rejected(f"{old} has no replica of shard {move.shard_id}")
         changed = group.grown(move.slave) if move.is_more else group.moved(old, move.slave)
+        if move.is_preferred:
+            changed = changed.preferring(move.slave)
         return self._with(move.shard_id, changed)
 
     def joined(self, slave: SlavePlace) -> Topology:
@@ -235,11 +246,11 @@ def alone(holders: Iterable[str]) -> tuple[ShardGroup, ...]:
 
 
 def _spread(slaves: Sequence[SlavePlace], first: int, count: int) -> tuple[str, ...]:
-    """The next `count` slaves from `first` on, on as many hosts as possible."""
+    """The next `count` slaves from `first` on, spread evenly over the hosts."""
     in_turn = [*slaves[first:], *slaves[:first]]
     chosen: list[SlavePlace] = []
     while len(chosen) < count:
-        hosts = {slave.host for slave in chosen}
+        hosts = [slave.host for slave in chosen]
         left = [slave for slave in in_turn if slave not in chosen]
-        chosen.append(next((slave for slave in left if slave.host not in hosts), left[0]))
+        chosen.append(min(left, key=lambda slave: hosts.count(slave.host)))
     return tuple(slave.name for slave in chosen)

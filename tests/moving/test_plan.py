@@ -2,11 +2,24 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from itertools import combinations
+
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quarkparsec.moving.plan import IDLE_WEIGHT, Fleet, carried, level, next_to_grow
-from quarkparsec.root.topology import Move, SlavePlace, Topology, alone, first_topology
+from quarkparsec.errors import Rejected
+from quarkparsec.moving.plan import (
+    IDLE_WEIGHT,
+    Fleet,
+    carried,
+    led_from,
+    level,
+    next_of_drain,
+    next_to_grow,
+)
+from quarkparsec.root.topology import Move, ShardGroup, SlavePlace, Topology, alone, first_topology
 from quarkparsec.types import ShardId
 
 PLACES = tuple(SlavePlace(f"slave-{index}", "localhost", index) for index in range(4))
@@ -18,7 +31,7 @@ def counts(topology: Topology) -> list[int]:
 
 def after(topology: Topology, moves: tuple[Move, ...]) -> Topology:
     for move in moves:
-        topology = topology.moved(move)
+        topology = led_from(topology, move)
     return topology
 
 
@@ -91,3 +104,65 @@ def test_a_shard_gets_its_next_replica_on_another_host_and_on_the_emptiest_slave
     assert next_to_grow(fleet, 3) == Move(ShardId(0), "bob", is_more=True)
     assert next_to_grow(fleet, 1) is None
     assert next_to_grow(Fleet(topology, frozenset({"ann"})), 3) is None
+
+
+def on_hosts(*counts):
+    """Slaves a0, a1, … on host a, b0, … on host b, and so on."""
+    return tuple(
+        SlavePlace(f"{host}{each}", host, each)
+        for host, count in zip("abcde", counts, strict=False)
+        for each in range(count)
+    )
+
+
+def placed(slaves, *groups):
+    return Topology(1, slaves, tuple(ShardGroup(1, each[0], tuple(each)) for each in groups))
+
+
+def sharing(replicas):
+    return sorted(Counter(name[0] for name in replicas).values(), reverse=True)
+
+
+def without(topology, *away):
+    return Fleet(topology, frozenset(each.name for each in topology.slaves) - set(away))
+
+
+def test_a_second_slave_of_a_host_gets_shards_from_the_first_one():
+    slaves = on_hosts(1, 1, 2)
+    topology = first_topology(slaves[:3], 4, 3).joined(slaves[3])
+    done = after(topology, level(topology, [0] * 4))
+    assert counts(done) == [1, 1, 1, 1]
+    assert done.groups[0].replicas == ("c1", "a0", "b0")
+
+
+@pytest.mark.parametrize("hosts", [(1, 1, 2), (3, 1, 1), (3, 2), (2, 1, 1, 2), (3, 2, 2), (5,)])
+def test_every_placement_is_mended_as_far_as_hosts_allow_and_no_step_makes_it_worse(hosts):
+    slaves = on_hosts(*hosts)
+    names = [each.name for each in slaves]
+    for size in range(3, min(5, len(names)) + 1, 2):
+        groups = list(combinations(names, size))
+        best, topology = min(map(sharing, groups)), placed(slaves, *groups)
+        for move in level(topology, range(len(groups))):
+            before = sharing(topology.groups[move.shard_id].replicas)
+            topology = led_from(topology, move)
+            assert sharing(topology.groups[move.shard_id].replicas) <= before
+        for group in (*topology.groups, *first_topology(slaves, 8, size).groups):
+            assert sharing(group.replicas) == best
+
+
+def test_a_drained_slave_gives_its_replica_to_its_own_host_or_waits_for_it():
+    topology = placed(on_hosts(2, 1, 2), ("a0", "b0", "c0"))
+    assert next_of_drain(without(topology), "c0") == Move(0, "c1", instead_of="c0")
+    with pytest.raises(Rejected, match="start c1, or add a slave on another host"):
+        next_of_drain(without(topology, "c1"), "c0")
+
+
+def test_the_slaves_of_a_lost_host_are_drained_without_waiting_for_each_other():
+    topology = placed(on_hosts(2, 1, 2), ("a0", "b0", "c0"))
+    assert next_of_drain(without(topology, "c0", "c1"), "c0").slave == "a1"
+
+
+def test_a_further_replica_waits_for_a_host_that_has_none():
+    topology = placed(on_hosts(2, 1, 1), ("a0", "b0"))
+    assert next_to_grow(without(topology, "c0"), 3) is None
+    assert next_to_grow(without(topology), 3).slave == "c0"

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Mapping
+from typing import Any, NamedTuple
 
 from cluster.access.rpc_client import RpcClient
 from quarkparsec.errors import Rejected
-from quarkparsec.root.topology import SlavePlace, Topology, alone
+from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 
 
 class Burden(NamedTuple):
@@ -32,10 +33,23 @@ async def look(admin: RpcClient, leaving: str | None = None) -> Burden:
     ]
     if away:
         raise Rejected(f"cannot move shards while {' and '.join(away)} is not connected")
-    slaves = tuple(SlavePlace(slave["name"], "", 0) for slave in status["slaves"])
-    groups = alone(shard["slave"] for shard in status["shards"])
     return Burden(
-        Topology(1, slaves, groups),
+        topology_of(status),
         [int(load["transactions"], 16) for load in loads],
         [int(load["bytes"], 16) for load in loads],
     )
+
+
+def topology_of(view: Mapping[str, Any]) -> Topology:
+    """The topology in an answer to `qp_getCluster`, with numbers for hosts. A gateway of release 0.9.0 tells none."""
+    hosts = {
+        name: str(number)
+        for number, host in enumerate(view.get("hosts", ()))
+        for name in host["slaves"]
+    }
+    slaves = (SlavePlace(each["name"], hosts.get(each["name"], ""), 0) for each in view["slaves"])
+    groups = (
+        ShardGroup(1, shard["slave"], tuple(each["name"] for each in shard["replicas"]))
+        for shard in view["shards"]
+    )
+    return Topology(1, tuple(slaves), tuple(groups))

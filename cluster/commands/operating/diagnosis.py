@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
+from cluster.commands.operating.burden import topology_of
 from quarkparsec.following.urls import shown_url
+from quarkparsec.moving.plan import next_to_separate, per_host
+from quarkparsec.types import ShardId
 
 View = Mapping[str, Any]
 
@@ -52,6 +55,7 @@ def diagnose(view: View, now_s: float) -> list[str]:
         *_idle_replicas(view),
         *_late_masters(view),
         *_risks(view),
+        *_shared_hosts(view),
     ]
 
 
@@ -300,6 +304,25 @@ def _risks(view: View) -> Iterator[str]:
             numbers.append(int(shard["shardId"], 16))
     if numbers:
         yield f"Until then, {_shards(numbers).lower()} can't lose another replica."
+
+
+def _shared_hosts(view: View) -> Iterator[str]:
+    """Shards with several replicas on one host, although the cluster has hosts enough to keep them further apart."""
+    if not view.get("hosts"):
+        return
+    topology = topology_of(view)
+    found: dict[str, list[int]] = {}
+    for number, group in enumerate(topology.groups):
+        has_hosts_enough = int(view["hostCount"], 16) >= len(group.replicas)
+        if next_to_separate(topology, ShardId(number)):
+            found.setdefault("Run", []).append(number)
+        elif has_hosts_enough and per_host(topology, group.replicas)[0] > 1:
+            found.setdefault("Add a slave on a host that has none, and run", []).append(number)
+    for remedy, numbers in found.items():
+        yield (
+            f"Replicas of {_shards(numbers).lower()} share a host, whose loss can lose receipts. "
+            f"{remedy} quarkparsec rebalance."
+        )
 
 
 def _shards(numbers: Sequence[int]) -> str:

@@ -27,8 +27,7 @@ async def do_moves(admin: RpcClient, moves: tuple[Move, ...], console: Console) 
                 (move.shard_id, move.slave)
             ]:
                 await _watch(admin, latest[0], progress)
-            else:
-                await _await_leader(admin, move, progress)
+            await _await_leader(admin, move, progress)
 
 
 async def drain(admin: RpcClient, name: str, console: Console) -> None:
@@ -48,12 +47,19 @@ async def drain(admin: RpcClient, name: str, console: Console) -> None:
 
 
 async def _await_leader(admin: RpcClient, move: Move, progress: Progress) -> None:
-    """The slave has a replica already. Wait until it leads the shard."""
+    """The slave has a replica. Wait until it leads the shard. Raises Rejected if it is lost meanwhile."""
+
+    async def leads() -> bool:
+        shard = (await admin.call("admin_status"))["shards"][move.shard_id]
+        if any(it["name"] == move.slave and not it["connected"] for it in shard["replicas"]):
+            raise Rejected(f"{move.slave} can't lead shard {move.shard_id}: it isn't connected")
+        return bool(shard["slave"] == move.slave)
+
+    if await leads():
+        return
     task = progress.add_task(f"shard {move.shard_id} to {move.slave}: handing over", total=None)
-    slave = ""
-    while slave != move.slave:
+    while not await leads():  # noqa: ASYNC110 - another process decides
         await asyncio.sleep(POLL_S)
-        slave = (await admin.call("admin_status"))["shards"][move.shard_id]["slave"]
     done = f"shard {move.shard_id} to {move.slave}: {MoveStage.DONE.value}"
     progress.update(task, description=done, completed=1, total=1)
 

@@ -18,7 +18,7 @@ from cluster.commands.operating.moving import do_moves, drain
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
 from quarkparsec.errors import Rejected
-from quarkparsec.moving.plan import carried, level
+from quarkparsec.moving.plan import carried, led_from, level, next_to_separate
 from quarkparsec.root.topology import Move, Topology
 
 MEBIBYTE = 2**20
@@ -38,7 +38,8 @@ MEBIBYTE = 2**20
 def main(data_dir: Path, yes: bool, dry_run: bool, remove: str | None) -> None:
     """Balance the load of the slaves in a running cluster.
 
-    Shows the load of each slave, proposes which shards to move, and moves them if you agree. A shard keeps working
+    Shows the load of each slave, proposes which shards to move, and moves them if you agree. It also separates
+    replicas of a shard that share a host. A shard keeps working
     while it moves, except for a moment at the end. Ctrl-C stops this script, but not the move that has started.
     """
     asyncio.run(_rebalance(data_dir, Console(), is_sure=yes, dry_run=dry_run, leaving=remove))
@@ -53,6 +54,7 @@ async def _rebalance(
         if leaving is not None:
             if topology.slave(leaving) is None:
                 raise Rejected(f"there is no slave {leaving}")
+            _warn_of_fewer_hosts(topology, leaving, console)
             if not dry_run:
                 query = f"Move all shards off {leaving} and remove it from the cluster?"
                 _confirm(query, is_sure=is_sure)
@@ -68,6 +70,15 @@ async def _rebalance(
         if not dry_run:
             _confirm("Move these shards?", is_sure=is_sure)
             await do_moves(admin, moves, console)
+
+
+def _warn_of_fewer_hosts(topology: Topology, leaving: str, console: Console) -> None:
+    hosts, replicas = topology.hosts(), max(len(group.replicas) for group in topology.groups)
+    if (leaving,) in hosts and len(hosts) <= replicas < len(topology.slaves):
+        console.print(
+            f"Warning: {leaving} is the last slave of its host. Without it, replicas of a shard must share a host, "
+            f"whose loss can lose receipts. Add a slave on another host first"
+        )
 
 
 def _table(topology: Topology, transactions: Sequence[int], sizes: Sequence[int]) -> Table:
@@ -92,8 +103,9 @@ def _propose(
 ) -> None:
     after = topology
     for move in moves:
-        console.print(f"shard {move.shard_id}: {topology.holder(move.shard_id)} → {move.slave}")
-        after = after.moved(move)
+        why = ", as its replicas share a host" if next_to_separate(after, move.shard_id) else ""
+        console.print(f"shard {move.shard_id}: {after.holder(move.shard_id)} → {move.slave}{why}")
+        after = led_from(after, move)
     then = carried(after, transactions)
     parts = (f"{name} {len(after.shards_of(name))} ({load:,})" for name, load in then.items())
     console.print(f"Shards per slave afterwards (recent transactions): {', '.join(parts)}")

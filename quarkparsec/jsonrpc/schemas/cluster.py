@@ -148,6 +148,7 @@ _CLUSTER: Final = record(
         "master": TEXT,
         "replicaCount": QUANTITY,
         "hostCount": QUANTITY,
+        "hosts": list_of(record({"slaves": list_of(TEXT)})),
         "shards": list_of(_SHARD),
         "slaves": list_of(record({"name": TEXT, "connected": BOOLEAN})),
         "processes": list_of(_PROCESS),

@@ -39,6 +39,7 @@ def cluster_view(
         "master": cluster.master,
         "replicaCount": quantity(cluster.replica_count),
         "hostCount": quantity(cluster.host_count),
+        "hosts": [{"slaves": list(names)} for names in cluster.hosts],
         "shards": [
             {
                 "shardId": quantity(shard.shard_id),

@@ -13,11 +13,15 @@ from tests.system.processes.running_cluster import ROOT, RunningCluster
 
 
 @contextmanager
-def running_slave(cluster: RunningCluster, name: str) -> Iterator[subprocess.Popen[bytes]]:
+def running_slave(
+    cluster: RunningCluster, name: str, *flags: str
+) -> Iterator[subprocess.Popen[bytes]]:
     """The process of `run_slave.py`, once its slave has joined the cluster."""
     command = [sys.executable, "scripts/run_slave.py", "--data-dir", str(cluster.data_dir)]
     with (cluster.data_dir.parent / f"{name}.log").open("ab") as log:
-        process = subprocess.Popen([*command, "--name", name], cwd=ROOT, stdout=log, stderr=log)
+        process = subprocess.Popen(
+            [*command, "--name", name, *flags], cwd=ROOT, stdout=log, stderr=log
+        )
     try:
         _wait_until_joined(cluster, name)
         yield process

@@ -49,6 +49,33 @@ def test_another_slave_takes_the_replicas_of_one_that_is_lost(tmp_path: Path) ->
         check_books(data_dir, whole=True)
 
 
+def test_rebalance_separates_the_replicas_of_one_host_and_a_move_keeps_them_apart(tmp_path):
+    """Addresses of loopback stand for hosts."""
+    with RunningCluster(tmp_path / "data", "--replicas", "3", "--shards", "1") as cluster:
+        leader(cluster)
+        operator = Operator(cluster)
+        with (
+            running_slave(cluster, "b", "--host", "127.0.0.2"),
+            running_slave(cluster, "c", "--host", "127.0.0.3"),
+        ):
+            code, said = operator.run_script("status")
+            assert (code, "Replicas of shard 0 share a host" in said) == (1, True), said
+            code, said = operator.run_script("rebalance", "--yes")
+            assert code == 0, said
+            (group,) = replicas(operator)
+            assert {"b", "c"} < set(group)
+            assert "share a host" not in operator.run_script("status")[1]
+            assert (
+                "last slave of its host"
+                in operator.run_script("rebalance", "--remove", "b", "--dry-run")[1]
+            )
+
+            free = min({"slave-0", "slave-1"} - set(group))
+            operator.request("admin_moveShard", 0, free)
+            wait_for(lambda: operator.holders()[0] == free, f"{free} doesn't lead")
+            assert sorted(replicas(operator)[0]) == ["b", "c", free]
+
+
 def replicas(operator: Operator) -> list[list[str]]:
     """The slaves that have each shard."""
     shards: list[Any] = operator.request("admin_status")["shards"]

@@ -255,3 +255,23 @@ def test_bad_links_are_told_once_and_by_the_process_that_has_most():
         "slave-0 has no link to slave-1",
         "slave-2 loses packets on its link to master-0, slave-0 and slave-1",
     ]
+
+
+@pytest.mark.parametrize(
+    ("hosts", "host_count", "remedy"),
+    [
+        ("0 1 23", 3, None),
+        ("0123", 1, None),
+        ("01 23", 2, None),
+        ("01 2 3", 3, "Run"),
+        ("01 23", 3, "Add a slave on a host that has none, and run"),
+    ],
+)
+def test_replicas_on_one_host_are_named_if_there_are_hosts_enough(hosts, host_count, remedy):
+    view = cluster() | {
+        "hostCount": hex(host_count),
+        "hosts": [{"slaves": [f"slave-{each}" for each in host]} for host in hosts.split()],
+        "slaves": [{"name": f"slave-{each}", "connected": True} for each in range(4)],
+    }
+    said = f"Replicas of shards 0 and 1 share a host, whose loss can lose receipts. {remedy} quarkparsec rebalance."
+    assert diagnose(view, NOW_S) == ([said] if remedy else [])
