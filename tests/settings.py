@@ -24,16 +24,20 @@ def setting(name):
     return os.environ.get(PREFIX + name) or os.environ.get(OLD_NAMES.get(name, "")) or None
 
 
-IS_QUICK = setting("TIER") == "quick"
-"""Whether only the quick tier runs (tests/tiers.py)."""
+TIER = setting("TIER")
+"""The tier that runs (tests/tiers/selection.py)."""
 
-PART = setting("PART")
-"""The only part of the tier that runs (tests/tiers.py), or None for both."""
+IS_QUICK = TIER == "quick"
 
 
-def amount(name, usual, *, quick=None):
-    """The number in a variable. Without one it is `usual`, or `quick` in the quick tier."""
-    default = quick if IS_QUICK and quick is not None else usual
+def by_tier(usual, *, quick=None, gate=None):
+    """How much the running tier does. Without a number of its own, the gate does as much as the quick tier."""
+    return {"quick": quick, "gate": gate or quick}.get(TIER) or usual
+
+
+def amount(name, usual, *, quick=None, gate=None):
+    """The number in a variable, or else that of the running tier."""
+    default = by_tier(usual, quick=quick, gate=gate)
     text = setting(name) or str(default)
     if not text.isdecimal():
         raise ValueError(f"{PREFIX}{name} must be a whole number, not {text!r}")

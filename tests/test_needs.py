@@ -36,7 +36,7 @@ def clone(tmp_path):
     shutil.copy(ROOT / "CHANGELOG.md", clone)
     pytest_line = f"{shlex.quote(sys.executable)} -m pytest -q -p tests.conftest"
     bare_line = 'echo "without arguments: $(command -v etcd)$QUARKPARSEC_WITHOUT."'
-    lines = f'[ "$1" != --all ] || exec {pytest_line}\n[ -n "$1" ] || {bare_line}'
+    lines = f'echo "test $*"; case $1 in --gate|--all) exec {pytest_line};; --random*) {bare_line}; esac'
     write_program(clone / "scripts" / "test", lines)
     for name in INSTALLED.split():
         write_program(tmp_path / "bin" / name, "exit 0")
@@ -47,10 +47,12 @@ def clone(tmp_path):
     return clone
 
 
-def run(clone, **variables):
+def run(clone, *flags, **variables):
     variables |= {"PATH": str(clone.parent / "bin"), "PYTHONPATH": str(ROOT)}
     variables["HOME"] = os.environ.get("HOME", str(clone))
-    done = subprocess.run([clone / ".ci/run"], env=variables, capture_output=True, text=True)
+    done = subprocess.run(
+        [clone / ".ci/run", *flags], env=variables, capture_output=True, text=True
+    )
     return done.returncode, done.stdout
 
 
@@ -74,6 +76,19 @@ def test_a_bare_clone_passes_and_ends_with_what_was_left_out_and_how_to_get_it(c
 
 def test_the_readmes_command_runs_without_the_optional_programs_and_the_variables(clone):
     assert "without arguments: .\n" in run(clone)[1]
+
+
+def test_a_failure_of_the_readmes_command_fails_the_gate(clone):
+    write_program(clone / "scripts" / "test", "case $1 in --random*) exit 3; esac")
+    assert run(clone)[0] == 3
+
+
+def test_a_part_of_the_release_tier_runs_alone_in_the_order_of_the_commit(clone):
+    write_program(clone.parent / "bin" / "git", "echo c0ffee")
+    said = run(clone, "--part=faults")[1].splitlines()
+    assert [line for line in said if line.startswith("test ")] == [
+        "test --all --random-order-seed=c0ffee --part=faults"
+    ]
 
 
 def test_any_other_skip_fails(clone):

@@ -4,19 +4,29 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
   workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  all:
+  tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        # A change passes the gate. The release tier runs at night, and on request.
+        flag: >-
+          ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["--gate"]' ||
+          '["--part=modules", "--part=simulation", "--part=processes", "--part=faults", "--part=networks",
+          "--part=clients", "--part=releases", "--part=scripts", "--lowest"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 45
     container:
       # Debian 12 with Python 3.11, git and Node.js 20. On Ubuntu itself, Chromium is only a snap.
       image: node:20-bookworm
@@ -32,7 +42,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.flag }}
         env:
+          QUARKPARSEC_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
           # Only the public test vectors may be missing.
           QUARKPARSEC_WITHOUT: ethereum-tests execution-apis

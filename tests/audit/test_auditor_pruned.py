@@ -68,6 +68,7 @@ def test_what_is_kept_passes_the_audit_and_nothing_else_is_left(name, share):
         made.audit(first - 1, first - 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BOOKS)
 def test_the_directory_and_the_births_of_shards_are_still_known(name):
     def known(made):

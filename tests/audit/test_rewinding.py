@@ -64,6 +64,7 @@ def test_blocks_states_codes_and_contracts_are_those_of_the_earlier_block(number
     assert all(BlockStore(each).root_hash(number + 1) is None for each in ours[2].values())
 
 
+@pytest.mark.slow
 def test_every_transaction_that_goes_is_named():
     _, _, shards = ours = databases()
     rewind = Rewind(*ours, FOLLOWER, 2)

@@ -187,6 +187,7 @@ def test_a_shard_that_is_away_matters_only_if_the_call_really_needs_it() -> None
         needy.number()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "limit", "asked"),
     [

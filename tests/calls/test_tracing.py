@@ -96,6 +96,7 @@ def test_the_prestate_of_random_programs_gives_their_receipt_and_the_state_of_di
     build().check_prestates()
 
 
+@pytest.mark.slow
 @settings(random_chains, max_examples=ROUNDS // 2)
 @given(
     chains(

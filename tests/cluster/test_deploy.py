@@ -74,6 +74,7 @@ def health_checks():
     return of_image, of_host.replace("$$", "$")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("curl"), reason="needs curl")
 @pytest.mark.parametrize("has_tls", [False, True])
 @pytest.mark.parametrize(("status", "exit_status"), [(200, 0), (503, 1)])

@@ -43,6 +43,7 @@ async def until_base_fee(node, wanted):
         await node.until_head_changed()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rule", "price"),
     [("min_base_fee", 25 * GWEI), ("fixed_base_fee", 25 * GWEI), ("fixed_base_fee", 5)],

@@ -96,6 +96,7 @@ def test_a_receipt_is_looked_for_in_the_senders_shard_only(tmp_path, monkeypatch
     assert searched == {2}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [1, 2], ids=["alone", "in a batch"])
 def test_a_client_that_waits_for_a_receipt_ends_the_lingering(tmp_path, monkeypatch, count):
     for name in ("BUSY_EPOCH_MS", "LINGER_FACTOR"):

@@ -31,6 +31,7 @@ def members_of(large: LargeObject) -> dict[str, Any]:
     return found
 
 
+@pytest.mark.slow
 @given(st.dictionaries(TEXTS, VALUES, max_size=6), st.integers(1, 60), st.sampled_from([None, 1]))
 def test_any_object_is_the_sum_of_its_parts(value: Any, size: int, indent: int | None) -> None:
     text = json.dumps(value, indent=indent, ensure_ascii=False).encode()

@@ -44,6 +44,7 @@ def measured(value):
     return max(1, len(inner)) + sum(each[0] for each in inner), depth
 
 
+@pytest.mark.slow
 @given(JSON, st.integers(1, 12), st.sampled_from([1, 2, 3, 7, 2**20]), st.booleans())
 def test_each_limit_is_exact_wherever_the_pieces_end(value, levels, piece_bytes, is_ascii):
     for _ in range(levels):

@@ -19,7 +19,7 @@ from tests.conformance.random_worlds import (
 )
 from tests.conformance.worlds import Ending, Ours, PyEvm, Revm, World
 
-pytestmark = [pytest.mark.computing, pytest.mark.quick(promise="Ethereum's rules hold")]
+pytestmark = pytest.mark.computing
 
 
 def assert_alike(mine: Ending, theirs: Ending, seed: int) -> None:
@@ -27,6 +27,7 @@ def assert_alike(mine: Ending, theirs: Ending, seed: int) -> None:
 
 
 @pytest.mark.parametrize("batch", batches(300, thorough=6000))
+@pytest.mark.quick(promise="Ethereum's rules hold")
 def test_random_programs_have_the_same_results_as_in_revm(batch: int) -> None:
     for seed in seeds(batch):
         dice = random.Random(seed)

@@ -62,6 +62,7 @@ def signed_again(encoded, *names, **changes):
     return Certificate(statement, tuple(sign_text(text, key_of(each)) for each in names)).encode()
 
 
+@pytest.mark.slow
 def test_every_finalized_block_is_proved():
     run = history()
     vouchers = set()

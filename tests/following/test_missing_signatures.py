@@ -29,6 +29,7 @@ def test_each_source_is_asked_for_it_but_not_again_at_once(unsigned):
     assert [missing.to_ask(*each, last.appointment) for each in asked] == [[3], [], [3], [3]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("number", "signer"), [(3, "B"), (2, "A"), (4, "A")])
 def test_another_signer_or_another_block_is_refused(unsigned, number, signer):
     genesis, master = unsigned

@@ -49,6 +49,7 @@ def test_a_search_reads_its_results_and_a_few_rows_of_each_segment(query, monkey
     assert history.store.rows < 40
 
 
+@pytest.mark.slow
 def test_an_event_with_four_topics_is_found_without_reading_those_with_three(monkeypatch):
     monkeypatch.undo()
     monkeypatch.setattr("tests.index.history.TOPICS_MAX", 3)

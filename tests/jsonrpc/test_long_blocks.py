@@ -53,6 +53,7 @@ def stream_everything(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(long_blocks, "PIECE_LOGS_MAX", 4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("asked", REQUESTS, ids=str)
 def test_a_stream_has_the_same_result(
     mixed: MemoryCluster, door: Door, monkeypatch: pytest.MonkeyPatch, asked: Any

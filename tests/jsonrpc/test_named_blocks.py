@@ -24,6 +24,7 @@ def call(method: str, *params: object) -> dict[str, object]:
     return {"jsonrpc": "2.0", "id": 1, "method": method, "params": params}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMING)
 def test_a_method_answers_about_a_block_that_arrives_while_it_waits(
     door: Door, cluster: MemoryCluster, name: str

@@ -158,6 +158,7 @@ def test_answers_beyond_the_limit_are_refused_unasked(door: Door, cluster: Memor
     assert answers[-1]["error"] == {"code": -32003, "message": "response too large"}
 
 
+@pytest.mark.slow
 def test_answers_that_came_together_count_towards_that_limit(cluster: MemoryCluster) -> None:
     async def all_but_the_last(node, requests) -> list[str | None]:
         return [*["0" * (RPC_BATCH_RESPONSE_BYTES_MAX // 8)] * (len(requests) - 1), None]

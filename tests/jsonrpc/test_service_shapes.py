@@ -58,6 +58,7 @@ SHAPES: list[tuple[str, tuple[object, ...]]] = [
 ]
 
 
+@pytest.mark.slow
 @execution_apis.needed
 @pytest.mark.parametrize(("method", "params"), SHAPES)
 def test_results_have_the_published_shape(

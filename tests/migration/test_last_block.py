@@ -58,6 +58,7 @@ class OldChain:
         return store
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", FORMAT_2)
 def test_every_block_of_the_old_release_is_completed_with_its_roots(name, tmp_path):
     old = OldChain(unpack(name, tmp_path))

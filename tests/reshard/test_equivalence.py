@@ -20,7 +20,7 @@ from tests.settings import amount
 
 pytestmark = pytest.mark.quick(promise="shards double while the cluster runs")
 
-ROUNDS = amount("RESHARD_ROUNDS", 60)
+ROUNDS = amount("RESHARD_ROUNDS", 60, quick=10, gate=60)
 
 
 class Run(NamedTuple):

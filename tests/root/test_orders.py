@@ -71,6 +71,7 @@ def test_a_dormant_shard_catches_up_with_its_open_or_after_an_abort():
     assert driven.give(LinkDown(HOME))[-1] == opened.commit
 
 
+@pytest.mark.slow
 def test_a_dormant_shard_never_falls_far_behind():
     driven, _ = with_a_dormant_shard()
     make_blocks(driven, 2 * DORMANT_BLOCKS_MAX)

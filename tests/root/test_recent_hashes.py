@@ -51,6 +51,7 @@ def test_a_shard_gets_256_hashes_unless_it_asks_for_more(store: MemoryStore) -> 
     assert recent.since(Epoch(0)) == [*everything[-8_191:], following.hash]
 
 
+@pytest.mark.slow
 def test_a_copy_far_behind_gets_the_whole_history(store: MemoryStore, tmp_path: Path) -> None:
     chain, behind = RootStore(store), MemoryStore()
     open_shard(behind, GENESIS, HOME)

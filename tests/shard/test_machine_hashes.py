@@ -38,6 +38,7 @@ def answer(join: wire.Join, since: int) -> wire.Welcome:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("held", "salt", "since", "asked"),
     [

@@ -10,7 +10,7 @@ import pytest
 from tests.settings import amount
 from tests.simulation.replicas.world import ReplicatedWorld
 
-SEEDS = amount("SIMULATION_SEEDS", 12, quick=4)
+SEEDS = amount("SIMULATION_SEEDS", 12, quick=1, gate=12)
 SEEDS_PER_TEST = 4
 
 

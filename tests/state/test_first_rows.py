@@ -33,6 +33,7 @@ def accounts_from(numbers: range) -> dict[Recipient, GenesisEntry]:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("leaves", [1, 7, 4_096])
 def test_the_rows_are_those_of_an_epoch_that_creates_the_accounts(
     monkeypatch: pytest.MonkeyPatch, leaves: int

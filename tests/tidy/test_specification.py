@@ -62,6 +62,7 @@ def test_the_rules_are_numbered_in_order():
     assert set(map(int, mentioned)) == set(numbers)
 
 
+@pytest.mark.slow
 def test_every_rule_names_a_test_or_a_forgery_and_all_of_those_exist():
     for number, text in breakers():
         tests, forgeries = TEST.findall(text), FORGERY.findall(text)

@@ -22,6 +22,7 @@ FILES = sorted(
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", FILES, ids=str)
 def test_a_source_file_follows_the_rules(path: Path) -> None:
     assert list(complaints(Source(path, (ROOT / path).read_text()))) == []
@@ -30,6 +31,7 @@ def test_a_source_file_follows_the_rules(path: Path) -> None:
 PRODUCT = [path for path in FILES if path.parts[0] != "tests"]
 
 
+@pytest.mark.slow
 def test_no_two_modules_of_a_package_define_the_same_class_name() -> None:
     assert shared_class_names(Source(path, (ROOT / path).read_text()) for path in PRODUCT) == {}
     twice = [Source(PurePath(name), "class Stage: ...") for name in ("a.py", "b.py")]
@@ -113,6 +115,7 @@ def test_every_test_file_of_the_pure_core_mirrors_a_module() -> None:
 SOURCE_PATH = re.compile(r"(?<![\w/.])((?:[a-z_]+/)+[a-z_]+\.py)\b")
 
 
+@pytest.mark.slow
 def test_every_path_in_the_prose_of_the_sources_exists() -> None:
     lost = []
     for path in PRODUCT:

@@ -28,6 +28,7 @@ def test_the_root_is_the_reference_tries(items: list[bytes]) -> None:
     assert ordered_root(items) == _reference_root(items)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [1, 2, 16, 127, 128, 129, 255, 256, 257, 1_000])
 def test_the_keys_change_their_length_and_the_root_stays_right(count: int) -> None:
     items = [b"item %d" % index * (1 + index % 9) for index in range(count)]

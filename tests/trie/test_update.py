@@ -21,6 +21,7 @@ from tests.trie.stored_trie import (
 LONG = b"a value that is too long to stand in its parent"
 
 
+@pytest.mark.slow
 @given(update_lists(), st.sampled_from([2, 1_000]))
 def test_the_root_is_the_reference_tries(updates: list[Changes], nodes_max: int) -> None:
     stored = StoredTrie(nodes_max)
@@ -39,6 +40,7 @@ def test_the_store_holds_the_nodes_of_a_trie_built_at_once_and_no_others(
         assert stored.nodes == built_at_once(stored.values).nodes
 
 
+@pytest.mark.slow
 @given(update_lists())
 def test_one_update_and_its_changes_one_by_one_give_the_same_trie(updates: list[Changes]) -> None:
     at_once, one_by_one = StoredTrie(), StoredTrie()
@@ -50,6 +52,7 @@ def test_one_update_and_its_changes_one_by_one_give_the_same_trie(updates: list[
     assert at_once.nodes == one_by_one.nodes
 
 
+@pytest.mark.slow
 @given(update_lists(), update_lists(), st.data())
 def test_an_update_that_is_never_written_never_happened(
     updates: list[Changes], aborted: list[Changes], data: st.DataObject
@@ -75,6 +78,7 @@ def test_deleting_every_key_leaves_no_node_behind(values: dict[bytes, bytes]) ->
     assert stored.nodes == {}
 
 
+@pytest.mark.slow
 @given(update_lists())
 def test_an_update_is_repeatable(updates: list[Changes]) -> None:
     stored = StoredTrie()

@@ -299,6 +299,7 @@ def test_a_peer_that_the_handler_refuses_is_disconnected() -> None:
     run_steadily(scene())
 
 
+@pytest.mark.slow
 def test_a_peer_is_disconnected_once_nothing_arrives_from_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

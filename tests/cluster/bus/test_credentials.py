@@ -29,6 +29,7 @@ async def connected(host, of_master, of_slave):
             yield connection
 
 
+@pytest.mark.slow
 @with_and_without_tls
 @pytest.mark.parametrize("master_step", range(4))
 @pytest.mark.parametrize("slave_step", range(4))

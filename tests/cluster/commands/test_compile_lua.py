@@ -41,6 +41,7 @@ def parameters(*names_and_types: str, **more: Any) -> list[dict[str, Any]]:
     return [{"name": name, "type": kind, **more} for kind, name in pairs]
 
 
+@pytest.mark.slow
 def test_the_command_prints_the_abi_as_solidity_does_and_the_init_code(tmp_path: Path) -> None:
     (tmp_path / "payer.lua").write_text(SOURCE)
     done = compile_lua(tmp_path / "payer.lua")

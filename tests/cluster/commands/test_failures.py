@@ -267,6 +267,7 @@ def test_a_disk_that_fills_up_at_any_file_changes_nothing(line, stopped, invoke,
     assert contents(stopped) != before
 
 
+@pytest.mark.slow
 def test_a_cluster_that_does_not_come_up_gets_its_settings_back(stopped, invoke, monkeypatch):
     async def run(*_, **__):
         assert load_config(stopped / "data" / "cluster.json").retention
@@ -292,6 +293,7 @@ def test_a_repair_that_cannot_finish_puts_the_damaged_database_back(stopped, inv
     assert contents(stopped) == before
 
 
+@pytest.mark.slow
 def test_a_repair_takes_a_free_number_for_the_damaged_database(stopped, invoke):
     (damaged,) = (stopped / "data").glob("*/shard-0000")
     shutil.copytree(damaged, f"{damaged}.damaged-2")

@@ -39,6 +39,7 @@ def is_scan_refused(reader: Reader) -> bool:
     return False
 
 
+@pytest.mark.slow
 def test_a_flipped_bit_in_any_block_gives_an_error_or_the_right_rows(tmp_path: Path) -> None:
     with closing(LevelDBStore(tmp_path)) as store:
         store.write(ROWS, sync=False)

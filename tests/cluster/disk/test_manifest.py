@@ -46,6 +46,7 @@ def compact(database: Path) -> None:
     wait_for(is_settled, "the compactions didn't end")
 
 
+@pytest.mark.slow
 def test_the_manifest_of_a_closed_database_lists_all_its_files(tmp_path: Path) -> None:
     store = LevelDBStore(tmp_path)
     fill(store, 40)

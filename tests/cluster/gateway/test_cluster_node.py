@@ -249,6 +249,7 @@ def test_shards_whose_leaders_have_no_link_are_not_healthy(tmp_path):
     ask(tmp_path, scene)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "count_of"),
     [

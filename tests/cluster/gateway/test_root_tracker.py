@@ -149,6 +149,7 @@ def test_requests_to_the_only_gateway_dont_wait_for_the_master(following) -> Non
     run_steadily(scene())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("masters", "knows_latest"), [(1, True), (2, False)])
 def test_only_the_first_requests_wait_for_a_master_that_hangs(
     following, masters, knows_latest
@@ -215,6 +216,7 @@ def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and
     run_steadily(run())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("masters", "gateways"), [(1, 1), (1, 2), (2, 1), (2, 2)])
 @pytest.mark.parametrize("is_cut_off", [False, True])
 def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
@@ -241,6 +243,7 @@ def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
     run_steadily(scene())
 
 
+@pytest.mark.slow
 def test_a_pause_does_not_use_up_the_wait_of_a_request(following, monkeypatch) -> None:
     async def scene() -> None:
         async with following(masters=2) as (master, tracker):

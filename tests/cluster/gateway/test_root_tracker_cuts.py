@@ -69,6 +69,7 @@ def _far(monkeypatch):
     monkeypatch.setattr(connection, "far_end", lambda it: it.get_extra_info("peername"))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_far")
 def test_no_block_is_the_latest_after_a_silence_until_the_master_itself_answers():
     async def scene():
@@ -89,6 +90,7 @@ def test_no_block_is_the_latest_after_a_silence_until_the_master_itself_answers(
     run_steadily(scene())
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_far")
 def test_the_last_block_of_a_master_that_is_down_stays_the_latest_until_it_is_back():
     async def scene():

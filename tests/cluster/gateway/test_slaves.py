@@ -39,6 +39,7 @@ class Links:
         return Nothing()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seems_connected", [False, True])
 @pytest.mark.parametrize(
     ("was_paused", "from_s", "is_answered", "waited_s"),

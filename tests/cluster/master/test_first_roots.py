@@ -36,6 +36,7 @@ def stages(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     return counts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("do_slaves_refuse", [False, True])
 def test_the_master_computes_only_what_slaves_do_not_give(
     tmp_path: Path, stages: Counter[str], monkeypatch: pytest.MonkeyPatch, do_slaves_refuse: bool

@@ -114,6 +114,7 @@ async def refusal(cluster: MovingCluster, operation: AddSlave) -> QuarkparsecErr
     return error
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("flaw", "words"),
     [
@@ -182,6 +183,7 @@ def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> N
     run_steadily(scene())
 
 
+@pytest.mark.slow
 def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monkeypatch):
     monkeypatch.setattr("quarkparsec.moving.mover.MOVE_DEFERRAL_MS", 1_000 * PATIENCE_S)
 

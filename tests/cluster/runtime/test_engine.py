@@ -106,6 +106,7 @@ def test_the_launcher_refuses_it_before_it_starts_anything(tmp_path):
     assert b"must be native or plain" in ended.stderr
 
 
+@pytest.mark.slow
 def test_without_llvmlite_the_plain_interpreter_runs():
     program = (
         "import sys; sys.modules['llvmlite'] = None; from cluster.runtime.engine import start_engine;"

@@ -4,6 +4,8 @@ import asyncio
 import threading
 from contextlib import closing
 
+import pytest
+
 from cluster.slave import first_state
 from cluster.slave.process import Slave
 from quarkparsec.root.topology import first_topology
@@ -13,6 +15,7 @@ from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
 
+@pytest.mark.slow
 def test_the_loop_runs_while_the_shards_are_built(tmp_path, monkeypatch):
     alloc = {(2**100 + each).to_bytes(20): {"balance": "0x7"} for each in range(8_000)}
     identity = make_identity(tmp_path, alloc)

@@ -136,6 +136,7 @@ def test_messages_to_a_slave_that_is_away_are_lost_and_later_ones_arrive(
     run_steadily(scene())
 
 
+@pytest.mark.slow
 def test_a_message_that_is_too_large_for_a_frame_arrives_in_parts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

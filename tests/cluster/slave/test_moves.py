@@ -52,6 +52,7 @@ def folders(path: Path) -> list[str]:
     return sorted(each.name for each in path.glob("shard-*"))
 
 
+@pytest.mark.slow
 def test_a_shard_moves_with_its_blocks_and_continues_there(tmp_path: Path) -> None:
     async def scene() -> None:
         async with running(identity(tmp_path)) as cluster:
@@ -90,6 +91,7 @@ def test_payments_and_reads_continue_while_a_shard_moves_there_and_back(tmp_path
     run_steadily(scene())
 
 
+@pytest.mark.slow
 def test_the_transactions_in_the_pool_move_with_their_shard(tmp_path: Path) -> None:
     async def scene() -> None:
         async with running(identity(tmp_path)) as cluster:
@@ -107,6 +109,7 @@ def test_the_transactions_in_the_pool_move_with_their_shard(tmp_path: Path) -> N
     run_steadily(scene())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("step", "words"),
     [
@@ -150,6 +153,7 @@ def test_a_wrong_copy_is_discarded(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     run_steadily(scene())
 
 
+@pytest.mark.slow
 def test_only_one_move_or_split_runs_at_a_time(tmp_path: Path) -> None:
     async def scene() -> None:
         async with running(identity(tmp_path)) as cluster:

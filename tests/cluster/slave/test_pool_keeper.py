@@ -131,6 +131,7 @@ FIRST, LATER = payment(0), payment(5)
 CALL = payment(1, gas=100_000)
 
 
+@pytest.mark.slow
 @played()
 async def test_a_long_queue_returns_although_its_first_transaction_came_last(scene):
     raws = [payment(each) for each in range(DEFAULT_LIMITS.account_queued + 10)]

@@ -67,6 +67,7 @@ def test_the_first_answer_of_a_new_half_has_its_waiting_transactions(tmp_path, s
     assert slow_old_half
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("slow_old_half")
 @pytest.mark.parametrize("step", ["hand_over", "_bring_up"])
 def test_a_search_that_arrives_together_with_a_step_of_a_split_finds_a_waiting_transaction(

@@ -37,6 +37,7 @@ def test_a_correct_database_passes(tmp_path: Path) -> None:
     run_steadily(verify(tmp_path / "copy", root))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", [ACCOUNT, ACCOUNT_NODE])
 def test_a_missing_row_is_found(tmp_path: Path, table: bytes) -> None:
     root = make(tmp_path / "copy")

@@ -80,6 +80,7 @@ def test_isolation_says_when_it_cannot_go_back():
         assert chain.request("eth_getBalance", "0x" + "5a" * 20) == "0x5"
 
 
+@pytest.mark.slow
 def test_a_lua_token_pays_across_shards():
     source = (ROOT / "scripts/examples/token.lua").read_bytes()
     code = b"\xefLua\x00" + len(source).to_bytes(3, "big") + source

@@ -170,6 +170,7 @@ def test_remix_may_name_the_transaction_by_its_hash_and_begin_at_a_slots_hash(ch
     assert paged(chain, sent["blockHash"], 0, STRANGERS[2], 5) == []
 
 
+@pytest.mark.slow
 def test_a_slot_that_often_changes_has_its_value_of_each_block(chain):
     contract = send(chain, data="0x" + deploying(STORE).hex())["contractAddress"]
     store(chain, contract, 1, 5)

@@ -75,6 +75,7 @@ def logs_of(receipt, contract):
     return [(log["topics"], log["data"]) for log in logs]
 
 
+@pytest.mark.slow
 def test_a_token_has_the_same_receipts_and_runs_where_its_callers_live(chain):
     holders = [raw(each.address) for each in chain.accounts]
     tokens, found = twins(chain, token.CREATION_CODE), []

@@ -24,6 +24,7 @@ def away(run, *names):
         run.connect(name, name)
 
 
+@pytest.mark.slow
 def test_every_cluster_finalizes_a_block_within_a_second():
     run = Consortium(0, (3, 2))
     run.run_for(3_000)
@@ -32,6 +33,7 @@ def test_every_cluster_finalizes_a_block_within_a_second():
     assert missing_at(run, "M0", 2 * MISSING_AFTER_MS) == []
 
 
+@pytest.mark.slow
 def test_without_enough_members_blocks_go_on_and_those_are_named():
     run = Consortium(0, (3, 2))
     away(run, "M1", "M2")
@@ -46,6 +48,7 @@ def test_without_enough_members_blocks_go_on_and_those_are_named():
     assert run.finalized("A") > finalized + 10
 
 
+@pytest.mark.slow
 def test_each_checkpoint_has_a_certificate_although_the_members_were_away(monkeypatch):
     for module in (certificates, certifier):
         monkeypatch.setattr(module, "CHECKPOINT_BLOCKS", 8)
@@ -90,6 +93,7 @@ def test_a_new_revision_waits_for_the_members_approval(monkeypatch):
     run.run(lambda: run.nodes["M0"].chain.head().rules.revision == present + 1)
 
 
+@pytest.mark.slow
 def test_a_member_whose_key_is_gone_says_so():
     run = Consortium(0, (3, 2))
     run.nodes["M0"].member_keys = {}

@@ -45,6 +45,7 @@ def test_only_landmarks_and_the_last_hashes_are_left():
     assert len(set(sizes[100:])) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_deleted", [False, True])
 @pytest.mark.parametrize("known", [0, 5, 70])
 def test_a_standby_copies_a_pruned_chain_in_parts(known, has_deleted):

@@ -30,6 +30,7 @@ def test_anything_else_is_refused(text):
         parse_retention(text)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kept_before", [0, 2, 49, 50, 51, 70])
 @pytest.mark.parametrize(
     ("retention", "first"),

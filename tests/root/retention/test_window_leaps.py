@@ -53,6 +53,7 @@ def test_a_leap_among_blocks_that_come_at_once_is_seen():
     assert leaps.span_s() == 998 + YEAR_S
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("later", "leaps"), [(0, 2), (460, 1), (510, 0)])
 def test_a_start_finds_the_leaps_within_the_window(later, leaps):
     made = IdleChain(50)

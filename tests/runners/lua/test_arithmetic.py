@@ -103,6 +103,7 @@ def test_unary_operators_compute_on_256_bits(number: int) -> None:
         assert evaluate(f"~{number}") == NUMBER_MAX - number
 
 
+@pytest.mark.slow
 @settings(max_examples=100, deadline=None)
 @given(BITS, BITS, BITS)
 def test_muldiv_needs_no_room_for_the_product(a: int, b: int, c: int) -> None:

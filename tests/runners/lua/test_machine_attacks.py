@@ -297,6 +297,7 @@ def grown(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     return sizes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "body",
     [
@@ -368,6 +369,7 @@ class ImpatientHost(SmallHost):
             raise FailingHost.error
 
 
+@pytest.mark.slow
 def test_the_host_can_end_a_program_that_only_computes() -> None:
     with pytest.raises(Unusual) as caught:
         outcome("while true do end", host_type=ImpatientHost)

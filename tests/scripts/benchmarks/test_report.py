@@ -26,8 +26,6 @@ from cluster import ROOT
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.versions import RELEASE
 
-pytestmark = pytest.mark.quick
-
 TEXT = (ROOT / PAGE).read_text()
 RATES = [("payments", "60", "2,222"), ("swaps", "58", "999")]
 RUNS = {

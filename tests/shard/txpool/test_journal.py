@@ -82,6 +82,7 @@ def test_a_saved_transaction_stays_when_it_enters_another_pool():
     assert file.update([waiting(0, arrived_ms=9_000)], due_ms=8_000).read() == [waiting(0)]
 
 
+@pytest.mark.slow
 def test_the_writes_grow_with_what_arrives_and_not_with_what_waits():
     stuck, file, size_bytes = [waiting(each, 0, 20_000) for each in range(50)], File(), 20_000
     file.update(stuck)

@@ -22,7 +22,7 @@ from tests.simulation.lockstep.forger import WALKER, Forger, epoch_of
 from tests.simulation.lockstep.scenes import NAMES, scenes
 from tests.simulation.lockstep.verdicts import Court
 
-SAMPLE = amount("FORGERIES", 100, quick=15)
+SAMPLE = amount("FORGERIES", 100, gate=25)
 """For each scene. None has more than 10,000."""
 
 
@@ -36,7 +36,6 @@ def of_field(scene, name):
 
 
 @pytest.mark.parametrize("scene", NAMES)
-@pytest.mark.quick(promise="anybody can check it")
 def test_a_sample_of_forgeries_is_proved_or_harmless(scene):
     court, every = Court(scenes()[scene]), forgeries(scene)
     assert court.verdict(scenes()[scene].block) == "harmless"

@@ -32,7 +32,7 @@ from tests.simulation.lockstep.injection import (
 from tests.simulation.lockstep.scenes import Clients, user
 from tests.simulation.scenery import ledger_of, relay_of
 
-SAMPLE = amount("INJECTIONS", 50, quick=8)
+SAMPLE = amount("INJECTIONS", 50, gate=12)
 """For each play and role. None has more than 10,000 calls."""
 
 
@@ -48,7 +48,6 @@ def sample(calls, random):
 
 @pytest.mark.parametrize("role", [produce, follow])
 @pytest.mark.parametrize("play", plays())
-@pytest.mark.quick(promise="anybody can check it")
 def test_a_sample_of_calls_may_fail(play, role):
     for number in sample(calls_in(role, play), Random(play)):
         role(play, injector := Injector(number))

@@ -32,7 +32,7 @@ from tests.system.attacks.http_client import END_OF_HEAD, read_all
 from tests.system.attacks.target import Target
 from tests.system.processes.running_cluster import RunningCluster
 
-pytestmark = [pytest.mark.processes, pytest.mark.quick(promise="a client can't stop the node")]
+pytestmark = pytest.mark.processes
 
 MEGABYTE = 2**20
 RESIDENT_GROWTH_MAX = 8 * MEGABYTE
@@ -81,6 +81,7 @@ def test_a_batch_of_expensive_calls_exhausts_the_clients_budget(tmp_path) -> Non
         wait_for(lambda: "result" in target.post(call).json(), "the budget doesn't recover")
 
 
+@pytest.mark.quick(promise="a client can't stop the node")
 def test_mutated_requests_never_meet_an_internal_error(target: Target) -> None:
     for body in mutants(random.Random(11), 500):
         reply = target.post(body)

@@ -144,7 +144,6 @@ def test_many_clients_read_and_write_during_splits(tmp_path: Path) -> None:
         assert refused == []  # no client had to retry
 
 
-@pytest.mark.quick(promise="shards double while the cluster runs")
 def test_waiting_transactions_move_to_their_half_of_the_shard(tmp_path: Path) -> None:
     with RunningCluster(tmp_path / "data") as cluster:
         w3: Any = cluster.web3()

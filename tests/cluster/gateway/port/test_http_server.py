@@ -124,6 +124,7 @@ def test_a_body_that_takes_too_long_times_out(monkeypatch: pytest.MonkeyPatch) -
     run(scene)
 
 
+@pytest.mark.slow
 def test_a_client_has_one_budget_for_all_its_connections() -> None:
     async def spending(body: bytes, client: Client) -> bytes:
         affordable = 0

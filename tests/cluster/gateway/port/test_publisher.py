@@ -188,6 +188,7 @@ def test_a_subscriber_is_told_when_a_follower_falls_behind_and_catches_up() -> N
     run(scene)
 
 
+@pytest.mark.slow
 def test_a_block_may_have_more_logs_than_a_search_or_an_outbox(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

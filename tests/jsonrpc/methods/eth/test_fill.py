@@ -77,6 +77,7 @@ def test_a_wallet_signs_what_raw_encodes(door: Door, members: dict, kind: int) -
     assert rlp.decode(unsigned[start:]) == [*rlp.decode(raw[start:])[:-3], b"", b"", b""]
 
 
+@pytest.mark.slow
 @execution_apis.needed
 @pytest.mark.parametrize(("members", "kind"), KINDS)
 def test_each_type_has_the_published_shape(door: Door, members: dict, kind: int) -> None:

@@ -23,6 +23,7 @@ def in_py_evm(opcode, words):
     return stack.pop1_int()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     ["SDIV", "MOD", "SMOD", "ADDMOD", "MULMOD", "SIGNEXTEND", "SLT", "SGT", "XOR", "BYTE", "SAR"],

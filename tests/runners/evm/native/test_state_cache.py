@@ -212,6 +212,7 @@ def test_more_than_the_write_buffer_holds_is_kept_or_undone_with_its_frame(work,
     assert [each.status for each in expected[0]] == [1, 1]
 
 
+@pytest.mark.slow
 def test_more_slots_than_the_cache_has_rows_keep_their_words_and_their_warmth():
     count = 2**layout.SLOT_ROW_BITS + 1_000
     add = "0 SLOAD 1 ADD 0 SSTORE"

@@ -68,6 +68,7 @@ def at(number: int) -> Any:
     return ALL[number.to_bytes(20, "big")]  # type: ignore[index]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("number", "their_run", "inputs"), INPUTS.values(), ids=INPUTS)
 def test_outputs_and_prices_equal_py_evms(
     number: int, their_run: Any, inputs: list[bytes]

@@ -49,6 +49,7 @@ def test_a_valid_opening_returns_two_constants(value: int) -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", FIELDS)
 def test_a_changed_byte_makes_an_opening_invalid_as_in_the_library(field: str) -> None:
     true = opened(7)

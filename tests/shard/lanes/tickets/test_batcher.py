@@ -67,6 +67,7 @@ def loans(settled: Settled) -> int:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_calls_that_write_the_same_slot_share_loans(seed: int) -> None:
     shards = exchange()
@@ -80,6 +81,7 @@ def test_calls_that_write_the_same_slot_share_loans(seed: int) -> None:
     assert counts == [2] + [1] * (len(TRADERS) - 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_calls_that_share_loans_are_right_even_if_messages_are_lost_and_repeated(
     seed: int,
@@ -225,6 +227,7 @@ def test_appends_to_one_list_are_all_executed_although_the_tickets_of_one_shard_
     assert statuses(*appending((0, 1), 20), ticket_lead=20) == [1] * 40
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("executing", [(0,), (0, 1)], ids=str)
 def test_senders_who_append_to_one_list_all_succeed_although_they_wait_for_several_epochs(
     executing: Sequence[int],

@@ -256,6 +256,7 @@ def test_only_what_is_written_is_locked_for_writing() -> None:
     assert shards.slot(FAR, 1) == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_writers_of_one_contract_on_several_shards_lose_no_update(seed: int) -> None:
     callers = [contract_at(key, 5) for key in range(4)]

@@ -35,6 +35,7 @@ def test_a_contract_is_found_wherever_it_lives(key: int) -> None:
     assert [shards.slot(TOKEN, slot, key) for slot in (0, 1)] == [1, 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "contracts",
     [{ROUTER: calling(TOKEN), TOKEN: MINTING}, {ROUTER: numbering(TOKEN), TOKEN: STORING}],

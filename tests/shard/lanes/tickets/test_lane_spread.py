@@ -95,6 +95,7 @@ def transfers(shards: Neighbours, token: Recipient, each: int) -> list[Transacti
     return [call(shards, one, token, order(TRANSFER, one.recipient, 0, 0)) for one in senders]
 
 
+@pytest.mark.slow
 def test_a_pause_costs_its_shard_one_lock_for_each_batch() -> None:
     shards, token = known_token()
     slot = Slot(words(PAUSED))

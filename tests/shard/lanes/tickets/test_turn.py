@@ -81,6 +81,7 @@ def test_a_walk_in_a_turn_takes_a_few_runs_and_fetches_each_key_once(runs):
     assert len(slots) == len(set(slots)) >= 1 + 3 * 39
 
 
+@pytest.mark.slow
 def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several(monkeypatch):
     monkeypatch.setattr(turn_run, "FETCHES", 16)
     links = (SETBACKS_MAX + 4) * 16

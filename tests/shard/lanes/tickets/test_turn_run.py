@@ -57,6 +57,7 @@ def test_paying_450_winners_of_the_block_takes_two_runs_and_one_round_trip(runs)
     assert {shards.balance(each) for each in winners} == {1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", [{}, SLOW, {"deadline_ms": 200, "delay_ms": 1_000}], ids=str)
 def test_700_prices_under_the_number_of_the_block_are_stored_on_any_network(network):
     oracle = labelled("NUMBER 0 MSTORE " + repeated(700, "DUP1 64 0 SHA3 SSTORE"))
@@ -92,6 +93,7 @@ def test_a_walk_over_3000_stored_links_ends_in_one_turn_on_a_slow_network(step, 
     assert runs.total() <= 5
 
 
+@pytest.mark.slow
 def test_a_turn_without_a_result_keeps_a_limited_number_of_new_keys():
     reads = " ".join(f"{4 * number + 1001} BALANCE POP" for number in range(2 * KEPT_KEYS_MAX))
     shards = Neighbours({TABLE: VISITING, CALLER: assemble(reads) + walking(2 * FETCHES)})

@@ -1,15 +1,15 @@
-"""Markers choose the tier and the part of a test, and a skip can be made a failure."""
+"""Markers choose the tier and the kind of a test, and a skip can be made a failure."""
 
 import os
 import re
-import shlex
 import subprocess
 import sys
 
 import pytest
 
 from tests.settings import amount, setting
-from tests.tiers import ROOT, has_quick_tests, is_quick, markers_of_file, part_of, read_run
+from tests.tiers import ROOT
+from tests.tiers.markers import has_quick_tests, is_quick, kind_of, markers_of_file
 
 FILES = sorted((ROOT / "tests").rglob("test_*.py"))
 
@@ -30,14 +30,14 @@ def test_a_slow_test_is_quick_only_if_it_is_marked_so():
     assert not is_quick({"slow"})
     assert is_quick({"slow", "processes", "quick"})
     assert has_quick_tests(ROOT / "tests/system/faults/test_kill.py")
-    assert has_quick_tests(ROOT / "tests/system/processes/test_reshard.py")
+    assert has_quick_tests(ROOT / "tests/system/processes/test_old_answers.py")
     assert not has_quick_tests(ROOT / "tests/system/faults/test_kill_split.py")
 
 
-def test_a_file_is_in_the_computing_part_by_its_own_marker_or_by_a_folder():
-    assert part_of(ROOT / "tests/shard/txpool/test_pool.py") == "computing"
-    assert part_of(ROOT / "tests/conformance/test_state_tests.py") == "computing"
-    assert part_of(ROOT / "tests/conformance/test_specification.py") == "waiting"
+def test_a_file_is_computing_by_its_own_marker_or_by_a_folder():
+    assert kind_of(ROOT / "tests/shard/txpool/test_pool.py") == "computing"
+    assert kind_of(ROOT / "tests/conformance/test_state_tests.py") == "computing"
+    assert kind_of(ROOT / "tests/conformance/test_specification.py") == "waiting"
 
 
 def test_only_the_markers_of_a_whole_file_are_read(tmp_path):
@@ -49,17 +49,17 @@ def test_only_the_markers_of_a_whole_file_are_read(tmp_path):
     assert markers_of_file(path) == {"processes", "computing"}
 
 
-def test_pytest_sees_the_markers_that_choose_the_tier_and_the_part(request):
+def test_pytest_sees_the_markers_that_choose_the_tier_and_the_kind(request):
     for item in request.session.items:
         markers = {marker.name for marker in item.iter_markers()}
         assert markers_of_file(item.path) <= markers, item.nodeid
         assert ("quick" in markers) == is_quick(markers), item.nodeid
         assert "quick" not in markers or has_quick_tests(item.path), item.nodeid
-        assert ("computing" in markers) == (part_of(item.path) == "computing"), item.nodeid
+        assert ("computing" in markers) == (kind_of(item.path) == "computing"), item.nodeid
 
 
-def test_no_test_of_the_computing_part_starts_a_cluster_or_waits_for_a_clock():
-    computing = [path for path in FILES if part_of(path) == "computing"]
+def test_no_computing_test_starts_a_cluster_or_waits_for_a_clock():
+    computing = [path for path in FILES if kind_of(path) == "computing"]
     waiting = re.compile(r"mark\.processes|tests\.patience|^(import|from) time\b", re.MULTILINE)
     assert computing
     assert [path for path in computing if waiting.search(path.read_text())] == []
@@ -102,18 +102,3 @@ def test_a_skipped_test_fails_on_request(tmp_path, skips, summary):
     )
     assert summary in done.stdout
     assert done.returncode == bool(skips)
-
-
-@pytest.mark.parametrize(
-    "arguments",
-    ["", "--all", "--lowest -x", "--part=waiting", "--all --part=computing -k 'a or b'"],
-)
-def test_the_command_that_repeats_an_order_runs_the_same_tier_with_the_same_seed(arguments):
-    run = read_run(shlex.split(arguments))
-    program, *again = shlex.split(run.command)
-    assert (program, read_run(again)) == ("scripts/test", run)
-    assert run.is_quick == ("--all" not in arguments)
-
-
-def test_tests_that_are_named_without_a_tier_are_left_to_pytest():
-    assert read_run(["tests/trie", "--random-order-seed=7"]) is None

@@ -1,0 +1,21 @@
+"""The release tier has every test, with all its seeds. Its parts run alone, each within half an hour."""
+
+PARTS = {
+    "simulation": ("simulation/",),
+    "processes": ("system/processes/",),
+    "faults": ("system/faults/", "system/attacks/", "system/sequences/"),
+    "networks": ("system/hosts/", "system/followers/"),
+    "clients": ("system/clients/", "conformance/"),
+    "releases": ("releases/", "system/platforms/"),
+    "scripts": ("scripts/",),
+    "modules": ("",),
+}
+"""The folders of each part. A file belongs to the first part that has it, so the last one has all the rest."""
+
+PART_CPU_S = 1_800
+"""The budget of a part. It has two cores, but its clusters also wait, and CI installs first."""
+
+
+def part_of(name):
+    """The part that has a file."""
+    return next(part for part, folders in PARTS.items() if name.startswith(folders))
