@@ -27,6 +27,14 @@ def left_out(reports):
     return "".join([heading, *lines]) if lines else ""
 
 
+def files_with_skips(reports):
+    """The files in which a test was skipped, by their paths from tests/ on."""
+    modules = (
+        re.search(r"(\w+\.)*test_\w+", name)[0] for name, _ in _outcomes(reports, "skipped")
+    )
+    return sorted({each.removeprefix("tests.").replace(".", "/") + ".py" for each in modules})
+
+
 def _outcomes(reports, *tags):
     for report in reports:
         for case in ElementTree.parse(report).iter("testcase"):  # noqa: S314 - pytest has written it

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from tests.reports import EXPLANATION_CHARACTERS, left_out, summary
+from tests.reports import EXPLANATION_CHARACTERS, files_with_skips, left_out, summary
 
 SAMPLE = """
 def test_right(): pass
@@ -28,8 +28,9 @@ def test_skipped_tests_and_files_are_counted_by_their_reasons(tmp_path):
         f"def test_{n}(): pytest.skip('no etcd')\n" for n in "ab"
     )
     whole = "import pytest\npytest.importorskip('nowhere', reason='no wheel')\n"
-    said = left_out(reports_of(tmp_path, test_some=skipping, test_whole=whole))
-    assert said.endswith("need.\n     2  no etcd\n     1  no wheel\n")
+    reports = reports_of(tmp_path, test_some=skipping, test_whole=whole, test_sample=SAMPLE)
+    assert files_with_skips(reports) == ["test_some.py", "test_whole.py"]
+    assert left_out(reports).endswith("need.\n     2  no etcd\n     1  no wheel\n")
 
 
 @pytest.mark.slow

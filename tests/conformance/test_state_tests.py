@@ -18,6 +18,7 @@ from tests.conformance.spread import RUN_ALL, spread
 from tests.conformance.state_case import Result, StateCase, run
 from tests.conformance.vectors import json_files
 from tests.runners.evm.engines import plain
+from tests.settings import by_tier
 
 pytestmark = [ETHEREUM_TESTS.needed, pytest.mark.computing]
 
@@ -38,10 +39,10 @@ LONG_POWERS = [case for case in CASES if "randomStatetest650.json" in case.name]
 """Cases that call MODEXP with a number of more than 1,024 bytes. EIP-7823 forbids that; Cancun doesn't."""
 USUAL = [case for case in CASES if case not in SLOW + LONG_POWERS]
 CHOSEN = [
-    *spread(USUAL, one_in=7),
+    *spread(USUAL, one_in=by_tier(7, gate=29)),
     *(
         replace(case, name=f"{case.name}:spread", is_spread=True)
-        for case in spread(USUAL, one_in=97)
+        for case in spread(USUAL, one_in=by_tier(97, gate=389))
     ),
 ]
 

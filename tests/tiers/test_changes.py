@@ -22,7 +22,7 @@ CLOCK, PROXY = "system/processes/test_clock.py", "system/processes/test_proxy.py
         ("scripts/environment.py", "scripts/test_environment.py"),
         ("quarkparsec/jsonrpc/users.py", "system/processes/test_users.py"),
         ("tests/system/processes/running_nginx.py", PROXY),
-        ("docs/how-to/consortium.md", "system/clients/test_consortium.py"),
+        ("docs/how-to/three-hosts.md", "system/hosts/test_guide.py"),
     ],
 )
 def test_a_change_finds_its_tests(changed, expected):
