@@ -1,8 +1,8 @@
 """Finds free ports on loopback.
 
 All of them are below the range from which outgoing connections get their ports, so they stay free until a server
-listens. A port is reserved by binding the UDP port of its number, which only one process can. So no two of pytest's
-workers get the same one, nor do two runs side by side.
+listens. A port is reserved by binding an abstract socket with its number, which only one process can. So no two of
+pytest's workers get the same one, nor do two runs side by side.
 """
 
 from __future__ import annotations
@@ -39,9 +39,9 @@ class Reservations:
             self._held.popleft().close()
 
     def _reserve(self, port: int) -> bool:
-        holder = socket.socket(type=socket.SOCK_DGRAM)
+        holder = socket.socket(socket.AF_UNIX)
         try:
-            holder.bind(("127.0.0.1", port))
+            holder.bind(f"\0quarkparsec-test-port-{port}")
         except OSError:
             holder.close()
             return False

@@ -13,7 +13,7 @@ class Selection(NamedTuple):
     """One of "quick", "gate" and the parts of the release tier, or None for all tests."""
     kind: str | None = None
     added: tuple[str, ...] = ()
-    """Files that the gate runs whole, because of a change, or because the quick tier had to skip some of their tests."""
+    """Files that the gate runs whole, because of a change, or because the quick tier has skipped a test."""
 
     @classmethod
     def of_environment(cls):
