@@ -20,8 +20,13 @@ from tests.checkouts import EXECUTION_APIS
 ROOT, needed = EXECUTION_APIS.root, EXECUTION_APIS.needed
 
 
-def complaint(method: str, result: object) -> str | None:
+def complaint(method: str, result: Any) -> str | None:
     """Why `result` isn't one of `method`'s; None if it is."""
+    if method == "eth_fillTransaction" and "maxFeePerGas" in result["tx"]:
+        # The schema wants a number here, but libraries rely on geth's null.
+        if result["tx"]["gasPrice"] is not None:
+            return "gasPrice stands beside maxFeePerGas"
+        result = result | {"tx": result["tx"] | {"gasPrice": "0x0"}}
     errors = list(_validator(method).iter_errors(result))
     reasons = [reason for error in errors for reason in (error, *(error.context or ()))]
     return "; ".join(reason.message for reason in reasons) or None

@@ -3,6 +3,9 @@
 Tools send different things, so anything with a clear meaning is accepted. `data` and `input` may both be there if
 they are equal (cast does that). Null members count as missing. Unknown members are ignored (web3.js sends `hardfork`
 and `networkId`), and so is `type`, as in geth. Blobs are refused.
+
+Every transaction that the node shows is such an object. So `gasPrice` may stand beside a fee cap and a tip, if it is
+a price that those two can give.
 """
 
 from __future__ import annotations
@@ -95,11 +98,12 @@ def _fees(given: dict[str, Any]) -> tuple[Wei, Wei]:
     price = given.get("gasPrice")
     cap, tip = given.get("maxFeePerGas"), given.get("maxPriorityFeePerGas")
     if price is not None:
-        if cap is not None or tip is not None:
+        if cap is None and tip is None:
+            return Wei(price), Wei(price)
+        if cap is None or tip is None or not tip <= price <= cap:
             raise InvalidInput(
                 "both gasPrice and (maxFeePerGas or maxPriorityFeePerGas) specified"
             )
-        return Wei(price), Wei(price)
     if cap is None:
         return Wei(0), Wei(tip or 0)
     if tip is not None and cap < tip:

@@ -45,8 +45,8 @@ def parse_sending(value: object) -> Sending:
     fee_cap = optional(members, "maxFeePerGas", parse_uint256, price)
     uses = {
         "accessList": (ACCESS_LIST, call.request.access_list),
-        "maxFeePerGas": (DYNAMIC_FEE, price is None and fee_cap is not None),
-        "maxPriorityFeePerGas": (DYNAMIC_FEE, price is None and tip is not None),
+        "maxFeePerGas": (DYNAMIC_FEE, members.get("maxFeePerGas") is not None),
+        "maxPriorityFeePerGas": (DYNAMIC_FEE, members.get("maxPriorityFeePerGas") is not None),
         "authorizationList": (SET_CODE, call.request.authorizations),
     }
     needs = {name: least for name, (least, is_used) in uses.items() if is_used}

@@ -83,7 +83,8 @@ _AUTHORIZATIONS: Final = list_of(
 
 UNSIGNED_TRANSACTION: Final = record(
     {
-        **dict.fromkeys(("type", "chainId", "nonce", "gas", "gasPrice", "value"), QUANTITY),
+        **dict.fromkeys(("type", "chainId", "nonce", "gas", "value"), QUANTITY),
+        "gasPrice": or_null(QUANTITY),
         "to": or_null(RECIPIENT),
         "input": DATA,
     },

@@ -46,14 +46,17 @@ def pending_transaction_view(transaction: Transaction) -> dict[str, Any]:
 def unsigned_view(
     kind: int, unsigned: Unsigned, authorizations: Sequence[Authorization]
 ) -> dict[str, Any]:
-    """A transaction that is still to be signed: the FilledTransaction of execution-apis."""
+    """A transaction that is still to be signed: the FilledTransaction of execution-apis.
+
+    Against that schema, and as in geth, `gasPrice` is null beside a fee cap: viem would pass both on to wallets.
+    """
     view: dict[str, Any] = {
         "type": quantity(kind),
         "chainId": quantity(unsigned.chain_id),
         "to": optional_recipient(unsigned.to),
         "nonce": quantity(unsigned.nonce),
         "gas": quantity(unsigned.gas_limit),
-        "gasPrice": quantity(unsigned.max_fee_per_gas),
+        "gasPrice": None if kind > ACCESS_LIST else quantity(unsigned.max_fee_per_gas),
         "value": quantity(unsigned.value),
         "input": data(unsigned.data),
     }

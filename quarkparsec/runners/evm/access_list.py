@@ -14,13 +14,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 
 from quarkparsec.chain.creation import create_address
+from quarkparsec.chain.fees import intrinsic_and_floor_gas
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import AccessList
+from quarkparsec.operator_limits import GAS_UNLIMITED
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.call import CallResult, call
+from quarkparsec.runners.evm.call import CallResult, available, call
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
+from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot
 
 Accesses = dict[Recipient, set[Slot]]
 
@@ -34,11 +36,25 @@ def list_accesses(
     for recipient, slots in wanted.access_list:
         listed.setdefault(recipient, set()).update(slots)
     given = {recipient: place for place, recipient in enumerate(listed)}
-    while True:
-        access_list = _in_order(journal, listed, given)
-        result = call(journal, wanted._replace(access_list=access_list), block, out_of_time)
-        if not _grows(listed, result.accessed, warm):
-            return access_list, result
+    wanted = wanted._replace(access_list=_in_order(journal, listed, given))
+    result = call(journal, wanted, block, out_of_time)
+    while _grows(listed, result.accessed, warm):
+        longer = wanted._replace(access_list=_in_order(journal, listed, given))
+        if result.error is None:
+            longer = longer._replace(gas_limit=_gas_for(journal, wanted, longer, block))
+        wanted, result = longer, call(journal, longer, block, out_of_time)
+    return wanted.access_list, result
+
+
+def _gas_for(
+    journal: Journal, wanted: CallMessage, longer: CallMessage, block: BlockContext
+) -> Gas:
+    """A call's gas plus the price of its new entries, as far as the sender can pay. An estimate lacks that."""
+    before, after = (intrinsic_and_floor_gas(each, block.fork)[0] for each in (wanted, longer))
+    most: int = GAS_UNLIMITED
+    if wanted.max_fee_per_gas:
+        most = min(most, (available(journal, wanted) - wanted.value) // wanted.max_fee_per_gas)
+    return Gas(min(wanted.gas_limit + after - before, most))
 
 
 def _warm_anyway(journal: Journal, wanted: CallMessage, block: BlockContext) -> set[bytes]:

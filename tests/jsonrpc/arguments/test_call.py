@@ -100,6 +100,8 @@ def test_lists_are_read() -> None:
         ({"gas": "21000"}, "gas: hex string without 0x prefix"),
         ({"value": "0x01"}, "value: hex number with leading zero digits"),
         ({"data": "0x1"}, "data: hex string of odd length"),
+        ({"gasPrice": "0x1", "maxFeePerGas": "0x3", "maxPriorityFeePerGas": "0x2"}, "both gas"),
+        ({"gasPrice": "0x4", "maxFeePerGas": "0x3", "maxPriorityFeePerGas": "0x2"}, "both gas"),
         ({"gasPrice": "0x1", "maxFeePerGas": "0x1"}, "both gasPrice and (maxFeePerGas or"),
         ({"maxFeePerGas": "0x1", "maxPriorityFeePerGas": "0x2"}, "maxFeePerGas (1) < maxPriority"),
         ({"blobVersionedHashes": ["0x01"]}, "transaction type not supported"),

@@ -79,3 +79,15 @@ def test_a_failed_call_has_an_access_list() -> None:
     stage.contract(CONTRACT, assemble("9 SLOAD 0 0 REVERT"))
     found, result = accesses(stage, CONTRACT)
     assert (found, result.error) == (((CONTRACT, slots(9)),), "execution reverted")
+
+
+def test_gas_that_is_enough_without_a_list_is_enough_to_find_one() -> None:
+    found, result = accesses(with_contracts(), LITTLE, gas_limit=23_103)
+    assert (dict(found), result.error) == ({LITTLE: slots(0)}, None)
+    assert result.gas_used > 23_103
+
+
+def test_a_sender_is_charged_for_no_more_gas_than_it_can_pay() -> None:
+    stage = with_contracts()
+    price = stage.journal.entry(SENDER).balance // 30_000
+    assert accesses(stage, LITTLE, gas_limit=30_000, max_fee_per_gas=price)[1].error is None

@@ -63,7 +63,9 @@ async def estimate_gas(dev_api: DevApi, client: Client, *arguments: Any) -> str:
 
 async def fill_transaction(dev_api: DevApi, client: Client, sending: Sending) -> dict[str, Any]:
     """Choose the nonce, the gas and the fees that a transaction lacks, after the pending block."""
-    nonce = await get_transaction_count(dev_api, sending.call.request.sender, Tag.PENDING)
+    request = sending.call.request._replace(sender=sender_of(sending))
+    sending = sending._replace(call=sending.call._replace(request=request), has_sender=True)
+    nonce = await get_transaction_count(dev_api, request.sender, Tag.PENDING)
     tip = await usual_tip(dev_api, (await dev_api.next_plan()).base_fee)
     with _out_of_gas_with_data():
         return await fill.filled(dev_api, client, sending, int(nonce, 16), tip)

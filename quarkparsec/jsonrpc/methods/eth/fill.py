@@ -39,7 +39,11 @@ async def filled(
         raise Rejected("EIP-7702 transaction cannot be used to create contract")
     if request.to is None and not request.data:  # most likely, `to` was forgotten
         raise Rejected("contract creation without any data provided")
-    tip, fee_cap = sending.fees(await quoted_base_fee(node), usual_tip)
+    base_fee = await quoted_base_fee(node)
+    tip, fee_cap = sending.fees(base_fee, usual_tip)
+    if base_fee and not fee_cap:  # the estimate wouldn't notice, because a call may be free
+        name = "gasPrice" if sending.type <= ACCESS_LIST else "maxFeePerGas"
+        raise Rejected(f"{name} must be non-zero: the base fee is {base_fee}")
     if fee_cap > WORD_MAX:
         raise Rejected("max fee per gas higher than 2^256-1")
     tip = fee_cap if sending.type <= ACCESS_LIST else tip

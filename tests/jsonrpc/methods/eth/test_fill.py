@@ -63,7 +63,7 @@ def test_a_wallet_signs_what_raw_encodes(door: Door, members: dict, kind: int) -
         if name not in ("from", "input", "type")
     }
     if kind == 2:
-        del wanted["gasPrice"]
+        assert wanted.pop("gasPrice") is None
     wanted = {
         name: int(value, 16) if isinstance(value, str) and name != "to" else value
         for name, value in wanted.items()
@@ -98,6 +98,17 @@ def test_a_revert_is_told_as_by_an_estimate(door: Door, cluster: MemoryCluster) 
         ({"to": None, "data": None}, "contract creation without any data"),
         ({"to": None, "authorizationList": [SIGNED]}, "cannot be used to create"),
         ({"maxPriorityFeePerGas": hex(2**256 - 1)}, "higher than 2^256-1"),
+        ({"gasPrice": "0x0"}, "gasPrice must be non-zero"),
+        ({"maxFeePerGas": "0x0", "gas": "0x9999"}, "maxFeePerGas must be non-zero"),
+        (
+            {
+                "type": "0x0",
+                "gasPrice": "0x2",
+                "maxFeePerGas": "0x3",
+                "maxPriorityFeePerGas": "0x1",
+            },
+            "has no maxFeePerGas",
+        ),
         ({"type": "0x3"}, "type not supported"),
     ],
 )

@@ -72,6 +72,17 @@ test("a contract's own error is understood", async () => {
   });
 });
 
+for (const [type, fee] of [[undefined, "maxFeePerGas"], ["legacy", "gasPrice"], ["eip2930", "gasPrice"]]) {
+  test(`a prepared request of type ${type ?? "eip1559"} has one kind of fee, and is called, estimated and sent`, async () => {
+    const request = await wallet.prepareTransactionRequest({ to: somebody, value: 1n, type });
+    assert.deepEqual(["gasPrice", "maxFeePerGas"].filter((each) => request[each] !== undefined), [fee]);
+    await node.call(request);
+    assert.equal(await node.estimateGas(request), request.gas);
+    const { transactionHash: hash } = await receiptOf(wallet.sendTransaction(request));
+    await node.call({ ...(await node.getTransaction({ hash })), account });
+  });
+}
+
 test("state is proved", async () => {
   const proof = await node.getProof({ address, storageKeys: ["0x" + "00".repeat(32)] });
   assert.equal(proof.storageProof[0].value, 1000n);
