@@ -161,6 +161,9 @@ HTTP_RESPONSE_TIMEOUT_MS: Final = 30_000
 HTTP_PIECE_BYTES: Final = 2**18
 """Answers are sent in pieces of this size. A client that reads gets each piece at once."""
 
+HTTP_UNCOMPRESSED_BYTES_MAX: Final = 2**20
+"""Longer answers are compressed for a client that asks. Shorter ones reach a nearby client sooner as they are."""
+
 HTTP_PIECE_TIMEOUT_MS: Final = 5_000
 """A client that takes longer for a piece is disconnected: it reads less than 50 KB a second."""
 

@@ -29,6 +29,7 @@ _UNAUTHORIZED: Final = (
     b"HTTP/1.1 401 Unauthorized\r\nContent-Type: application/json\r\nWWW-Authenticate: Bearer\r\n"
 )
 _LENGTH: Final = re.compile(r"[1-9][0-9]{0,5}", re.ASCII)
+_GZIP: Final = re.compile(r"gzip(\s*;\s*q=(1|0\.0{0,2}[1-9])[.0-9]*)?", re.ASCII | re.IGNORECASE)
 _UNUSUAL: Final = frozenset({"transfer-encoding", "content-encoding", "expect", "upgrade"})
 
 
@@ -42,6 +43,8 @@ class PlainHead(NamedTuple):
     """The client that `X-Forwarded-For` names. It counts only if the peer is a trusted proxy."""
     token: str | None = None
     """A user's token, from the path or else from a header."""
+    accepts_gzip: bool = False
+    """Whether the client asks for gzip. Every answer in chunks is compressed then."""
 
     def of_answer(
         self,
@@ -59,6 +62,8 @@ class PlainHead(NamedTuple):
         if is_last:
             start += b"Connection: close\r\n"
         if size_bytes is None:
+            if self.accepts_gzip:
+                start += b"Content-Encoding: gzip\r\n"
             return b"%b%bDate: %b\r\nTransfer-Encoding: chunked\r\n\r\n" % (
                 start,
                 self.granted,
@@ -100,7 +105,13 @@ def read_plain_head(
     forwarded_for = headers.get("x-forwarded-for")
     client = policy.proxies.client_in(forwarded_for) if forwarded_for else None
     token = found[1].decode() if found[1] else bearer_token(headers.get("authorization"))
-    return PlainHead(int(length), text.encode(), client, token if has_users else None)
+    in_gzip = accepts_gzip(headers.get("accept-encoding", ""))
+    return PlainHead(int(length), text.encode(), client, token if has_users else None, in_gzip)
+
+
+def accepts_gzip(codings: str) -> bool:
+    """Whether an Accept-Encoding header names gzip, with a weight above 0 (RFC 9110, 12.5.3)."""
+    return any(_GZIP.fullmatch(each.strip()) for each in codings.split(","))
 
 
 def chunk(piece: bytes) -> bytes:

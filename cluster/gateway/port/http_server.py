@@ -29,6 +29,7 @@ from aiohttp.http_exceptions import HttpProcessingError
 from cluster.access.users import Users
 from cluster.gateway.port import tokens
 from cluster.gateway.port.acceptor import Acceptor
+from cluster.gateway.port.compression import compressed, is_long
 from cluster.gateway.port.encryption import TlsLayer
 from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection, http_date
 from cluster.gateway.port.outbox import Outbox
@@ -62,7 +63,7 @@ from quarkparsec.jsonrpc.limits import (
 )
 from quarkparsec.jsonrpc.method import Client, Cost, Subscriber
 from quarkparsec.jsonrpc.pages import Page
-from quarkparsec.jsonrpc.plain_http import LAST_CHUNK, PlainHead, read_plain_head
+from quarkparsec.jsonrpc.plain_http import LAST_CHUNK, PlainHead, accepts_gzip, read_plain_head
 from quarkparsec.jsonrpc.policy import (
     AccessPolicy,
     RequestHead,
@@ -225,6 +226,8 @@ class HttpServer:
             else:
                 answer = await self._work(connection, self._answer, body, held)
             date, is_last = http_date(), connection.ending.is_set()
+            if head.accepts_gzip and is_long(answer):
+                answer = compressed(answer)
             if isinstance(answer, bytes):
                 is_refused = caller is not None and is_unauthorized(answer)
                 start = head.of_answer(len(answer), date, is_last=is_last, is_refused=is_refused)
@@ -515,6 +518,9 @@ async def _send(
 ) -> web.StreamResponse:
     """Send an answer: aiohttp writes the head, and the connection the body."""
     response = web.StreamResponse(status=status, headers=headers)
+    codings = ",".join(request.headers.getall("Accept-Encoding", ()))
+    if is_long(answer) and request.method == "POST" and accepts_gzip(codings):
+        answer, response.headers["Content-Encoding"] = compressed(answer), "gzip"
     # then aiohttp announces them, and writes the last one
     has_chunks = request.version >= HttpVersion11
     if isinstance(answer, bytes):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator
+from random import Random
 from typing import Any
 
 import aiohttp
@@ -37,12 +38,15 @@ async def streaming(body: bytes, _: object) -> Any:
 
 
 @pytest.mark.usefixtures("either_reader")
-def test_a_connection_carries_one_stream_after_the_other_until_one_breaks() -> None:
+@pytest.mark.parametrize("coding", ["identity", "gzip"])
+def test_a_connection_carries_one_stream_after_the_other_until_one_breaks(coding: str) -> None:
     async def scene() -> None:
-        async with serving(streaming) as url, aiohttp.ClientSession(headers=JSON) as client:
+        headers = JSON | {"Accept-Encoding": coding}
+        async with serving(streaming) as url, aiohttp.ClientSession(headers=headers) as client:
             for _ in range(3):
                 async with client.post(url, data=b"1") as response:
                     assert response.headers["Transfer-Encoding"] == "chunked"
+                    assert response.headers.get("Content-Encoding", "identity") == coding
                     assert await response.read() == b"".join(PIECES)
             with pytest.raises(aiohttp.ClientError):
                 await (await client.post(url, data=b"break")).read()
@@ -72,7 +76,10 @@ def test_without_chunks_the_end_of_the_connection_ends_a_stream() -> None:
 
 
 @pytest.mark.usefixtures("either_reader")
-def test_a_stream_waits_for_a_client_that_does_not_read(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("header", [b"", b"Accept-Encoding: gzip\r\n"])
+def test_a_stream_waits_for_a_client_that_does_not_read(
+    monkeypatch: pytest.MonkeyPatch, header: bytes
+) -> None:
     """If the kernel took megabytes, it would take no more for seconds, and a slow reader would be disconnected."""
     monkeypatch.setattr("cluster.gateway.port.http_connection.HTTP_PIECE_TIMEOUT_MS", 200)
     made, is_over = [], asyncio.Event()
@@ -81,7 +88,7 @@ def test_a_stream_waits_for_a_client_that_does_not_read(monkeypatch: pytest.Monk
         try:
             for number in range(200):
                 made.append(number)
-                yield bytes(HTTP_PIECE_BYTES)
+                yield Random(number).randbytes(HTTP_PIECE_BYTES)
         finally:
             is_over.set()
 
@@ -91,7 +98,7 @@ def test_a_stream_waits_for_a_client_that_does_not_read(monkeypatch: pytest.Monk
     async def scene() -> None:
         async with serving(answer) as url, asyncio.timeout(PATIENCE_S):
             _, writer = await asyncio.open_connection("127.0.0.1", int(url.rpartition(":")[2]))
-            writer.write(plain(b"1"))
+            writer.write(plain(b"1").replace(b"Host:", header + b"Host:"))
             await is_over.wait()
             writer.close()
         assert len(made) <= 8
