@@ -35,7 +35,12 @@ RSA_BITS_MIN: Final = 2_048
 """RFC 7518, section 3.3."""
 
 _OWN_ALGORITHM: Final = "ES256"
-_CURVES: Final = {"ES256": "secp256r1", "ES384": "secp384r1", "ES512": "secp521r1"}
+_CURVES: Final = {
+    "ES256": (ec.SECP256R1.name, ec.SECP256K1.name),
+    "ES384": (ec.SECP384R1.name,),
+    "ES512": (ec.SECP521R1.name,),
+}
+"""RFC 7518 has one curve for each algorithm. Besu also takes Ethereum's for ES256."""
 _UNREADABLE_KEY: Final = (ValueError, TypeError, UnsupportedAlgorithm)
 _MALFORMED_TOKEN: Final = "the token is malformed"  # noqa: S105 - a message
 
@@ -45,6 +50,16 @@ class Issuer(NamedTuple):
 
     key: rsa.RSAPublicKey | ec.EllipticCurvePublicKey
     algorithm: str
+
+    def signed_payload(self, token: str) -> bytes:
+        """The claims of a token that this key has signed. Raises PyJWT's errors."""
+        reader = jwt.PyJWS()
+        if isinstance(getattr(self.key, "curve", None), ec.SECP256K1):
+            # PyJWT takes this curve only under its standard name (RFC 8812).
+            reader.unregister_algorithm(self.algorithm)
+            reader.register_algorithm(self.algorithm, reader.get_algorithm_by_name("ES256K"))
+        payload: bytes = reader.decode(token, self.key, [self.algorithm])
+        return payload
 
 
 class _Claims(msgspec.Struct):
@@ -91,7 +106,7 @@ def verify(token: str, issuers: Sequence[Issuer]) -> Grant:
     reason = f"the token's algorithm must be {algorithms}"
     for issuer in issuers:
         try:
-            payload = jwt.PyJWS().decode(token, issuer.key, [issuer.algorithm])
+            payload = issuer.signed_payload(token)
         except jwt.InvalidAlgorithmError:
             continue
         except jwt.InvalidSignatureError:
@@ -136,9 +151,13 @@ def load_public_key(path: Path, algorithm: str) -> Issuer:
         if key.key_size < RSA_BITS_MIN:
             raise InvalidInput(f"{path} has {key.key_size} bits, but RSA needs {RSA_BITS_MIN}")
         return Issuer(key, algorithm)
-    if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name == _CURVES.get(algorithm):
+    if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name in _CURVES.get(algorithm, ()):
         return Issuer(key, algorithm)
-    needed = f"a key on the curve {_CURVES[algorithm]}" if algorithm in _CURVES else "an RSA key"
+    curves = " or ".join(_CURVES.get(algorithm, ()))
+    needed = f"a key on the curve {curves}" if curves else "an RSA key"
+    curve = key.curve.name if isinstance(key, ec.EllipticCurvePublicKey) else None
+    if not (isinstance(key, rsa.RSAPublicKey) or any(curve in each for each in _CURVES.values())):
+        raise InvalidInput(f"no algorithm takes the key in {path}; {algorithm} needs {needed}")
     raise InvalidInput(
         f"{algorithm} needs {needed}, but {path} holds another kind; "
         "name its algorithm with --rpc-http-authentication-jwt-algorithm"
@@ -169,7 +188,7 @@ def _load_own_key(path: Path) -> ec.EllipticCurvePrivateKey:
         key = serialization.load_pem_private_key(text, None)
     except _UNREADABLE_KEY:
         key = None
-    if isinstance(key, ec.EllipticCurvePrivateKey) and key.curve.name == _CURVES[_OWN_ALGORITHM]:
+    if isinstance(key, ec.EllipticCurvePrivateKey) and isinstance(key.curve, ec.SECP256R1):
         return key
     raise InvalidInput(f"{path} is damaged: it must hold a private key on the curve P-256, in PEM")
 

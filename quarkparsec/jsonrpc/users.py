@@ -25,6 +25,9 @@ TOKEN_PATH: Final = "/token/"  # noqa: S105 - a token follows it
 USER_CHARACTERS_MAX: Final = 256
 """A user's name is kept with each of its connections, calls and filters."""
 
+ISSUED_AHEAD_S_MAX: Final = 5
+"""How far an issuer's clock may be ahead. A token that is dated later would escape the withdrawal of its user."""
+
 _REFUSED: Final = b'"error":{"code":%d,' % UNAUTHORIZED
 _REFUSED_BYTES: Final = 512
 """The end of an answer in which the error is looked for. It is shorter, and follows the id."""
@@ -61,6 +64,9 @@ class Grant(NamedTuple):
         until_s = withdrawn.users.get(self.user)
         if self.token_id in withdrawn.tokens or (until_s is not None and self.issued_s <= until_s):
             return "the token was withdrawn"
+        # The cluster dates its own token just after the user's last withdrawal, even if that lies ahead.
+        if self.issued_s > max(now_s + ISSUED_AHEAD_S_MAX, (until_s or 0) + 1):
+            return "the token's time of issue (iat) is in the future"
         return ""
 
 

@@ -57,6 +57,23 @@ def test_a_list_withdraws_single_tokens_and_a_users_earlier_ones(lines, is_withd
     assert GRANT.fault(150, withdrawn) == "the token was withdrawn" * is_withdrawn
 
 
+@pytest.mark.parametrize(
+    ("issued_s", "users", "is_refused"),
+    [
+        (155, {}, False),
+        (156, {}, True),
+        (750, {"Ann B": 150}, True),
+        (140_000, {"Ann B": 150}, True),
+        (161, {"Ann B": 160}, False),
+    ],
+)
+def test_a_token_from_the_future_is_refused_unless_it_just_follows_a_withdrawal(
+    issued_s, users, is_refused
+):
+    fault = GRANT._replace(issued_s=issued_s).fault(150, Withdrawals(users=users))
+    assert fault == "the token's time of issue (iat) is in the future" * is_refused
+
+
 def test_a_wrong_line_is_named_but_not_repeated():
     with pytest.raises(InvalidInput, match="line 2 is neither") as refusal:
         parse_withdrawals(b"\neyJhbGci.eyJzdWIi.c2ln\n")

@@ -45,12 +45,12 @@ def encoded(part):
     return base64.urlsafe_b64encode(part).rstrip(b"=").decode()
 
 
-def foreign_token(algorithm="RS256", **claims):
+def foreign_token(algorithm="RS256", key=None, **claims):
     """A token by RFC 7515. It permits everything for an hour, unless `claims` say otherwise; None leaves one out."""
     claims = {"permissions": ["*:*"], "exp": int(time.time()) + 3600} | claims
     parts = {"alg": algorithm, "typ": "JWT"}, {k: v for k, v in claims.items() if v is not None}
     signed = ".".join(encoded(json.dumps(part).encode()) for part in parts)
-    key, digest = private_key(algorithm), getattr(hashes, f"SHA{algorithm[2:]}")()
+    key, digest = key or private_key(algorithm), getattr(hashes, f"SHA{algorithm[2:]}")()
     if algorithm in CURVES:
         numbers = decode_dss_signature(key.sign(signed.encode(), ec.ECDSA(digest)))
         signature = b"".join(each.to_bytes((key.key_size + 7) // 8) for each in numbers)

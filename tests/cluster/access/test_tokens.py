@@ -4,7 +4,7 @@ import base64
 import hmac
 
 import pytest
-from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from cluster.access.tokens import create_key, load_issuers, load_public_key, make_token, verify
 from cluster.configuration.cluster_file import Authentication
@@ -35,6 +35,17 @@ def test_another_programs_token_works_beside_the_clusters_own(tmp_path, algorith
     assert verify(token, trusted)[2:4] == ({"eth:*"}, 5)
     own = make_token(tmp_path, Authentication(), "ann", ["net:version"], 60)
     assert verify(own, trusted)[1:3] == ("ann", {"net:version"})
+
+
+def test_es256_takes_a_key_on_ethereums_curve_beside_the_clusters_own(tmp_path):
+    key, other = (ec.generate_private_key(ec.SECP256K1()) for _ in range(2))
+    create_key(tmp_path / "token.key")
+    (tmp_path / "public.pem").write_bytes(public_pem(key))
+    trusted = load_issuers(tmp_path, Authentication(public_key="public.pem", algorithm="ES256"))
+    assert verify(foreign_token("ES256", key, sub="ann"), trusted).user == "ann"
+    assert verify(make_token(tmp_path, Authentication(), "bob", [], 60), trusted).user == "bob"
+    with pytest.raises(InvalidInput, match="signature is wrong"):
+        verify(foreign_token("ES256", other), trusted)
 
 
 def test_the_user_is_the_subject_or_besus_username_or_else_the_token_itself(tmp_path):
@@ -94,6 +105,7 @@ def test_a_mirrored_signature_does_not_make_another_token(tmp_path):
         (lambda: public_pem(private_key("ES256")), "RS256", "needs an RSA key.*jwt-algorithm"),
         (lambda: public_pem(private_key("ES256")), "ES384", "curve secp384r1"),
         (lambda: public_pem(private_key("RS256")), "ES256", "curve secp256r1"),
+        (lambda: public_pem(ec.generate_private_key(ec.SECP224R1())), "ES256", "no algorithm"),
         (lambda: public_pem(rsa.generate_private_key(65537, 1024)), "RS256", "has 1024 bits"),  # noqa: S505
     ],
 )
