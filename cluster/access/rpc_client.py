@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import itertools
 import re
+import ssl
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache, partial
@@ -21,6 +22,7 @@ from urllib.parse import urlsplit
 import aiohttp
 import msgspec
 
+from cluster.access.trust import usual_trust
 from quarkparsec.codec.json_text import (
     USUAL_LIMITS,
     JsonLimits,
@@ -77,17 +79,19 @@ async def post(
     headers: Mapping[str, str],
     limits: JsonLimits,
     time_limits: aiohttp.ClientTimeout,
+    tls: ssl.SSLContext | None = None,
 ) -> tuple[int, bytes]:
-    """Send a request, and return the HTTP status and the body of its answer.
+    """Send a request, and return the HTTP status and the body of its answer. `tls` replaces the usual trust.
 
     Raises JsonPastLimit as soon as too many bytes have arrived, and aiohttp's errors.
     """
-    headers = {"Content-Type": "application/json", **headers}
+    headers = {"Content-Type": "application/json", "Accept-Encoding": "identity", **headers}
     send = partial(session.post, url, data=body, headers=headers, timeout=time_limits)
+    trust = _trust(url.partition("#")[2])
     try:
-        response = await send(ssl=_trust(url.partition("#")[2]))
+        response = await send(ssl=(tls or usual_trust(url)) if trust is True else trust)
     except aiohttp.ServerFingerprintMismatch:  # nothing was sent
-        response = await send()
+        response = await send(ssl=tls or usual_trust(url))
     async with response:
         answer = bytearray()
         async for piece in response.content.iter_any():

@@ -12,6 +12,7 @@ from typing import Final
 
 import msgspec
 
+from cluster.access.trust import client_context
 from cluster.following.source_client import SourceClient
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import signer_of_text, with_usual_parity
@@ -116,7 +117,7 @@ class RemoteKey:
         """Raises InvalidInput."""
         settings, path = self.settings, self.settings.root_ca
         try:
-            context = ssl.create_default_context(cafile=path)
+            context = client_context(path)
             if (path := settings.client_cert) is not None:
                 # With a password, OpenSSL never asks for one in the terminal.
                 context.load_cert_chain(path, settings.client_private_key, password=b"")

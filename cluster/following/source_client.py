@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Sequence
+from contextlib import suppress
 from http import HTTPStatus
 from typing import Final, TypeVar
 from urllib.parse import SplitResult, urlsplit
@@ -20,6 +21,7 @@ import msgspec
 from aiohttp.helpers import proxies_from_env
 
 from cluster.access.rpc_client import Call, encode_batch, encode_call, post, refused_certificate
+from cluster.access.trust import usual_trust
 from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, read_typed_json
 from quarkparsec.errors import MALFORMED, Unavailable
 from quarkparsec.following.urls import HTTP_SCHEMES, shown_url, without_secrets
@@ -38,8 +40,6 @@ _ANSWER_LIMITS: Final = USUAL_LIMITS._replace(values_max=ANSWER_BYTES_MAX // 8)
 TEXT_CHARACTERS_MAX: Final = 300
 """Characters of a source's message that are passed on."""
 
-_HEADERS: Final = {"Accept-Encoding": "identity"}
-
 Result = TypeVar("Result")
 
 
@@ -47,6 +47,12 @@ class _Error(msgspec.Struct):
     code: int
     message: str = ""
     data: object = None
+
+
+class _Refusal(msgspec.Struct):
+    """The body with which Web3Signer and many proxies refuse a request."""
+
+    message: str
 
 
 class Reply(msgspec.Struct):
@@ -151,7 +157,9 @@ class SourceClient:
         try:
             if self._session is None:
                 self._session = aiohttp.ClientSession(
-                    connector=aiohttp.TCPConnector(ssl=self._tls or True),
+                    connector=aiohttp.TCPConnector(
+                        ssl=self._tls or usual_trust(self._url.geturl())
+                    ),
                     auto_decompress=False,
                     cookie_jar=aiohttp.DummyCookieJar(),
                     middlewares=(_refuse_redirects,),
@@ -165,11 +173,8 @@ class SourceClient:
             raise Unavailable("it doesn't answer in time") from error
         except aiohttp.ClientConnectorCertificateError as error:
             raise Unavailable(refused_certificate(error)) from error
-        except aiohttp.ClientConnectorError as error:
-            raise Unavailable("it can't be reached") from error
         except (aiohttp.ClientError, OSError, ValueError) as error:
-            # Their message may have the URL's secrets.
-            raise Unavailable(f"the connection failed ({type(error).__name__})") from None
+            raise Unavailable(_failure(error, has_tls=self._url.scheme == "https")) from None
 
     async def _post(
         self, session: aiohttp.ClientSession, body: bytes, path: str, bytes_max: int
@@ -178,12 +183,11 @@ class SourceClient:
         limits = USUAL_LIMITS._replace(bytes_max=bytes_max)
         try:
             status, answer = await post(
-                session, url.geturl(), body, _HEADERS, limits, session.timeout
+                session, url.geturl(), body, {}, limits, session.timeout, self._tls
             )
         except JsonPastLimit as error:
             raise Unavailable(f"its answer has more than {bytes_max:,} bytes") from error
-        if status != 200 and answer[:1] != b"{":
-            said = "" if answer[:1] == b"<" else answer.decode(errors="replace")
+        if status != HTTPStatus.OK and (said := _http_refusal(answer)) is not None:
             text = printable(without_secrets(said, self._url.geturl()))
             raise Unavailable(f"it answers with HTTP status {status} {text}".strip())
         return answer
@@ -207,10 +211,39 @@ class SourceClient:
             return await session.ws_connect(self._url.geturl(), max_msg_size=ANSWER_BYTES_MAX)
         except aiohttp.WSServerHandshakeError as error:
             if error.status != HTTPStatus.UNAUTHORIZED:
-                raise
+                raise Unavailable(f"it opens no WebSocket (HTTP status {error.status})") from None
             raise Unavailable(
                 "it refuses this node (Unauthorized: its URL has no valid token or login)"
             ) from None
+
+
+def _http_refusal(body: bytes) -> str | None:
+    """What the body of an HTTP error says to a person. None if it is an answer of JSON-RPC."""
+    with suppress(Unavailable):
+        if _decode(body, Reply).error is not None:
+            return None
+    with suppress(Unavailable):
+        return _decode(body, _Refusal).message
+    return "" if body[:1] == b"<" else body.decode(errors="replace")
+
+
+def _failure(error: Exception, *, has_tls: bool) -> str:
+    """Why a connection has failed. The error's own message may have the URL's secrets."""
+    cause = error.__cause__ or error
+    advice = ", as when it wants a client certificate, or another one"
+    if isinstance(cause, ssl.SSLError) and (reason := getattr(cause, "reason", None)):
+        is_ours = any(
+            each in reason for each in ("CERTIFICATE", "UNKNOWN_CA", "HANDSHAKE_FAILURE")
+        )
+        return f"TLS has failed ({reason}){advice * is_ours}"
+    # A server may close without an alert, or its reset may overtake that.
+    if has_tls and isinstance(
+        cause, ConnectionResetError | BrokenPipeError | aiohttp.ServerDisconnectedError
+    ):
+        return f"it has closed the connection{advice}"
+    if isinstance(error, aiohttp.ClientConnectorError):
+        return "it can't be reached"
+    return f"the connection failed ({type(error).__name__})"
 
 
 def _proxy_for(url: SplitResult) -> str | None:

@@ -16,6 +16,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple, NoReturn
 
+from cluster.access.trust import client_context
 from cluster.bus.address_book import Place
 from cluster.configuration.cluster_file import EtcdConfig
 from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
@@ -88,9 +89,7 @@ def load_access(folder: Path, config: EtcdConfig) -> Access:
 def _load_tls(folder: Path, config: EtcdConfig) -> ssl.SSLContext | None:
     if config.ca is None:
         return None
-    context = ssl.create_default_context(cafile=str(folder / config.ca))
-    # Python 3.13 would refuse an authority without the extension for key usage, as new-cluster's is.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    context = client_context(folder / config.ca)
     if config.cert is not None:
         key = None if config.key is None else str(folder / config.key)
         context.load_cert_chain(str(folder / config.cert), key)

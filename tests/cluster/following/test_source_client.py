@@ -1,15 +1,23 @@
 """A source gets the secrets of its own URL and no others, and no error repeats them."""
 
 import os
+import socket
+import ssl
+import threading
 from base64 import b64encode
+from contextlib import suppress
+from pathlib import Path
 
 import pytest
 from aiohttp import web
 
+from cluster.access.certificates import server_context
+from cluster.access.trust import client_context
 from cluster.following import source_client as module
 from cluster.following.source_client import SourceClient
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
+from tests.cluster.access.keys import write_certificate
 from tests.cluster.free_port import free_port
 from tests.cluster.steady_loop import run_steadily
 from tests.system.followers.sources import serving
@@ -27,9 +35,9 @@ def elsewhere(monkeypatch, tmp_path):
     monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
 
 
-def poll(url):
+def poll(url, tls=None):
     async def ask():
-        client = SourceClient(url)
+        client = SourceClient(url, tls)
         try:
             return await client.poll(int, 0, "method")
         finally:
@@ -129,3 +137,48 @@ def test_a_malformed_url_is_refused_without_its_secrets(url):
     with pytest.raises(InvalidInput, match="is no URL") as refusal:
         check_url(url)
     assert "mark" not in str(refusal.value).lower()
+
+
+@pytest.mark.parametrize(
+    ("scheme", "body", "words"),
+    [
+        ("http", {"message": "Host not authorized."}, "HTTP status 403 Host not authorized.$"),
+        ("http", {"error": "forbidden"}, "HTTP status 403 .*forbidden"),
+        ("http", {}, "HTTP status 403"),
+        ("http", {"id": 0, "error": {"code": -32000, "message": "no such key"}}, "^no such key$"),
+        ("ws", {}, "HTTP status 403"),
+    ],
+)
+def test_a_refusal_in_json_shows_its_status_unless_it_is_json_rpcs(scheme, body, words):
+    async def refuse(_):
+        return web.json_response(body, status=403)
+
+    with serving(refuse) as port, pytest.raises(QuarkparsecError, match=words):
+        poll(f"{scheme}://127.0.0.1:{port}")
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+def test_a_missing_client_certificate_is_named(tmp_path, version):
+    files = write_certificate(tmp_path)
+    context = server_context(Path(files.cert), Path(files.key))
+    context.verify_mode, context.maximum_version = ssl.CERT_REQUIRED, version
+
+    def refuse():
+        """Unlike asyncio's server, this one sends an alert."""
+        with suppress(OSError):
+            context.wrap_socket(server.accept()[0], server_side=True).close()
+
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        serving(recording([]), context) as silent,
+    ):
+        threading.Thread(target=refuse, daemon=True).start()
+        for port in server.getsockname()[1], silent:
+            with pytest.raises(Unavailable, match="wants a client certificate"):
+                poll(f"https://127.0.0.1:{port}", trusting(files.cert))
+
+
+def trusting(path):
+    context = client_context(path)
+    context.check_hostname = False  # `localhost` may also mean ::1, where no server is
+    return context
