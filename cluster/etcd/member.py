@@ -10,6 +10,7 @@ members.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final, NoReturn
@@ -19,11 +20,15 @@ from cluster.disk.durable import write_file
 from cluster.etcd.certificates import AUTHORITY, certify
 from cluster.etcd.joining import join
 from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data, member_names
-from cluster.local.directory.hosts import answers, etcd_of_hosts, is_ours, members_here
+from cluster.local.directory.hosts import address_of, answers, etcd_of_hosts, is_ours, members_here
 from cluster.master.etcd import Access, load_access
-from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 
 _HOST_FOLDER: Final = Path("etcd/member")
+
+_WITHHELD: Final = re.compile(r"(?i:(https?|all)_proxy)|ETCD_(?!UNSUPPORTED_ARCH$).*")
+"""Variables that etcd doesn't get. It would reach the other members through a follower's proxy, and take the settings
+of another etcd, or end if one repeats a flag. The exception is no setting: some processors need it."""
 
 _SETTINGS: Final = {
     "enable-grpc-gateway": "true",  # what masters use; a configuration file would switch it off
@@ -83,15 +88,20 @@ class Member:
 
     def arguments(self) -> list[str]:
         """The flags of etcd. If the member has lost its data, it joins anew. Raises Unavailable."""
+        if (address := address_of(self.endpoint.host)) is None:
+            raise Unavailable(f"the host {self.endpoint.host} is unknown")
         is_lost = not (has_data(self.folder) or (self.folder / NEW_MARK).exists())
-        options = self._options(self.folder, self.join() if is_lost else None)
+        options = self._options(self.folder, address, self.join() if is_lost else None)
         for option, value in self._tls(self._data_dir).items():
             options |= {option: value, f"peer-{option}": value}
         return [f"--{option}={value}" for option, value in options.items()]
 
     def write_configuration(self, joined: Mapping[str, str] | None = None) -> Path:
         """Write the file with which an operator starts it in the data directory. `joined`: the result of `join`."""
-        lines = [f"{name}: {value}" for name, value in self._options(_HOST_FOLDER, joined).items()]
+        # The file may be for a host whose name this machine doesn't know.
+        address = address_of(self.endpoint.host) or "0.0.0.0"  # noqa: S104 - it asks for certificates
+        options = self._options(_HOST_FOLDER, address, joined)
+        lines = [f"{name}: {value}" for name, value in options.items()]
         for side in ("client", "peer"):
             lines.append(f"{side}-transport-security:")
             lines += (f"  {name}: {value}" for name, value in self._tls(Path()).items())
@@ -101,20 +111,26 @@ class Member:
 
     # --- within
 
-    def _options(self, folder: Path, joined: Mapping[str, str] | None) -> dict[str, str]:
-        """What a member needs to know, besides certificates. The names are etcd's own."""
+    def _options(
+        self, folder: Path, address: str, joined: Mapping[str, str] | None
+    ) -> dict[str, str]:
+        """What a member needs to know, besides certificates. The names are etcd's own.
+
+        It listens at `address`, because etcd takes no host's name for that.
+        """
         peers = {
             each.host if self._is_on_host else name: self._url(each, 1)
             for name, each in zip(self._config.names, self._config.endpoints, strict=True)
         }
         name = self.endpoint.host if self._is_on_host else self.name
         peers = peers if joined is None else {**joined, name: peers[name]}
+        listening = Endpoint(address, self.endpoint.port)
         return {
             "name": name,
             "data-dir": str(folder),
-            "listen-client-urls": self._url(self.endpoint, 0),
+            "listen-client-urls": self._url(listening, 0),
             "advertise-client-urls": self._url(self.endpoint, 0),
-            "listen-peer-urls": peers[name],
+            "listen-peer-urls": self._url(listening, 1),
             "initial-advertise-peer-urls": peers[name],
             "initial-cluster": ",".join(f"{each}={url}" for each, url in peers.items()),
             **({} if joined is None else {"initial-cluster-state": "existing"}),
@@ -142,4 +158,7 @@ def run_member(path: Path, name: str, log_level: str) -> NoReturn:
     check_installed()
     arguments = Member(path.absolute().parent, config.etcd, name).arguments()
     arguments.append(f"--log-level={'warn' if log_level in ('info', 'warning') else log_level}")
-    os.execvp("etcd", ["etcd", *arguments])  # noqa: S606 - no shell is needed
+    environment = {
+        name: value for name, value in os.environ.items() if not _WITHHELD.fullmatch(name)
+    }
+    os.execvpe("etcd", ["etcd", *arguments], environment)  # noqa: S606 - no shell is needed

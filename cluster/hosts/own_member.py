@@ -16,7 +16,7 @@ from cluster.disk.durable import delete_file, make_folder, write_file
 from cluster.etcd.member import Member, is_of_new_cluster
 from cluster.etcd.password import set_password
 from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data
-from cluster.local.directory.hosts import members_here
+from cluster.local.directory.hosts import address_of, members_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
@@ -75,7 +75,8 @@ def warn_of_taken_ports(console: Console, members: Sequence[Member]) -> None:
     """Say why a member won't start, if another etcd runs here. It starts once that one ends."""
     with PortReservations() as ports:
         for member in members:
-            if not ports.reserve(member.endpoint.host, member.endpoint.port):
+            address = address_of(member.endpoint.host)
+            if address and not ports.reserve(address, member.endpoint.port):
                 console.print(
                     f"Warning: {member.name} can't start while port {member.endpoint.port} is in "
                     "use. Stop the etcd that runs here, or start with --no-etcd",

@@ -32,7 +32,7 @@ from cluster.limits import REPORT_MS
 from cluster.local.console.banner import banner
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.etcd_member import check_installed
-from cluster.local.directory.hosts import names_here
+from cluster.local.directory.hosts import loopback_names, names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
 from cluster.local.directory.rollback import Rollback
@@ -160,6 +160,12 @@ async def _run(console: Console, host: _Host, logs: LogOptions) -> None:
     others = [child for child in children if child.name in host.names]
     shown = ", ".join(child.name for child in (*members, *others))
     console.print(f"Running {shown}. Their logs are in {host.directory.logs}", soft_wrap=True)
+    for name in loopback_names(host.config):
+        console.print(
+            f"Warning: {name} is a loopback address here, so the other hosts can't reach this one. "
+            "Give it its real address in /etc/hosts, and start again",
+            style="yellow",
+        )
     own_member.warn_of_taken_ports(console, host.members)
     async with Watchdog(console, host.directory, members, logs):
         await until_one_ends([stop.wait(), own_member.until_protected(console, host.members)])

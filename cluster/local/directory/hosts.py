@@ -22,6 +22,7 @@ from cluster.configuration.cluster_file import (
 )
 from cluster.local.directory.shape import BUS_PORT_OFFSET, Replicas, RpcPorts
 from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.policy import is_loopback
 
 ETCD_PORT: Final = 2379
 
@@ -102,6 +103,23 @@ def answers(host: str, port: int) -> bool:
             return True
     except OSError:
         return False
+
+
+def address_of(host: str) -> str | None:
+    """The IP address of a host, in version 4 if it has both. None if its name is unknown."""
+    try:
+        found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
+    except (OSError, UnicodeError):
+        return None
+    *_, address = min(found, key=lambda each: each[0] != socket.AF_INET)
+    return str(address[0])
+
+
+def loopback_names(config: ClusterConfig) -> list[str]:
+    """The hosts' names that mean loopback here, although other hosts must reach them. Debian sets its own up so."""
+    hosts = {each.host for each in (*config.masters, *config.slaves)}
+    local = {host for host in hosts if is_loopback(address_of(host) or host)}
+    return [] if local == hosts else sorted(host for host in local if not is_loopback(host))
 
 
 def is_ours(host: str) -> bool:
