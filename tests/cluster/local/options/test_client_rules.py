@@ -65,28 +65,53 @@ def test_namespaces_must_include_eth_and_lacking_ones_get_a_warning(flag: str) -
         (["WS a"], "a", "a"),
         (["HTTP a WS b"], "a", "b"),
         (["WS b HTTP a"], "a", "b"),
-        (["HTTP a", "WS b"], "a", "b"),
-        (["WS b", "HTTP a"], "a", "b"),
+        (["HTTP a", "WS ab"], "a", "ab"),
+        (["WS b", "HTTP ab"], "ab", "b"),
+        (["HTTP ab", "WS b"], "b", "b"),
+        (["WS ab", "HTTP a"], "a", "a"),
+        (["HTTP a", "WS b"], "", "b"),
+        (["HTTP ab", "HTTP ab WS b", ""], "ab", "b"),
         (["WS a", "WS b"], "b", "b"),
-        (["HTTP a WS a", "WS b", ""], "a", "b"),
+        (["HTTP ab WS ab", "WS b", ""], "b", "b"),
     ],
 )
-def test_a_list_holds_for_http_and_websockets_unless_each_has_its_own(
+def test_a_list_that_is_given_alone_stands_in_for_the_other_or_narrows_it(
     tmp_path: Path, starts: list[str], of_http: str, of_sockets: str
 ) -> None:
     flags = {"HTTP": ("--http.api", "--http.corsdomain"), "WS": ("--ws.api", "--ws.origins")}
-    apis = {"a": "eth,net", "b": "eth,debug"}
+    apis = {"a": "eth,net", "b": "eth,debug", "ab": "eth,net,debug", "": "eth"}
     for words in map(str.split, starts):
         arguments = []
         for server, name in zip(words[::2], words[1::2], strict=True):
-            arguments += [flags[server][0], apis[name], flags[server][1], f"https://{name}"]
+            pages = ",".join(f"https://{each}" for each in name)
+            arguments += [flags[server][0], apis[name], flags[server][1], pages]
         options = Options(None, None, None, 8545, 8546, None, rules=parsed(*arguments))
         DataDirectory(tmp_path).prepare(options)
     (gateway,) = load_config(DataDirectory(tmp_path).config).gateways
     served = [",".join(gateway.namespaces(is_socket=each)) for each in (False, True)]
     assert served == [apis[of_http], apis[of_sockets]]
-    assert gateway.policy.origins == {f"https://{of_http}"}
-    assert gateway.policy.socket_origins == {f"https://{of_sockets}"}
+    assert gateway.policy.origins == {f"https://{each}" for each in of_http}
+    assert gateway.policy.socket_origins == {f"https://{each}" for each in of_sockets}
+
+
+@pytest.mark.parametrize(
+    ("stored", "given", "kept"),
+    [
+        ("*", "https://a", "https://a"),
+        ("*", "localhost", "localhost"),
+        ("https://a", "*", "https://a"),
+        ("https://A", "https://a", "https://A"),
+        ("localhost,https://a", "localhost", "localhost"),
+        ("localhost,https://a", "http://localhost:3000,https://b", "http://localhost:3000"),
+    ],
+)
+def test_narrowing_knows_wildcards_and_is_told(tmp_path, capsys, stored, given, kept):
+    for arguments in ("--http.corsdomain", stored), ("--ws.origins", given):
+        options = Options(None, None, None, 8545, 8546, None, rules=parsed(*arguments))
+        (gateway,) = DataDirectory(tmp_path).prepare(options).gateways
+    assert gateway.origins == (kept,)
+    warning = f"--ws.origins also narrows --http.corsdomain, to {kept};"
+    assert capsys.readouterr().err.count(warning) == (kept != stored)
 
 
 def test_what_was_asked_for_is_kept_at_the_next_start(tmp_path: Path) -> None:
@@ -96,7 +121,7 @@ def test_what_was_asked_for_is_kept_at_the_next_start(tmp_path: Path) -> None:
     assert (first.host, first.origins, first.client_budget) == ("127.0.0.1", ("localhost",), 0)
     asked = ordinary._replace(rules=ClientRules("10.0.0.1", hosts=("localhost", "Node")))
     (changed,) = directory.prepare(asked).gateways
-    assert (changed.host, changed.policy.hosts) == ("10.0.0.1", frozenset({"localhost", "node"}))
+    assert (changed.host, changed.policy.hosts) == ("10.0.0.1", {"localhost", "node"})
     assert changed.client_budget == RPC_BUDGET_PER_SECOND
     assert changed.origins == first.origins
     assert directory.prepare(ordinary).gateways == [changed]
