@@ -107,7 +107,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
     """The web pages that may use it, such as `"https://app.example"`. `"*"` is all, and `"localhost"` all that this
     machine serves. With `null`, `ws_origins` applies."""
     hosts: tuple[str, ...] = (LOCALHOST,)
-    """The names by which clients may call it, beside IP addresses. `"*"` is all."""
+    """The names by which clients may call it, beside IP addresses and its `host`. `"*"` is all."""
     apis: tuple[str, ...] | None = None
     """The namespaces that it serves, such as `["eth", "net"]`. With `null`, `ws_apis` applies, or else all."""
     budget: int | None = None
@@ -166,7 +166,7 @@ class GatewayConfig(ProcessConfig, frozen=True, forbid_unknown_fields=True):
             for each in (False, True)
         )
         return AccessPolicy(
-            frozenset(map(str.lower, self.hosts)),
+            frozenset(map(str.lower, (*self.hosts, self.host))),
             pages,
             proxies=parse_proxies(self.trusted_proxies or ()),
             socket_origins=of_sockets,

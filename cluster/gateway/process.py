@@ -299,9 +299,9 @@ def _admin_server(
     token = split_token(identity, config)
     guard = TokenGuard(identity.folder / identity.config.token, token)
     answer = _answer(node, ADMIN_METHODS, node)
-    policy, at_path = AccessPolicy(), {}
+    policy, at_path = AccessPolicy(frozenset({LOCALHOST, config.admin.host.lower()})), {}
     if token is not None:
-        policy = AccessPolicy(origins=frozenset({LOCALHOST}), headers=_WITH_TOKEN)
+        policy = policy._replace(origins=frozenset({LOCALHOST}), headers=_WITH_TOKEN)
         at_path[SPLIT_PATH] = _answer(
             node, {"admin_reshard": ADMIN_METHODS["admin_reshard"]}, node
         )

@@ -121,7 +121,7 @@ def test_what_was_asked_for_is_kept_at_the_next_start(tmp_path: Path) -> None:
     assert (first.host, first.origins, first.client_budget) == ("127.0.0.1", ("localhost",), 0)
     asked = ordinary._replace(rules=ClientRules("10.0.0.1", hosts=("localhost", "Node")))
     (changed,) = directory.prepare(asked).gateways
-    assert (changed.host, changed.policy.hosts) == ("10.0.0.1", {"localhost", "node"})
+    assert (changed.host, changed.policy.hosts) == ("10.0.0.1", {"localhost", "node", "10.0.0.1"})
     assert changed.client_budget == RPC_BUDGET_PER_SECOND
     assert changed.origins == first.origins
     assert directory.prepare(ordinary).gateways == [changed]
