@@ -75,7 +75,8 @@ def check_answers(state: State) -> None:
 
 def check_appointment(state: State, shard_id: ShardId) -> None:
     """Rule 7: the shard has just got another leader."""
+    is_written = isinstance(state, WritingRootBlock) and shard_id in state.block.participants
     invariant(
-        not isinstance(state, WritingRootBlock) and not takes_part(state, shard_id),
+        not (is_written or takes_part(state, shard_id)),
         "root rule 7: a leader is appointed only while its shard is in no round",
     )
