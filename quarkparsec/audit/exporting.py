@@ -28,6 +28,7 @@ from quarkparsec.chain.genesis.system_contracts import (
     WITHDRAWAL_REQUESTS,
 )
 from quarkparsec.chain.genesis.values import COMMENT, read_address
+from quarkparsec.chain.permissions.roles import MINTER, ROLE_CONTRACTS
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, rules_in_force
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
@@ -96,6 +97,7 @@ class Export:
         """The system contracts that the file needs."""
         self._supplied: Final[list[str]] = []
         """The EIPs of those whose code wasn't in the state."""
+        self._has_minter = False
         self._supply = self._joined = self._in_lua = 0
         for recipient, account in self._accounts.under_other_keys() if for_geth else ():
             self._added[recipient] += account.balance
@@ -116,6 +118,7 @@ class Export:
                 if is_part and not (account.balance or self._added[recipient]):
                     continue
                 entry = self._entry(recipient if is_main else None, account, code, storage)
+                self._has_minter |= recipient == MINTER and code == ROLE_CONTRACTS[MINTER]
                 fields = write_account(self._with_system_code(recipient, entry))
                 if account.spread is Spread.STORAGE and entry.code and not self._for_geth:
                     fields["spread"] = True
@@ -141,6 +144,10 @@ class Export:
             if change.block > self.block.number + 1:
                 names = ", ".join(change.values)
                 yield f"the file lacks the change of {names} that is scheduled for block {change.block:,}"
+        if self._has_minter and self._for_geth:
+            yield "in another node, a mint runs its recipient's code"
+        elif self._has_minter and self.block.number and not self._rules.direct_mints:
+            yield "on the new chain, a mint no longer runs its recipient's code"
         if self._for_geth:
             yield from self._notes_for_geth()
 

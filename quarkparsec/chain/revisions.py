@@ -26,7 +26,10 @@ CHECKED_PLACES: Final = 4
 MEMBERS_AND_ROLES: Final = 4
 """The revision from which a chain can have members, and roles for its senders and deployers."""
 
-LATEST_REVISION: Final = CHECKED_PLACES
+DIRECT_MINTS: Final = 5
+"""The revision from which a chain can have a minter that runs no code of its recipients. A new chain has."""
+
+LATEST_REVISION: Final = DIRECT_MINTS
 """The revision to which this release takes a chain."""
 
 

@@ -26,6 +26,7 @@ from quarkparsec.chain.permissions import USUAL_PERMISSIONS as USUAL_PERMISSIONS
 from quarkparsec.chain.permissions import AllowList as AllowList
 from quarkparsec.chain.permissions import Permissions as Permissions
 from quarkparsec.chain.revisions import CHECKED_PLACES as CHECKED_PLACES
+from quarkparsec.chain.revisions import DIRECT_MINTS
 from quarkparsec.chain.revisions import FEE_RULES as FEE_RULES
 from quarkparsec.chain.revisions import LATEST_REVISION as LATEST_REVISION
 from quarkparsec.chain.revisions import MEMBERS_AND_ROLES as MEMBERS_AND_ROLES
@@ -77,6 +78,7 @@ _LATER_RULES: Final = {
     "role_admins": MEMBERS_AND_ROLES,
     "members": MEMBERS_AND_ROLES,
     "threshold": MEMBERS_AND_ROLES,
+    "direct_mints": DIRECT_MINTS,
 }
 """The fields without a position, in the order of their encoding, and the revision that has brought each."""
 
@@ -148,6 +150,9 @@ class ChainRules(NamedOnly, _RulesTuple):
     threshold: int = 0
     """How many of the members must sign."""
 
+    direct_mints: bool = False
+    """Whether the minter only adds to a balance. Otherwise its payment is an ordinary call, which runs code."""
+
     members_since: Epoch = Epoch(0)
     """The first block with these members and this threshold."""
 
@@ -206,6 +211,9 @@ class ChainRules(NamedOnly, _RulesTuple):
         if revision <= self.revision:
             return self
         rules = self if self.since == block else self.changed(RuleChange(block))
+        # The contracts of an older chain may rely on the minter's call, so that needs a change of rules.
+        if block == 1 and revision >= DIRECT_MINTS:
+            rules = rules._replace(direct_mints=True)
         return rules._replace(revision=revision)
 
     def appointed(
@@ -340,6 +348,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
     role_admins: frozenset[Recipient] | None = None
     members: Members | None = None
     threshold: int | None = None
+    direct_mints: bool | None = None
 
     next_revision: int | None = None
     """The revision to which a chain with members switches."""
@@ -497,9 +506,14 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
     after = rules.changed(change)
     if change.revision > rules.revision:
         later = (name for name in change.values if _LATER_RULES.get(name, 0) > rules.revision)
+        when = (
+            f"the members approve `change-rules --revision {change.revision}`"
+            if rules.members
+            else "every process is upgraded and connected"
+        )
         raise Rejected(
             f"rules for {', '.join(later)} need revision {change.revision} of the rules, "
-            "which begins once every process is upgraded and connected"
+            f"which begins once {when}"
         )
     if FORKS.index(after.fork) < FORKS.index(rules.fork):
         raise Rejected(

@@ -31,7 +31,7 @@ from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.root.following.role import Role
 from quarkparsec.root.store import RootStore, upgrade_batch
 from quarkparsec.types import Epoch
-from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FORMAT_ROW
+from quarkparsec.versions import DATA_FORMAT, FIRST_FORMAT, FORMAT_ROW, TRUE_BLOCKS_FORMAT
 
 
 class Outlook(NamedTuple):
@@ -58,6 +58,8 @@ class RuleChanges:
         data_format = RootStore(reader).data_format()
         self._allows_true_blocks: Final = data_format > FIRST_FORMAT or bool(genesis.producer)
         """Whether it did before the upgrade. No release without them can read a producer in a genesis file."""
+        self._marked_revision: Final = data_format - TRUE_BLOCKS_FORMAT
+        """What a first block gets before the upgrade: the genesis file's rules, such as members, may need it."""
         self.is_upgraded = data_format == DATA_FORMAT
         """Whether the mark of the upgrade is durable."""
         self._marking: int | None = None
@@ -105,7 +107,9 @@ class RuleChanges:
         """The rules of an epoch that opens now."""
         number, rules = Epoch(parent.number + 1), self._role.appointed or parent.next_rules
         if self.is_upgraded or self._allows_true_blocks:
-            rules = rules or self._genesis.rules.made_true(number)
+            rules = rules or self._genesis.rules.made_true(number).revised(
+                number, self._marked_revision
+            )
         needs_approval = parent.next_rules is not None and parent.next_rules.members
         return (
             rules.revised(number) if rules and self.is_upgraded and not needs_approval else rules

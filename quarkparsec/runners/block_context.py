@@ -78,6 +78,9 @@ class BlockContext(NamedTuple):
 
     is_development: bool = False
 
+    direct_mints: bool = True
+    """Whether the minter's payments run no code (runners/permits.py)."""
+
     @property
     def checks_places(self) -> bool:
         """Whether every place that can change a result follows from the state (shard/lanes/frame_keys.py)."""

@@ -59,6 +59,16 @@ def may_create(
     return block.permissions.may_create(origin, factory, partial(_has_role, journal))
 
 
+def is_direct_mint(journal: Journal, block: BlockContext, caller: Recipient) -> bool:
+    """Whether a CALL by this account only adds to a balance, and runs no code.
+
+    The minter's only call is its payment. As a rule of the EVM, this needs no other code in existing chains' state.
+    """
+    return (
+        caller == MINTER and block.direct_mints and journal.code(MINTER) == ROLE_CONTRACTS[MINTER]
+    )
+
+
 def names_admin(block: BlockContext, sender: Recipient, to: Recipient, data: bytes) -> bool:
     """Whether a transaction makes its sender an admin of the contract that it calls, as the rules say."""
     return to in ROLE_CONTRACTS and bool(data) and sender in block.permissions.role_admins

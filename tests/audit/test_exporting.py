@@ -7,6 +7,7 @@ import pytest
 from cluster.commands.export_genesis import export_text
 from quarkparsec.audit.exporting import Export
 from quarkparsec.chain.genesis import parse_genesis
+from quarkparsec.chain.permissions.roles import MINTER, ROLE_CONTRACTS
 from quarkparsec.development.chain import DevChain
 from quarkparsec.interfaces.progress import untracked
 from quarkparsec.root.genesis import open_root_chain
@@ -79,3 +80,9 @@ def test_a_file_keeps_the_fee_rules_and_the_deny_list_or_names_their_loss():
     assert "no lowest base fee" in notes
     foreign, _ = exported(fixed_base_fee="0x9")
     assert (foreign["config"]["fixedBaseFee"], foreign["baseFeePerGas"]) == (True, "0x9")
+
+
+@pytest.mark.parametrize("for_geth", [True, False])
+def test_a_note_says_that_a_mint_runs_code_in_another_node(for_geth):
+    alloc = {MINTER.hex(): {"code": ROLE_CONTRACTS[MINTER].hex()}}
+    assert ("a mint" in exported(for_geth=for_geth, alloc=alloc)[1]) == for_geth

@@ -139,11 +139,12 @@ def test_the_number_of_upcoming_changes_is_limited():
         ("min_base_fee", 3, 25 * 10**9, 0),
         ("fixed_base_fee", 3, 2**63 - 1, 0),
         ("denied_senders", 3, frozenset({OTHER, bytes(20)}), frozenset()),
+        ("direct_mints", 5, True, False),
     ],
 )
 def test_a_later_rule_can_be_set_and_taken_back_from_its_revision_on(name, revision, value, none):
     on, off = RuleChange(5, **{name: value}), RuleChange(9, **{name: none})
-    latest = CANCUN.revised(1)
+    latest = CANCUN.revised(2)
     assert with_change(latest, [on], off) == (on, off)
     assert [RuleChange.from_item(rlp.decode(each.encode())) for each in (on, off)] == [on, off]
     assert getattr(decode_rules(latest.changed(on).encode()), name) == value

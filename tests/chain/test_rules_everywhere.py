@@ -38,6 +38,7 @@ VALUES = {
     "role_admins": frozenset({SOMEBODY}),
     "members": (ChainMember(SOMEBODY, "somebody"),),
     "threshold": 1,
+    "direct_mints": True,
     "next_revision": 4,
 }
 """A value for each rule, other than its default."""
@@ -48,8 +49,12 @@ LISTS = {
     "cluster/commands/operating/overview.py": overview._RULES,
 }
 PAGES = ("docs/reference/admin.md", "docs/reference/json-rpc.md")
-NUMBERS = [name for name in ChainRules.named_only if isinstance(VALUES.get(name), int)]
-"""The later rules that a genesis file has as a number or a flag."""
+NUMBERS = [
+    name
+    for name in ChainRules.named_only
+    if isinstance(VALUES.get(name), int) and name != "direct_mints"
+]
+"""The later rules that a genesis file has as a number or a flag. Every new chain has direct mints."""
 
 
 def test_each_rule_has_a_value_here():

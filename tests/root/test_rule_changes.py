@@ -31,8 +31,12 @@ def test_a_new_chain_begins_with_true_blocks_of_the_latest_revision():
     driven = joined()
     assert driven.store.get(FORMAT_ROW) == FORMAT_MARK
     assert block(driven).rules == GENESIS.rules._replace(
-        since=1, history_since=1, revision=LATEST_REVISION
+        since=1, history_since=1, revision=LATEST_REVISION, direct_mints=True
     )
+
+
+def test_a_first_block_before_the_upgrade_has_the_revision_of_the_release_that_began_the_chain():
+    assert block(of_an_older_release(b"10")).rules.revision == 4
 
 
 def test_a_chain_of_revision_0_rises_with_the_first_epoch_after_the_upgrade():

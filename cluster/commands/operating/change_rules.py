@@ -65,6 +65,7 @@ _NAMES: Final = {
     "roleAdmins": "admins of roles",
     "members": "members",
     "threshold": "threshold",
+    "directMints": "a mint",
     "revision": "revision",
 }
 _LATER: Final = {
@@ -72,9 +73,15 @@ _LATER: Final = {
     "senderRoles": "sender_roles",
     "deployerRoles": "deployer_roles",
     "roleAdmins": "role_admins",
+    "directMints": "direct_mints",
     "revision": "revision",
 }
 """The rules of later releases whose options are their values."""
+
+_FLAG_WORDS: Final = {
+    "spreadContracts": ("not allowed", "allowed"),
+    "directMints": ("runs its recipient's code", "only adds to a balance"),
+}
 
 _LISTS: Final = ("senders", "deployers", "deniedSenders")
 
@@ -140,6 +147,11 @@ class _Number(ValueType[int]):
     "--role-admins",
     type=Accounts(NOBODY),
     help=f"All accounts that become admins of those contracts and of the minter by calling them, or `{NOBODY}`.",
+)
+@click.option(
+    "--direct-mints/--no-direct-mints",
+    default=None,
+    help="Whether the minter only adds to a balance, as on a new chain, instead of running its recipient's code.",
 )
 @click.option(
     "--producer",
@@ -215,7 +227,7 @@ def main(
         raise click.UsageError(
             "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
             "--producer, --owner, --threshold, --revision or --spread-contracts, members to add or remove, "
-            "--sender-roles, --deployer-roles or --role-admins, "
+            "--sender-roles, --deployer-roles, --role-admins or --direct-mints, "
             "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:
@@ -452,10 +464,7 @@ def _listed(entry: str | Mapping[str, str]) -> str:
 
 def _shown(name: str, value: str | bool | list[Any]) -> str:
     if isinstance(value, bool):
-        words = (
-            ("not allowed", "allowed") if name == "spreadContracts" else ("not needed", "needed")
-        )
-        return words[value]
+        return _FLAG_WORDS.get(name, ("not needed", "needed"))[value]
     if isinstance(value, list):
         return how_many(value, EVERYBODY if name in ("senders", "deployers") else NOBODY)
     if name in FEE_RULES:

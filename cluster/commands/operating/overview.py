@@ -44,6 +44,7 @@ _RULES: Final = {
     "roleAdmins": "{} as admins of roles",
     "members": "{} members",
     "threshold": "{:,} must sign",
+    "directMints": "{} direct mints",
     "revision": "revision {:,}",
 }
 
@@ -131,13 +132,14 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
     usual = {"revision": rules.get("revision")} | values_view(
         RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict(), **fees, members=(), threshold=0)
     )
+    has_blocks = int(view["epoch"], 16) > 0
+    usual["directMints"] = has_blocks  # a new chain gets them with block 1
     yield (
         "rules",
         _values({name: one for name, one in rules.items() if usual.get(name) != one}),
     )
     for change in rules["upcoming"]:
         yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
-    has_blocks = int(view["epoch"], 16) > 0
     is_outdated = has_blocks and int(rules.get("revision", "0x0"), 16) < LATEST_REVISION
     if is_outdated and rules.get("members"):
         yield (

@@ -40,7 +40,7 @@ _EMPTY_LISTS: Final = {
     "members": "nobody",
 }
 _ACCOUNTS: Final = ("coinbase", "producer", "owner")
-_FLAGS: Final = ("spread_contracts", "sender_roles", "deployer_roles")
+_FLAGS: Final = ("spread_contracts", "sender_roles", "deployer_roles", "direct_mints")
 
 
 class Proposal(NamedTuple):

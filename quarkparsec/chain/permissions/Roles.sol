@@ -44,6 +44,7 @@ contract Roles {
 }
 
 /// subnet-evm's minter. It pays from its own balance, the reserve, so the chain's supply doesn't change.
+/// Under the rule `direct_mints`, the EVM runs no code for the call with which it pays (runners/permits.py).
 contract Minter is Roles {
     event NativeCoinMinted(address indexed sender, address indexed recipient, uint256 amount);
 

@@ -28,6 +28,7 @@ VALUES = {
     "role_admins": frozenset({ACCOUNT}),
     "members": members_named("Bank A", "b.example"),
     "threshold": 2,
+    "direct_mints": True,
     "next_revision": 4,
 }
 WHOLE = Proposal(b"\7" * 32, 3, RuleChange(9, **VALUES))

@@ -525,7 +525,7 @@ def rules_that_nobody_recorded(epoch):
     return _with_rules(epoch, epoch.honest.rules._replace(code_size_limit=50_000))
 
 
-@forgery("the revision of the rules falls from 4 to 0")
+@forgery("the revision of the rules falls from 5 to 0")
 def a_return_to_older_rules(epoch):
     rules = epoch.honest.rules._replace(since=epoch.honest.number, revision=0)
     return _with_rules(epoch, rules) if epoch.parent.rules else None

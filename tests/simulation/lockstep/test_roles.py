@@ -197,6 +197,30 @@ def test_the_minter_pays_from_its_reserve_for_those_with_a_role():
     assert (chain.balance(OTHER.recipient), chain.balance(MINTER)) == (before + 5, RESERVE - 5)
 
 
+@pytest.mark.parametrize("contract_calls", ["any_key", "same_key"])
+def test_a_mint_runs_no_code_in_any_shard_also_after_a_split(contract_calls):
+    chain = Chain(2, contract_calls=contract_calls)
+    code = assemble("0 0 REVERT")
+    deploy = assemble(f"{int.from_bytes(code)} 0 MSTORE {len(code)} {32 - len(code)} RETURN")
+    assert all(
+        it.status for it in chain.run(*(chain.clients.call(ADMIN, None, deploy) for _ in range(4)))
+    )
+    refusing = [create_address(ADMIN.recipient, nonce) for nonce in range(4)]
+    assert any(home_key(each) % 2 for each in refusing), "one lives away from its home"
+    calls = [
+        calldata("mintNativeCoin(address,uint256)", it, 5)
+        for it in (*refusing, FACTORY, SENDER_LIST)
+    ]
+    for is_split in (False, True):
+        if is_split:
+            chain.producer.split()
+        receipts = chain.run(*(chain.clients.call(ADMIN, MINTER, each) for each in calls))
+        assert [(each.status, len(each.logs)) for each in receipts] == [(1, 1)] * 6
+    state = chain.producer.machines[0].shard_state
+    assert [state.account(each).balance for each in refusing] == [10] * 4
+    assert list(map(chain.balance, (FACTORY, SENDER_LIST, MINTER))) == [10, 10, RESERVE - 60]
+
+
 def test_an_admin_of_the_rules_creates_a_missing_list_with_its_first_call():
     admins = frozenset({ADMIN.recipient})
     chain = Chain(contracts=(), permissions=Permissions(sender_roles=True, role_admins=admins))

@@ -17,7 +17,7 @@ from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.faults import OutOfGas, WriteProtection
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.rules import Precompile
-from quarkparsec.runners.permits import may_delegate
+from quarkparsec.runners.permits import is_direct_mint, may_delegate
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Recipient
 
@@ -61,7 +61,7 @@ def call(frame: Frame) -> None:
         raise WriteProtection
     recipient = recipient_of(to)
     data = _open_window(frame, window)
-    code, precompile = load_code(frame, recipient)
+    code, precompile = load_code(frame, frame.msg.storage_address, recipient)
     extra = value_gas(frame, recipient, may_create=True) if value else 0
     gas = pay_for_call(frame, recipient, gas, extra)
     own, depth = message.storage_address, message.depth + 1
@@ -75,7 +75,7 @@ def callcode(frame: Frame) -> None:
     message = frame.msg
     recipient = recipient_of(to)
     data = _open_window(frame, window)
-    code, precompile = load_code(frame, recipient)
+    code, precompile = load_code(frame, frame.msg.storage_address, recipient)
     gas = pay_for_call(frame, recipient, gas, CALL_VALUE_GAS if value else 0)
     own, depth = message.storage_address, message.depth + 1
     called = Message(own, own, value, data, depth, message.is_static)
@@ -87,7 +87,7 @@ def delegatecall(frame: Frame) -> None:
     gas, to, *window = frame.stack_pop_ints(6)
     recipient = recipient_of(to)
     data = _open_window(frame, window)
-    code, precompile = load_code(frame, recipient)
+    code, precompile = load_code(frame, frame.msg.storage_address, recipient)
     gas = pay_for_call(frame, recipient, gas, 0)
     called = replace(frame.msg, data=data, depth=frame.msg.depth + 1)
     _call(frame, called, code, precompile, gas, window, pays=False)
@@ -98,7 +98,7 @@ def staticcall(frame: Frame) -> None:
     gas, to, *window = frame.stack_pop_ints(6)
     recipient = recipient_of(to)
     data = _open_window(frame, window)
-    code, precompile = load_code(frame, recipient)
+    code, precompile = load_code(frame, frame.msg.storage_address, recipient)
     gas = pay_for_call(frame, recipient, gas, 0)
     called = Message(frame.msg.storage_address, recipient, 0, data, frame.msg.depth + 1, True)
     _call(frame, called, code, precompile, gas, window)
@@ -114,16 +114,22 @@ def _open_window(frame: Frame, window: list[int]) -> CallData:
     return call_data(frame.memory, input_start, input_size) if input_size else b""
 
 
-def load_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]:
+def load_code(
+    frame: Frame, caller: Recipient, recipient: Recipient
+) -> tuple[bytes, Precompile | None]:
     """Pay for access to the code at `recipient`, and return it. Follows one delegation (EIP-7702)."""
-    code, precompile = load_own_code(frame, recipient)
+    code, precompile = load_own_code(frame, caller, recipient)
     return follow_delegation(frame, recipient, code), precompile
 
 
-def load_own_code(frame: Frame, recipient: Recipient) -> tuple[bytes, Precompile | None]:
-    """Pay for access to the code at `recipient`, and return it, even if it is a delegation."""
+def load_own_code(
+    frame: Frame, caller: Recipient, recipient: Recipient
+) -> tuple[bytes, Precompile | None]:
+    """Pay for access to the code at `recipient`, and return it, even if it is a delegation. A mint gets none."""
     world = frame.state
     charge_access(frame, recipient)
+    if is_direct_mint(world.journal, world.block, caller):
+        return b"", None
     precompile = world.rules.precompiles.get(recipient)
     if precompile is not None:
         return b"", precompile

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from quarkparsec.chain.permissions.roles import MINTER
 from quarkparsec.limits import CALL_DEPTH_MAX
 from quarkparsec.runners.evm.instructions import calls, storage
 from quarkparsec.runners.evm.instructions import opcodes as op
@@ -137,7 +138,10 @@ class CachingMachine(Machine):
         is_shallow = (self.register(at.DEPTH) < CALL_DEPTH_MAX) & (
             callee <= at.FRAMES + at.KEPT_BYTES
         )
-        with self.when(self._holds(row, to) & value.equals(0) & is_shallow):
+        is_ordinary = value.equals(0)
+        if opcode == op.CALL:  # only the host knows whether a mint of nothing runs code
+            is_ordinary &= self.word(at.ADDRESS).differs(int.from_bytes(MINTER))
+        with self.when(self._holds(row, to) & is_ordinary & is_shallow):
             self._pay_for_access(row, to)
             self._note_callee(row)
             self._enter(self._arena + callee, row, wanted.at_most(self.gas() - (self.gas() >> 6)))

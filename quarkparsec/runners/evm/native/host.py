@@ -408,7 +408,7 @@ class _Host:
         """Begin the call whose message the machine has written, as `instructions.calls` does."""
         base, wanted, own, to, value_word = _read_call(self._memory)
         world, registers, value = frame.state, self._registers, _number(value_word)
-        code, precompile = calls.load_own_code(frame, to)
+        code, precompile = calls.load_own_code(frame, own, to)
         is_plain = not code or code[0] != RESERVED_BYTE
         if not is_plain:
             self._cache.drop()  # a delegate becomes warm
@@ -452,7 +452,7 @@ class _Host:
         """Make a call through Python, so that a watcher sees it. No code is cached, so the machine asks for each."""
         base, wanted, own, to, value_word = _read_call(self._memory)
         world, value = frame.state, _number(value_word)
-        code, precompile = calls.load_code(frame, to)
+        code, precompile = calls.load_code(frame, own, to)
         extra = calls.value_gas(frame, to, may_create=opcode == _CALL) if value else 0
         gas = calls.pay_for_call(frame, to, wanted, extra) + (
             calls.CALL_STIPEND_GAS if value else 0
