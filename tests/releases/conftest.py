@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.releases.last_release import COMMITS, LAST, OLD, check_out
+from tests.releases.last_release import COMMITS, EARLIER, LAST, OLD, check_out
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -24,3 +24,8 @@ def old_code(tmp_path_factory):
 @pytest.fixture(scope="session")
 def last_code(tmp_path_factory):
     return check_out(tmp_path_factory.mktemp("last"), COMMITS[LAST])
+
+
+@pytest.fixture(scope="session")
+def earlier_code(tmp_path_factory):
+    return check_out(tmp_path_factory.mktemp("earlier"), COMMITS[EARLIER])

@@ -8,11 +8,13 @@ import tarfile
 from tests.needs import HISTORY
 from tests.system.processes.running_cluster import ROOT
 
-LAST, OLD = "0.8.0", "0.3.0"
-"""The release that is upgraded while it runs, and the oldest that follows this one or is followed."""
-REVISIONS = {LAST: 3, OLD: 0}
+LAST, EARLIER, OLD = "0.9.0", "0.8.0", "0.3.0"
+"""The two releases that are upgraded while they run, and the oldest that follows this one or is followed."""
+REVISIONS = {LAST: 4, EARLIER: 3, OLD: 0}
+PROTOCOLS = {LAST: 11, EARLIER: 10}
 COMMITS = {
-    LAST: "dcadde9321418f0c53dbfaf1ff839cd3ff5d04f7",
+    LAST: "076984256fa2dbe227059fbaae093642e7734875",
+    EARLIER: "dcadde9321418f0c53dbfaf1ff839cd3ff5d04f7",
     OLD: "edd686bed4cee2a14d6b28c5097cf4e32c8bbad5",
 }
 LAUNCH = "from cluster.local.launcher import main; main()"

@@ -81,3 +81,17 @@ def pay(cluster, payment):
     assert receipt["status"] == "0x1"
     after = int(cluster.rpc("eth_getBalance", payment["to"], "latest"), 16)
     assert after - before == int(payment["value"], 16)
+
+
+def check_receipts(cluster, then):
+    """Saved receipts verify without a node, and the node proves an old one again."""
+    folder = cluster.data_dir.parent
+
+    def verified(*arguments):
+        return set(script("verify", "--genesis", folder / "genesis.json", *arguments).splitlines())
+
+    for name, lines in then["receipts"].items():
+        assert set(lines) <= verified(folder / name)
+    sent, name = then["proved_again"]
+    lines = {line for line in then["receipts"][name] if sent not in line}
+    assert lines <= verified("--url", cluster.url, "--receipt", sent)

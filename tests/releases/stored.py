@@ -44,6 +44,13 @@ The archives, each with its data format and its contents:
     4397567-backup   10   a backup of that chain
     4397567-dev      10   like `ffb7593-dev`, with revision 4 of the rules
     4397567-members  10   members with certificates, two approved changes, a handoff, a role and a split
+    0769842          10   release 0.9.0: like `dcadde9`, with revision 4 of the rules
+    0769842-backup   10   a backup of that chain
+    0769842-pruned   10   such a chain after pruning
+    0769842-dev      10   such a development chain, with a snapshot
+    0769842-members  10   a producer and a member, each with one of the two keys that must sign: a checkpoint, roles,
+                          a mint, a split, approved changes, users' tokens, saved receipts and a signed proposal
+    0769842-members-backup   a backup of that chain, with the receipts
 """
 
 import json
@@ -56,6 +63,8 @@ from quarkparsec.interfaces.store import MemoryStore
 
 FOLDER = Path(__file__).parent
 FORMAT_2 = ("505ee70", "505ee70-killed")
+WITH_A_MEMBER = ("0769842-members",)
+"""The archives that have a second cluster, in `member/`."""
 
 ENTRY_POINT = "0x0000000071727de22e5e9d8baf0edac6f37da032"
 MULTICALL = "0xca11bde05977b3631167028862be2a173976ca11"

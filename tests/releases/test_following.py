@@ -4,7 +4,7 @@ import pytest
 
 from quarkparsec.chain.rules import LATEST_REVISION
 from tests.patience import wait_for
-from tests.releases.last_release import LAST, OLD, REVISIONS
+from tests.releases.last_release import EARLIER, LAST, OLD, REVISIONS
 from tests.releases.stored import unpack
 from tests.system.followers.clusters import (
     catch_up,
@@ -19,6 +19,7 @@ from tests.system.followers.clusters import (
     run_script,
     succeeds,
 )
+from tests.system.followers.members import approve, listed
 from tests.system.processes.history import first_kept
 from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import RunningCluster
@@ -33,7 +34,9 @@ def revision_of(cluster, number):
     return int(cluster.rpc("qp_getRules", hex(number))["revision"], 16)
 
 
-@pytest.mark.parametrize(("release", "code"), [(OLD, "old_code"), (LAST, "last_code")])
+@pytest.mark.parametrize(
+    ("release", "code"), [(OLD, "old_code"), (EARLIER, "earlier_code"), (LAST, "last_code")]
+)
 def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_upgraded(
     tmp_path, request, release, code
 ):
@@ -43,7 +46,7 @@ def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_up
     new = cluster_in(tmp_path, "new", *following)
     with producer, new:
         assert release in producer.rpc("web3_clientVersion")
-        pay_at(new if release == LAST else producer, 2)
+        pay_at(producer if release == OLD else new, 2)
         assert revision_of(new, catch_up(new, producer)) == REVISIONS[release]
         producer.stop()
         with cluster_in(tmp_path, "producer", port=producer.port) as producer:
@@ -58,16 +61,32 @@ def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_up
                 tmp_path, "old", *following, "--follow", new.url, installed=old
             ) as follower:
                 assert release in follower.rpc("web3_clientVersion")
-                check_that_it_stops_before(rise, follower)
+                check_that_it_stops_before(rise, follower, f"from block {rise} on, ")
             with cluster_in(tmp_path, "old") as follower:
                 catch_up(follower, producer)
 
 
-def check_that_it_stops_before(rise, follower):
-    words = f"from block {rise} on, the chain goes on with revision {LATEST_REVISION}"
+def test_an_old_follower_goes_on_until_the_members_approve_the_new_revision(tmp_path, last_code):
+    chain, old = devnet_with(tmp_path, members=listed("abc")), launcher_of(last_code)
+    with cluster_in(tmp_path, "producer", *chain, installed=old) as producer:
+        pay_at(producer)
+    producer = cluster_in(tmp_path, "producer")
+    follower = cluster_in(tmp_path, "old", *chain, "--follow", producer.url, installed=old)
+    with producer, follower:
+        approve(producer, "ab", "--gas-limit", "40000000")
+        pay_at(producer)
+        assert revision_of(follower, catch_up(follower, producer)) == REVISIONS[LAST]
+        approve(producer, "ab", "--revision", str(LATEST_REVISION))
+        recording = head_of(producer)
+        assert "only adds to a balance" in approve(producer, "ab", "--direct-mints")
+        check_that_it_stops_before(recording, follower)
+
+
+def check_that_it_stops_before(block, follower, since=""):
+    words = f"{since}the chain goes on with revision {LATEST_REVISION}"
 
     def has_stopped():
-        return words in (network_of(follower)["trouble"] or "") and head_of(follower) == rise - 1
+        return words in (network_of(follower)["trouble"] or "") and head_of(follower) == block - 1
 
     wait_for(has_stopped, "the old follower doesn't get that far, or doesn't say why it stops")
     wait_for(lambda: "this node must be upgraded" in log_of(follower), "the console says nothing")

@@ -16,12 +16,13 @@ from tests.patience import wait_for
 from tests.releases.old_answers import (
     MUST_DIFFER,
     answers,
+    check_receipts,
     differing,
     holds,
     pay,
     script,
 )
-from tests.releases.stored import FOLDER, recorded, unpack
+from tests.releases.stored import FOLDER, WITH_A_MEMBER, recorded, unpack
 from tests.releases.tips import add_tips
 from tests.system.followers.members import until_finalized
 from tests.system.processes.json_rpc import BATCH_MAX, JsonRpc
@@ -31,7 +32,9 @@ from tests.system.processes.wallet import rich
 
 pytestmark = pytest.mark.processes
 
-NAMES = sorted(path.name.removesuffix(".tar.xz") for path in FOLDER.glob("*.tar.xz"))
+NAMES = sorted(
+    {path.name.removesuffix(".tar.xz") for path in FOLDER.glob("*.tar.xz")} - {*WITH_A_MEMBER}
+)
 
 PAST = re.compile(
     r"eth_get(Block|Logs|Transaction(By|Receipt))|qp_get(Shard|Ticket|TransactionS)|debug_"
@@ -44,8 +47,13 @@ DIFFS_WITHOUT_TIPS = {"cecdfec", "cecdfec-backup", "cecdfec-pruned", "edd686b", 
 
 
 def go_on(cluster):
-    """Make a block with a payment, which must be a true one of the latest revision. Returns its number."""
+    """Make a block with a payment, which must be a true one. Returns its number.
+
+    It has the latest revision, unless that needs the approval of members.
+    """
     rpc = JsonRpc(cluster.url)
+    before = rpc.request("qp_getRules", "latest")
+    revision = before["revision"] if before["members"] else hex(LATEST_REVISION)
     nonce = int(rpc.request("eth_getTransactionCount", rich().address, "latest"), 16)
     fields = {"to": rich().address, "gas": 21_000, "nonce": nonce, **FEES}
     signed = rich().sign_transaction(fields | {"chainId": int(rpc.request("eth_chainId"), 16)})
@@ -53,7 +61,8 @@ def go_on(cluster):
     receipt = wait_for(lambda: rpc.request("eth_getTransactionReceipt", sent), "no receipt")
     shown = Shown.read(rpc, int(receipt["blockNumber"], 16))
     check_is_true(shown)
-    assert rpc.request("qp_getRules", hex(shown.number))["revision"] == hex(LATEST_REVISION)
+    rules = rpc.request("qp_getRules", hex(shown.number))
+    assert (rules["revision"], rules["directMints"]) == (revision, before["directMints"])
     return shown.number
 
 
@@ -111,6 +120,8 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
         found = differing(cluster, then["calls"])
         assert holds(list(map(list, MUST_DIFFER.get(name, []))), found), found
         check_histories(cluster)
+        if "receipts" in then:
+            check_receipts(cluster, then)
         pay(cluster, then["payment"])
         for call in filter(shows_waiting, then["calls"]):  # it has waited for the payment's nonce
             receipt_of = partial(cluster.rpc, "eth_getTransactionReceipt", *call["params"])

@@ -22,7 +22,7 @@ from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.shown import Shown
 from tests.needs import skip_without_etcd
 from tests.patience import PATIENCE_S, wait_for
-from tests.releases.last_release import LAST, LAUNCH, REVISIONS
+from tests.releases.last_release import EARLIER, LAST, LAUNCH, PROTOCOLS, REVISIONS
 from tests.releases.old_answers import holds
 from tests.settings import amount
 from tests.system.faults.killing import check_books
@@ -44,11 +44,12 @@ CHANGE = {"gasLimit": hex(20_000_000)}
 PREPARE = """
 import sys
 from pathlib import Path
-from cluster.local.layout import DEVNET, DataDirectory, Options
+from {layout} import DataDirectory, Options
 port = int(sys.argv[2])
-DataDirectory(Path(sys.argv[1])).prepare(Options(DEVNET, None, 3, port, port + 1, 100, 3))
+DataDirectory(Path(sys.argv[1])).prepare(Options(None, None, 3, port, port + 1, 100, 3))
 """
 """This runs in the old release, so it has the names of that release."""
+LAYOUTS = {LAST: "cluster.local.directory.layout", EARLIER: "cluster.local.layout"}
 
 
 @contextmanager
@@ -56,7 +57,8 @@ def cluster_of(release, old_code, tmp_path):
     """Three replicas of an old release, in a data directory that it has made."""
     skip_without_etcd()
     data_dir, port = tmp_path / "data", RunningCluster(tmp_path).port
-    subprocess.run([sys.executable, "-c", PREPARE, data_dir, str(port)], cwd=old_code, check=True)
+    prepare = PREPARE.format(layout=LAYOUTS[release])
+    subprocess.run([sys.executable, "-c", prepare, data_dir, str(port)], cwd=old_code, check=True)
     with closing(MixedCluster(data_dir)) as mixed:
         for name in mixed.arguments:
             mixed.start(name, old_code)
@@ -197,7 +199,8 @@ def check_blocks(upgrade, rpc, old, switch):
 def check_that_old_processes_are_refused(cluster, old, old_code):
     cluster.stop("gateway-2")
     cluster.start("gateway-2", old_code)
-    refusal = f"this process release {old} with protocol version 10. They can't work together: upgrade this"
+    refusal = f"this process release {old} with protocol version {PROTOCOLS[old]}. "
+    refusal += "They can't work together: upgrade this"
     wait_for(lambda: refusal in log_of(cluster, "gateway-2"), "the old gateway doesn't say why")
 
 
@@ -222,7 +225,14 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code):
 
 @pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
 def test_a_release_is_upgraded_under_load_and_raises_its_revision(tmp_path, last_code, seed):
-    old, old_code = LAST, last_code
+    check_upgrade(tmp_path, LAST, last_code, seed)
+
+
+def test_an_upgrade_under_load_can_skip_a_release(tmp_path, earlier_code):
+    check_upgrade(tmp_path, EARLIER, earlier_code, 0)
+
+
+def check_upgrade(tmp_path, old, old_code, seed):
     with cluster_of(old, old_code, tmp_path) as cluster:
         upgrade = Upgrade(cluster, old, seed)
         last = upgrade.replace_all_but_one(seed)

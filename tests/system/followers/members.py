@@ -23,10 +23,13 @@ def give_key(cluster, label):
     return succeeds(cluster, "add-key", "member", "--file", str(path))
 
 
+def signature_of(text, account):
+    return account.sign_message(encode_defunct(text=text)).signature.to_0x_hex()
+
+
 def signatures(text, labels):
     """The options with which some members approve a text."""
-    signed = (KEYS[label].sign_message(encode_defunct(text=text)) for label in labels)
-    return [word for each in signed for word in ("--signature", each.signature.to_0x_hex())]
+    return [word for label in labels for word in ("--signature", signature_of(text, KEYS[label]))]
 
 
 def approve(cluster, labels, *options):

@@ -39,7 +39,7 @@ class RunningCluster:
         self.data_dir: Final = data_dir
         self.port: Final = port or free_cluster_port()
         self.admin_port: Final = self.port + 1
-        self.url: Final = f"http://127.0.0.1:{self.port}"
+        self.url = f"http://127.0.0.1:{self.port}"
         self._flags: Final = flags
         self._launcher: subprocess.Popen[bytes] | None = None
 
