@@ -29,6 +29,9 @@ MEMBERS_AND_ROLES: Final = 4
 DIRECT_MINTS: Final = 5
 """The revision from which a chain can have a minter that runs no code of its recipients. A new chain has."""
 
+SUMMARIES: Final = 5
+"""The revision from which a member may sign the summary of a long proposal in its place."""
+
 LATEST_REVISION: Final = DIRECT_MINTS
 """The revision to which this release takes a chain."""
 

@@ -15,11 +15,12 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
+from quarkparsec.chain.permissions.roles import MINTER
 from quarkparsec.state.spreading import SENDER_LIST
 from tests.conformance.blocks.load import HISTORY, Load
 from tests.conformance.blocks.shown import Shown
 from tests.releases.old_answers import script
-from tests.releases.stored import FOLDER
+from tests.releases.stored import FOLDER, MINT_FOR_PERMIT2
 from tests.system.followers.clusters import devnet_with, head_of, pay_at, succeeds
 from tests.system.followers.members import KEYS, approve, give_key, listed, until_finalized
 from tests.system.processes.json_rpc import JsonRpc
@@ -145,7 +146,7 @@ def next_payment(rpc):
 
 
 def members_answers(cluster, commit):
-    """Let a chain with members give a role, split, and change its rules and its members. Returns what it says."""
+    """Let a chain with members give a role, split, mint, and change its rules and members. Returns what it says."""
     rpc, customer = JsonRpc(cluster.url), somebody("customer", 1).address[2:].rjust(64, "0")
     for label in "ab":
         give_key(cluster, label)
@@ -154,7 +155,12 @@ def members_answers(cluster, commit):
     )
     Operator(cluster).request("admin_reshard", 4)
     approve(cluster, "ab", "--add-member", f"d={KEYS['d'].address}", "--remove-member", "c")
-    approve(cluster, "ad", "--gas-limit", "40000000")
+    denied = (f"--deny-sender={0xDD00 + each:#042x}" for each in range(20))
+    approve(cluster, "ad", "--gas-limit", "40000000", *denied)
+    assert (cluster.data_dir.parent / "proposal-summary.txt").exists()
+    sending = "send", "--devnet-account", "0", "--to", f"0x{MINTER.hex()}"
+    succeeds(cluster, *sending, "--value", "1ether")
+    succeeds(cluster, *sending, "--data", MINT_FOR_PERMIT2)
     pay_at(cluster)
     Operator(cluster).wait_until_swept()
     head = until_finalized(cluster)

@@ -69,6 +69,8 @@ WITH_A_MEMBER = ("0769842-members",)
 ENTRY_POINT = "0x0000000071727de22e5e9d8baf0edac6f37da032"
 MULTICALL = "0xca11bde05977b3631167028862be2a173976ca11"
 PERMIT2 = "0x000000000022d473030f116ddee9f6b43ac78ba3"
+MINT_FOR_PERMIT2 = f"0x4f5aaaba{int(PERMIT2, 16):064x}{5:064x}"
+"""The data of a mint of 5 wei for that contract, which refuses ether."""
 
 
 def unpack(name, folder):

@@ -8,7 +8,7 @@ from quarkparsec.chain.permissions.roles import MINTER
 from quarkparsec.chain.rules import LATEST_REVISION
 from tests.patience import PATIENCE_S, wait_for
 from tests.releases.old_answers import check_receipts, differing, holds, pay, script
-from tests.releases.stored import PERMIT2, WITH_A_MEMBER, recorded, unpack
+from tests.releases.stored import MINT_FOR_PERMIT2, PERMIT2, WITH_A_MEMBER, recorded, unpack
 from tests.system.followers.members import signature_of, until_finalized
 from tests.system.processes.operator import Operator
 from tests.system.processes.payers import FEES
@@ -18,12 +18,7 @@ from tests.system.processes.wallet import rich
 pytestmark = pytest.mark.processes
 
 BANKS = [Account.from_key(number.to_bytes(32)) for number in (0xBA0, 0xBA1)]
-MINT = {
-    "from": rich().address,
-    "to": f"0x{MINTER.hex()}",
-    "data": f"0x4f5aaaba{int(PERMIT2, 16):064x}{5:064x}",
-}
-"""A mint of 5 wei for a contract that refuses ether."""
+MINT = {"from": rich().address, "to": f"0x{MINTER.hex()}", "data": MINT_FOR_PERMIT2}
 
 
 def check_tokens(url, calls):

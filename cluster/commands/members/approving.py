@@ -10,7 +10,8 @@ from typing import Any
 import click
 
 from cluster.disk.durable import write_file
-from quarkparsec.chain.members.proposals import Proposal
+from quarkparsec.chain.members.proposals import SIGNABLE_BYTES, Proposal
+from quarkparsec.chain.revisions import SUMMARIES
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES
@@ -26,18 +27,26 @@ def read_signature(value: str) -> str:
         raise InvalidInput(f"--signature: {error}") from error
 
 
-def write_proposal(text: str, path: Path | None, threshold: int, then: str) -> None:
+def write_proposal(
+    text: str, path: Path | None, threshold: int, then: str, revision: int = 0
+) -> None:
     """Write a proposal to a new file, and say what to do with it. In the command `then`, {} stands for that file.
 
+    A long one gets a second file with its summary, if the chain's `revision` allows that.
     Raises InvalidInput, OSError.
     """
-    path = path or Path(f"proposal-{Proposal.read(text).number}.txt")
-    if path.exists() and _read(path) != text:
-        raise InvalidInput(
-            f"{path} exists, and says something else; move it away, or choose another --output"
-        )
+    proposal = Proposal.read(text)
+    path = path or Path(f"proposal-{proposal.number}.txt")
+    summary, beside = proposal.summary(revision), path.parent / f"{path.stem}-summary.txt"
+    files = {path: text} | ({beside: summary} if summary else {})
+    for each, content in files.items():
+        if each.exists() and _read(each) != content:
+            raise InvalidInput(
+                f"{each} exists, and says something else; move it away, or choose another --output"
+            )
     # Without a last line end, a tool that signs the whole file gets the same text as a shell's $(cat …).
-    write_file(path, text.encode())
+    for each, content in files.items():
+        write_file(each, content.encode())
     name = shlex.quote(str(path))
     click.echo(
         f"Nothing has changed yet: {threshold} members must approve {path}. "
@@ -45,6 +54,15 @@ def write_proposal(text: str, path: Path | None, threshold: int, then: str) -> N
         f'  cast wallet sign --interactive "$(cat {name})"\n\n'
         f"Then run\n\n  quarkparsec {then.format(name)} --signature 0x… --signature 0x…"
     )
+    if len(text) > SIGNABLE_BYTES:
+        advice = (
+            f"A member can sign {beside} instead, after comparing its last line with `sha256sum {name}`."
+            if summary
+            else f"From revision {SUMMARIES} of the rules on, members can sign a summary instead."
+        )
+        click.echo(
+            f"\nThe proposal has {len(text):,} bytes, too many for some hardware wallets. {advice}"
+        )
 
 
 def read_proposal(path: Path, status: Mapping[str, Any]) -> Proposal:

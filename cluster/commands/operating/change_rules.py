@@ -38,6 +38,7 @@ from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
+from quarkparsec.chain.revisions import LATEST_REVISION
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import Rejected, Unavailable
@@ -256,9 +257,16 @@ def _change(
         click.echo("Nothing was changed.")
         return
     if "proposal" in answer:
-        threshold = int(_ask_running(data_dir, "admin_status")["rules"]["threshold"], 16)
+        status = _ask_running(data_dir, "admin_status")
+        rules = _scheduled_for(status, int(status["epoch"], 16) + 1)
+        threshold, revision = (int(rules[name], 16) for name in ("threshold", "revision"))
+        revision = revision or LATEST_REVISION  # block 0 names none
         write_proposal(
-            answer["proposal"], options["output"], threshold, "change-rules --proposal {}"
+            answer["proposal"],
+            options["output"],
+            threshold,
+            "change-rules --proposal {}",
+            revision,
         )
         rollback.commit()  # the proposal may name a new key
         return

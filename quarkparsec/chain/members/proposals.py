@@ -16,21 +16,28 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from hashlib import sha256
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.members.attestations import split_signatures
 from quarkparsec.chain.members.quorum import ChainMember
+from quarkparsec.chain.revisions import SUMMARIES
 from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient
 
+SIGNABLE_BYTES: Final = 1_024
+"""The longest message that a Trezor One signs. A longer proposal has a summary, which is never longer than this."""
+
 _HEAD: Final = re.compile(
     r"QuarkParsec chain (0x[0-9a-f]{64}): proposal (\d{1,18})\n"
     r"Change these rules from (?:the next block|block (\d{1,18})) on:\n"
 )
 _RULE: Final = re.compile(r"^(\w+):(.*(?:\n- .*)*)", re.MULTILINE)
+
+_HASH_LABEL: Final = "SHA-256 of the whole proposal:"
 
 _EMPTY_LISTS: Final = {
     "senders": "no list",
@@ -61,6 +68,23 @@ class Proposal(NamedTuple):
         lines = (line for rule in self.change.values.items() for line in _lines(*rule))
         return "\n".join((head, f"Change these rules from {block} on:", *lines))
 
+    def summary(self, revision: int) -> str:
+        """What a member may sign in place of a long text, on a chain with this revision; "" if there is nothing.
+
+        It has the length of each list instead of its lines, and a hash of the text that `sha256sum` can check.
+        """
+        text = str(self)
+        if revision < SUMMARIES or len(text) <= SIGNABLE_BYTES:
+            return ""
+        lines = (
+            f"{line} a list of {len(self.change.values[line[:-1]])}"
+            if line[:-1] in _EMPTY_LISTS
+            else line
+            for line in text.splitlines()
+            if not line.startswith("- ")
+        )
+        return "\n".join((*lines, f"{_HASH_LABEL} {sha256(text.encode()).hexdigest()}"))
+
     @classmethod
     def read(cls, text: str) -> Proposal:
         """The proposal in a text, whatever its line ends are. Raises InvalidInput."""
@@ -69,6 +93,8 @@ class Proposal(NamedTuple):
             raise InvalidInput(
                 "this is no proposal: it must begin as `change-rules` has written it"
             )
+        if _HASH_LABEL in text:
+            raise InvalidInput("this is only a summary: name the file with the whole proposal")
         try:
             values = {
                 name: _value(name, it.strip()) for name, it in _RULE.findall(text, head.end())
@@ -103,7 +129,9 @@ def recorded(
             "`quarkparsec change-rules` writes the proposal for them"
         )
     try:
-        signatures = rules.quorum.approving(str(proposal), split_signatures(wanted.signatures))
+        signatures = rules.quorum.approving(
+            str(proposal), split_signatures(wanted.signatures), proposal.summary(rules.revision)
+        )
     except InvalidInput as error:
         raise Rejected(str(error)) from error
     is_next = bool(changes) and changes[0].block == number + 1

@@ -73,16 +73,21 @@ class Quorum(NamedTuple):
             )
         return ""
 
-    def approving(self, text: str, signatures: Iterable[bytes]) -> tuple[bytes, ...]:
+    def approving(
+        self, text: str, signatures: Iterable[bytes], summary: str = ""
+    ) -> tuple[bytes, ...]:
         """The signatures of a text, in the order of their signers. Raises Rejected unless they are a threshold of
-        the members', and nothing else."""
+        the members', and nothing else. Each member may have signed the text's `summary` instead."""
         by_member: dict[ChainMember, bytes] = {}
         for position, signature in enumerate(signatures, 1):
             try:
                 signer = signer_of_text(text, signature)
+                member = self.member(signer)
+                if member is None and summary:
+                    member = self.member(signer_of_text(summary, signature))
             except InvalidInput as error:
                 raise Rejected(f"signature {position}: {error}") from error
-            if (member := self.member(signer)) is None:
+            if member is None:
                 raise Rejected(
                     f"signature {position} is no member's: it is by {data(signer)}, or it is of another text"
                 )

@@ -1,11 +1,14 @@
 """The text that members sign says exactly one change."""
 
+from hashlib import sha256
+
 import pytest
 
-from quarkparsec.chain.members.proposals import Proposal
-from quarkparsec.chain.rules import RuleChange
-from quarkparsec.errors import InvalidInput
-from tests.simulation.clusters.consortium import members_named
+from cluster.commands.members.approving import write_proposal
+from quarkparsec.chain.members.proposals import Proposal, approved_in, recorded
+from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.errors import InvalidInput, Rejected
+from tests.simulation.clusters.consortium import members_named, signed_by
 
 ACCOUNT = b"\x11" * 20
 VALUES = {
@@ -69,3 +72,72 @@ def test_other_line_ends_and_trailing_spaces_change_nothing():
 def test_a_text_that_says_more_or_less_than_its_change_is_refused(old, new):
     with pytest.raises(InvalidInput, match="has been edited"):
         Proposal.read(str(WHOLE).replace(old, new))
+
+
+def accounts(count, first=1):
+    return frozenset(each.to_bytes(20) for each in range(first, first + count))
+
+
+def denying(count, first=1):
+    return Proposal(WHOLE.genesis_hash, 1, RuleChange(0, denied_senders=accounts(count, first)))
+
+
+LONG = denying(20)
+
+
+def record(change, revision=5):
+    members = {"members": members_named("A", "B"), "threshold": 2, "producer": ACCOUNT}
+    rules = ChainRules(1, "prague", 10**7, 10**7, ACCOUNT, revision=revision, **members)
+    return recorded(WHOLE.genesis_hash, 7, rules, (), change)
+
+
+def signed(text, by="B"):
+    """The long change, of which A has signed the whole proposal, and a second signer this text."""
+    return LONG.change._replace(signatures=signed_by("A", str(LONG)) + signed_by(by, text))
+
+
+def test_only_a_long_proposal_has_a_summary():
+    assert denying(19).summary(5) == ""
+    assert LONG.summary(5).splitlines() == [
+        *str(LONG).splitlines()[:2],
+        "denied_senders: a list of 20",
+        f"SHA-256 of the whole proposal: {sha256(str(LONG).encode()).hexdigest()}",
+    ]
+
+
+def test_the_longest_summary_fits_into_a_hardware_wallet():
+    longest = {int: 2**64, bool: False, frozenset: accounts(1_000)}
+    values = {name: longest.get(type(each), each) for name, each in VALUES.items()}
+    assert 0 < len(Proposal(bytes(32), 2**64, RuleChange(2**64, **values)).summary(5)) <= 1_024
+
+
+@pytest.mark.parametrize(("revision", "is_whole"), [(4, True), (5, True), (5, False)])
+def test_a_member_signs_a_long_proposal_or_its_summary_and_a_follower_agrees(revision, is_whole):
+    upcoming = record(signed(str(LONG) if is_whole else LONG.summary(5)), revision)
+    assert upcoming[0].denied_senders == accounts(20)
+    assert record(approved_in(upcoming), revision) == upcoming
+
+
+@pytest.mark.parametrize(
+    ("proposal", "by", "revision", "words"),
+    [
+        (LONG, "B", 4, "is no member's"),
+        (LONG, "A", 5, "has signed twice"),
+        (denying(20, first=2), "B", 5, "is no member's"),
+        (LONG._replace(number=2), "B", 5, "is no member's"),
+    ],
+    ids=["before its revision", "beside the whole text", "of other accounts", "of another number"],
+)
+def test_a_signed_summary_is_refused(proposal, by, revision, words):
+    with pytest.raises(Rejected, match=words):
+        record(signed(proposal.summary(5), by), revision)
+
+
+def test_a_summary_is_written_beside_a_long_proposal_once_the_chain_accepts_it(tmp_path, capsys):
+    path, beside = tmp_path / "deny.txt", tmp_path / "deny-summary.txt"
+    write_proposal(str(LONG), path, 2, "", 4)
+    assert ("From revision 5" in capsys.readouterr().out, beside.exists()) == (True, False)
+    write_proposal(str(LONG), path, 2, "", 5)
+    assert beside.read_text().endswith(sha256(path.read_bytes()).hexdigest())
+    with pytest.raises(InvalidInput, match="only a summary"):
+        Proposal.read(beside.read_text())

@@ -35,9 +35,11 @@ def signatures(text, labels):
 def approve(cluster, labels, *options):
     """Change the rules with these options of `change-rules`, and the signatures of some members."""
     path = cluster.data_dir.parent / "proposal.txt"
+    summary = path.with_stem("proposal-summary")
     path.unlink(missing_ok=True)
+    summary.unlink(missing_ok=True)
     succeeds(cluster, "change_rules", *options, "--output", str(path))
-    signed = signatures(path.read_text().rstrip("\n"), labels)
+    signed = signatures((summary if summary.exists() else path).read_text().rstrip("\n"), labels)
     return succeeds(cluster, "change_rules", "--proposal", str(path), "--yes", *signed)
 
 
