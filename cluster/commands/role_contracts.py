@@ -11,11 +11,11 @@ from cluster.commands.allow_lists import Accounts
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.genesis.accounts import write_contract
 from quarkparsec.chain.genesis.values import read_address
-from quarkparsec.chain.permissions.roles import MINTER, ListRole, first_entry, role_slot
+from quarkparsec.chain.permissions.roles import MINTER, ListRole, first_entry, roles_in
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
 from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
-from quarkparsec.types import RECIPIENT_BYTES, Recipient
+from quarkparsec.types import Recipient
 
 _CONTRACTS: Final = {"sender": SENDER_LIST, "deployer": DEPLOYER_LIST, "minter": MINTER}
 
@@ -57,12 +57,7 @@ def add_role_contracts(
 def with_sender_role(genesis: Genesis) -> set[Recipient]:
     """The accounts with a role in the first list of senders."""
     entries = genesis.alloc.entries
-    storage = entries[SENDER_LIST].storage if SENDER_LIST in entries else {}
-    return {
-        Recipient(slot[-RECIPIENT_BYTES:])
-        for slot in storage
-        if slot == role_slot(Recipient(slot[-RECIPIENT_BYTES:]))
-    }
+    return set(roles_in(entries[SENDER_LIST].storage if SENDER_LIST in entries else {}))
 
 
 def circulating(genesis: Genesis) -> int:

@@ -7,7 +7,7 @@ import pytest
 
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.chain.genesis.importing import import_genesis
-from quarkparsec.chain.permissions.roles import MINTER, ListRole, first_entry, role_slot
+from quarkparsec.chain.permissions.roles import MINTER, ListRole, first_entry, role_slot, roles_in
 from quarkparsec.errors import InvalidInput
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import SENDER_LIST
@@ -96,7 +96,7 @@ def test_a_file_of_besu(file):
     assert accounts(genesis) == ACCOUNTS
     assert (genesis.chain_id, genesis.fork, genesis.base_fee) == (3_151_908, "cancun", 0)
     assert (genesis.gas_limit, genesis.permissions.code_size_limit) == (100_000_000, 98_304)
-    assert "qbft; difficulty; extraData; privatekey of accounts" in said
+    assert "privatekey of accounts; qbft; difficulty; extraData" in said
     assert "the gas limit is lowered from 9,007,199,254,740,991 to 100,000,000" in said
     assert b"ac09" not in import_genesis(json.dumps(file).encode(), fields()).text
 
@@ -300,13 +300,13 @@ def test_the_report_says_where_a_value_comes_from(file, label, reason):
     assert [line.split()[0] for line in lines if reason in line] == [label]
 
 
-def with_config(*, is_base=True, **config):
+def with_config(*, is_base=True, top=(), **config):
     """The chain of a file with this `config`, and the warnings about it."""
     file = {
         "config": {"chainId": 7, **config},
         "alloc": {},
         "baseFeePerGas": config.pop("wei", None),
-    }
+    } | dict(top)
     imported = import_genesis(json.dumps(file).encode(), fields(), is_base=is_base)
     return parse_genesis(imported.text), [each for each in imported.report if "Warning" in each]
 
@@ -363,6 +363,34 @@ def test_a_new_file_keeps_the_roles_and_the_minter_of_a_subnet_and_the_file_itse
         ({"feeManagerConfig": {"adminAddresses": [USER]}}, "no account can change the fees"),
         ({"feeConfig": {"targetGas": 15_000_000}}, "doesn't keep targetGas"),
         ({"feeConfig": {"minBaseFee": 2**70}}, "is lowered"),
+        ({"qbft": {"blockreward": "0x0", "miningbeneficiary": ""}}, "its validators"),
+        ({"ethash": {}}, "no block pays a reward"),
+        (
+            {"transitions": [{"contractSizeLimit": 64, "blockReward": "5"}]},
+            "transitions.blockReward",
+        ),
+        ({"transitions": [{"miningBeneficiary": USER}] * 2}, "tips go to the coinbase"),
+        ({"transitions": [{"enhancedPermissioningEnabled": True}]}, "bars nobody"),
+        ({"qip714Block": 0, "isQuorum": False}, "bars nobody"),
+        ({"isQuorum": True}, "no private transactions"),
+        ({"customConfig": {"adminAddresses": [USER]}}, "get no role"),
+        (
+            {"upgrades": {"stateUpgrades": [{"accounts": {USER: {"balanceChange": 5}}}]}},
+            "balanceChange",
+        ),
+        ({"upgrades": {"precompileUpgrades": [{"rewardManagerConfig": {}}]}}, "direct the fees"),
+        ({"upgrades": {"precompileUpgrades": [{"txAllowListConfig": 5}]}}, "bars nobody"),
+        (
+            {"top": {"precompileUpgrades": [{"contractNativeMinterConfig": {}}]}},
+            "lets nobody mint",
+        ),
+        ({"top": {"airdropHash": "0x" + "12" * 32, "airdropAmount": 7}}, "airdrop of 7 wei"),
+        ({"top": {"airdropHash": "0x" + "00" * 32, "alloc": {USER: {"wei": "5"}}}}, "field wei"),
+        ({"top": {"alloc": {f"{0x8888:040x}": {"code": "0x00"}}}}, "bars nobody"),
+        (
+            {"top": {"alloc": {SENDER_LIST.hex(): {"storage": {USER: "0x1"}}}}},
+            "everybody may send",
+        ),
     ],
 )
 def test_each_permission_or_price_that_is_lost_has_its_own_warning(config, words):
@@ -411,3 +439,67 @@ def test_besus_fixed_base_fee_without_a_price_is_free_gas_with_a_warning():
     assert not genesis.base_fee
     assert "--min-gas-price" in warning
     assert with_config(londonBlock=0, fixedBaseFee=True, zeroBaseFee=True)[1] == []
+
+
+def test_a_short_address_gets_zeros_on_the_left_and_a_warning():
+    top = {"alloc": {"0x12345": {"balance": "9"}}, "coinbase": "c0"}
+    genesis, warnings = with_config(is_base=False, top=top)
+    assert accounts(genesis) == {f"{0x12345:#042x}": (0, 9, b"", {})}
+    assert (genesis.coinbase, len(warnings)) == ((0xC0).to_bytes(20), 2)
+    with pytest.raises(InvalidInput, match="appears twice"):
+        with_config(top={"alloc": {"0x1": {}, "0x01": {}}})
+
+
+def admins(time, *listed):
+    return {"blockTimestamp": time, "adminAddresses": listed}
+
+
+def disabled(time):
+    return {"blockTimestamp": time, "disable": True}
+
+
+def upgraded(name, first, *later):
+    return FEES | {name: first, "upgrades": {"precompileUpgrades": [{name: it} for it in later]}}
+
+
+@pytest.mark.parametrize(
+    ("activations", "storage", "roles"),
+    [
+        ([admins(0, USER, OPERATOR)], {USER: "0x0", CONTRACT: "0x1"}, {OPERATOR: 2, CONTRACT: 1}),
+        ([admins(0)], {USER: "0x2", CONTRACT: "0x9"}, {USER: 2}),
+        ([None, admins(5, USER)], {}, {USER: 2}),
+        ([None, admins(5, USER)], {USER: "0x0", CONTRACT: "0x1"}, {USER: 2, CONTRACT: 1}),
+        ([admins(0, USER), disabled(5), admins(6, OPERATOR)], {CONTRACT: "0x1"}, {OPERATOR: 2}),
+        ([admins(0, USER), disabled(5)], {}, {}),
+    ],
+)
+def test_a_list_has_the_roles_that_its_storage_and_its_upgrades_leave(activations, storage, roles):
+    top = {"alloc": {SENDER_LIST.hex(): {"code": "0x01", "storage": storage}}}
+    config = upgraded("txAllowListConfig", *activations)
+    genesis, warnings = with_config(top=top, **config)
+    kept = roles_in(genesis.alloc.entries[SENDER_LIST].storage)
+    assert {f"0x{account.hex()}": role for account, role in kept.items()} == roles
+    assert genesis.rules.sender_roles == bool(roles)
+    assert ["from block 0" in each for each in warnings] == [True] * (len(activations) > 1)
+    genesis, warnings = with_config(is_base=False, top=top, **config)
+    first = (activations[0] or admins(0))["adminAddresses"]
+    assert {f"0x{each.hex()}" for each in genesis.rules.senders} == set(first)
+    assert "txAllowListConfig" in next(each for each in warnings if "here it doesn't" in each)
+
+
+def minting(time):
+    return admins(time, OPERATOR) | {"initialMint": {USER: 5, OPERATOR: 5}}
+
+
+@pytest.mark.parametrize(
+    ("activations", "balances"),
+    [
+        ([minting(0)], [100, 5]),
+        ([minting(1)], [105, 5]),
+        ([minting(0), disabled(1), minting(2)], [105, 10]),
+    ],
+)
+def test_a_balance_in_alloc_replaces_only_a_mint_of_block_0(activations, balances):
+    config = upgraded("contractNativeMinterConfig", *activations)
+    genesis, _ = with_config(top={"alloc": {USER: {"balance": 100}}}, **config)
+    assert [accounts(genesis)[each][1] for each in (USER, OPERATOR)] == balances

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from quarkparsec.chain.fork import FORKS, PRECOMPILES
 from quarkparsec.chain.genesis.accounts import Entries
+from quarkparsec.chain.genesis.losses import warn_of_airdrop, warn_of_fields, warn_of_ingress
 from quarkparsec.chain.genesis.subnet import is_subnet, managed_gas_limit, take_subnet
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
 from quarkparsec.chain.genesis.values import (
@@ -25,6 +27,7 @@ from quarkparsec.chain.genesis.values import (
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
+from quarkparsec.types import Recipient
 
 ANVIL_CHAIN_ID: Final = 31_337
 """The chain id that anvil has by default. A dump names none."""
@@ -65,6 +68,8 @@ _EARLIER_FORKS: Final = (
 _P256_FORKS: Final = [fork for fork in FORKS if (0x100).to_bytes(20, "big") in PRECOMPILES[fork]]
 """The forks that have P256VERIFY (EIP-7951)."""
 
+_SHORT_ADDRESS: Final = re.compile(r"(?:0[xX])?([0-9a-fA-F]{1,39})")
+
 _FORK_BY_TIME: Final = re.compile(r"(?!bpo\d)(\w+)time")
 """How forks since Shanghai are scheduled. Those that are named bpo only change the number of blobs."""
 
@@ -88,16 +93,38 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
         draft.take_code_size_limit(limit)
     elif not draft.as_before_0_4:
         used |= _take_quorum_code_size(config, draft)
-    used |= _take_prices(top, config, draft)
+    entries = draft.read_alloc(top.inner("alloc"), partial(_read_short_address, draft))
+    used |= _take_prices(top, config, entries, draft)
     _take_coinbase(top, "coinbase", draft)
     draft.leave_out(
-        name
+        "the rest of upgrades" if name == "upgrades" and draft.is_base else name
         for name in written.members
         if name.lower() not in used and not name.lower().startswith(_EARLIER_FORKS)
     )
     draft.leave_out(name for name in file.members if name.lower() not in _USED)
     _take_extra_data(top, draft)
-    draft.take_alloc(top.inner("alloc"))
+    draft.take_accounts(entries)
+    # Of GoQuorum's transitions, only the code size is used.
+    unused = {
+        name: it
+        for name, it in written.members.items()
+        if name.lower() not in used - {"transitions"}
+    }
+    warn_of_fields(
+        unused | {name: it for name, it in file.members.items() if name.lower() not in _USED},
+        draft,
+    )
+    warn_of_airdrop(top, draft)
+    warn_of_ingress(entries, draft)
+
+
+def _read_short_address(draft: Translation, value: object) -> Recipient:
+    """Besu fills an address up with zeros on the left. A digit may just as well have been lost, so this warns."""
+    if not (isinstance(value, str) and (found := _SHORT_ADDRESS.fullmatch(value.strip()))):
+        return read_address(value)
+    address = read_address(found[1].zfill(40))
+    draft.warn(f"{found[0]} has fewer than 40 digits; as in Besu, it stands for {data(address)}")
+    return address
 
 
 def head_of_dump(dump: Fields) -> Fields:
@@ -215,7 +242,7 @@ def _subnet_gas_limit(config: Fields, draft: Translation) -> int:
     return in_lower_case(config.inner("feeconfig")).get("gaslimit", read_number, 0)
 
 
-def _take_prices(top: Fields, config: Fields, draft: Translation) -> set[str]:
+def _take_prices(top: Fields, config: Fields, alloc: Entries, draft: Translation) -> set[str]:
     """Take the base fee, its rules and the allow-lists. Returns the names of the members that are dealt with."""
     has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.members)
     wei = top.get("basefeepergas", read_number, _FIRST_BASE_FEE if has_fees else 0)
@@ -230,7 +257,7 @@ def _take_prices(top: Fields, config: Fields, draft: Translation) -> set[str]:
     ):
         # the template may be that of a running chain
         draft.fields.pop(name, None)
-    used = take_subnet(config, draft)
+    used = take_subnet(config, draft, alloc)
     if least := int(draft.fields.get("min_base_fee", "0"), 16):
         wei = max(least, top.get("basefeepergas", read_number, 0))
     _take_base_fee(wei, draft)
@@ -253,7 +280,7 @@ def _take_base_fee(wei: int, draft: Translation) -> None:
 
 
 def _take_coinbase(fields: Fields, name: str, draft: Translation) -> None:
-    coinbase = data(fields.get(name, read_address, bytes(20)))
+    coinbase = data(fields.get(name, partial(_read_short_address, draft), bytes(20)))
     draft.fields["coinbase"] = coinbase
     if int(coinbase, 16):  # zero is a placeholder, which `new-genesis` replaces
         draft.taken.append(f"the coinbase {coinbase}")

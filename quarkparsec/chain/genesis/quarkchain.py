@@ -65,7 +65,10 @@ def translate_config(file: Fields, draft: Translation, read_file: ReadFile) -> N
         balances.read(chain.inner("GENESIS").inner("ALLOC"))
     if (folder := file.get("GENESIS_DIR", read_text, "")) not in _NO_FOLDER:
         _grant(balances, folder, len(chains), shards, read_file)
-    draft.leave_out(f"balances in {named(token)}" for token in sorted(balances.other_tokens))
+    for token in sorted(balances.other_tokens):
+        draft.warn(
+            f"the balances in {named(token)} are left out, because a chain has only one currency"
+        )
     if balances.is_joined:
         draft.changed.append("an account's balances in several shards are added up at its home")
     draft.take_accounts(balances.entries)

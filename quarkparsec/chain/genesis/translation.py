@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 from quarkparsec.chain.fork import FEATURES, Fork
@@ -10,13 +10,16 @@ from quarkparsec.chain.genesis.accounts import Entries, read_account, write_acco
 from quarkparsec.chain.genesis.file import write_well_known
 from quarkparsec.chain.genesis.system_contracts import HISTORY, SYSTEM_CONTRACTS
 from quarkparsec.chain.genesis.values import (
+    COMMENT,
     Fields,
     named,
     number_of,
     read_address,
     read_data,
     read_number,
+    read_word,
 )
+from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX, PRICE_MAX, TRANSACTION_GAS_MIN
 from quarkparsec.codec.quantities import data
 from quarkparsec.limits import (
@@ -24,7 +27,7 @@ from quarkparsec.limits import (
     SUPPLY_MAX,
 )
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.types import Recipient, ShardKey
+from quarkparsec.types import SLOT_BYTES, Recipient, ShardKey, Slot
 
 _NAMES_MAX: Final = 20
 """The most names that are listed of fields that don't apply."""
@@ -80,7 +83,7 @@ class Translation:
         self._left_out.extend(map(named, names))
 
     def warn(self, words: str) -> None:
-        """Note a permission or a price that the chain doesn't get. Each has a line of its own."""
+        """Note money, a permission or a price that the chain doesn't get. Each has a line of its own."""
         self._warnings.append(f"Warning: {words}")
 
     def may_correct(self, theirs: str, ours: str) -> bool:
@@ -189,7 +192,7 @@ class Translation:
         for name in highest:
             entries[name] = entries[name]._replace(balance=1 << bits)
         more = f" and of {len(highest) - 1:,} more" if highest[1:] else ""
-        self.changed.append(
+        self.warn(
             f"the balance of {data(highest[0])}{more} is lowered to 2^{bits} wei, "
             "because all together must stay below 2^256"
         )
@@ -214,23 +217,39 @@ class Translation:
 
         `funded`: accounts that are added unless the object has them.
         """
+        entries = self.read_alloc(alloc, read_address)
+        if added := {name: each for name, each in (funded or {}).items() if name not in entries}:
+            self.chosen.append(f"ether for {len(added)} development accounts that the file lacks")
+        self.take_accounts(entries | added)
+
+    def read_alloc(
+        self, alloc: Fields, read_name: Callable[[str], Recipient]
+    ) -> dict[Recipient, GenesisEntry]:
+        """Read an object of accounts. A contract of roles keeps its empty slots, because they take roles away."""
         entries: dict[Recipient, GenesisEntry] = {}
         others: dict[str, None] = {}
         for text in alloc.members:
             if text.lower() == "comment":
                 continue
-            recipient = alloc.key(text, read_address)
+            recipient = alloc.key(text, read_name)
             if recipient in entries:
                 raise alloc.error(text, "this account appears twice")
             account = in_lower_case(alloc.inner(text))
             others |= dict.fromkeys(account.members)
             account.members.pop("shard_key", None)
-            entries[recipient] = read_account(account, ShardKey(0))
+            entry = entries[recipient] = read_account(account, ShardKey(0))
+            if recipient in ROLE_CONTRACTS:
+                names = account.inner("storage").members.keys() - {COMMENT}
+                empty = {Slot(read_word(each).to_bytes(SLOT_BYTES)): 0 for each in sorted(names)}
+                entries[recipient] = entry._replace(storage={**empty, **entry.storage})
         known = ("balance", "nonce", "code", "storage", "comment")
         self.leave_out(f"{name} of accounts" for name in others if name not in known)
-        if added := {name: each for name, each in (funded or {}).items() if name not in entries}:
-            self.chosen.append(f"ether for {len(added)} development accounts that the file lacks")
-        self.take_accounts(entries | added)
+        for name in others:
+            if name != "balance" and ("balance" in name or name == "wei"):
+                self.warn(
+                    f"the money in the accounts' field {named(name)} is left out; only balance counts"
+                )
+        return entries
 
     def report(self, source: str) -> list[str]:
         """What the user should know, in a few lines."""

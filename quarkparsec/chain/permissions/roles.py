@@ -56,6 +56,15 @@ def role_place(contract: Recipient, account: Recipient) -> tuple[Recipient, Slot
     return part_of(contract, slot), slot
 
 
+def roles_in(storage: Mapping[Slot, int]) -> dict[Recipient, ListRole]:
+    """The roles in a contract's storage. A number that is no role counts as NONE."""
+    return {
+        Recipient(slot[-RECIPIENT_BYTES:]): ListRole(word if word < len(ListRole) else 0)
+        for slot, word in storage.items()
+        if slot < ADMIN_COUNT_SLOT
+    }
+
+
 def first_entry(contract: Recipient, roles: Mapping[Recipient, ListRole]) -> GenesisEntry:
     """One of the three contracts in a genesis file."""
     storage: dict[Slot, int] = {role_slot(each): int(role) for each, role in roles.items()}

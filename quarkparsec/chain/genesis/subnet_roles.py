@@ -1,0 +1,205 @@
+"""Translates the allow-lists and the minter in a genesis file of Avalanche's subnet-evm.
+
+For a new file, they become contracts (`chain.permissions.roles`), as they are after their last upgrade. A file that
+is run as it is must keep the hash that earlier releases gave it, so its first lists go into the rules.
+
+In block 0, subnet-evm activates its contracts first, and then writes `alloc` over their roles and minted balances.
+All functions raise InvalidInput.
+"""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.genesis.accounts import Entries
+from quarkparsec.chain.genesis.translation import Translation, in_lower_case
+from quarkparsec.chain.genesis.values import Fields, read_address, read_list, read_number
+from quarkparsec.chain.permissions.roles import (
+    MINTER,
+    ROLE_CONTRACTS,
+    ListRole,
+    first_entry,
+    roles_in,
+)
+from quarkparsec.chain.rules import ALLOWED_MAX
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import InvalidInput
+from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
+from quarkparsec.types import Recipient
+
+Roles = dict[Recipient, ListRole]
+
+
+class SubnetContract(NamedTuple):
+    """One of subnet-evm's precompiled contracts with roles."""
+
+    name: str
+    address: Recipient
+    holder: str
+    verb: str
+
+    @property
+    def without(self) -> str:
+        """What holds on a chain that lacks it."""
+        return f"{'nobody' if self.address == MINTER else 'everybody'} may {self.verb}"
+
+
+CONTRACTS: Final = (
+    SubnetContract("txAllowListConfig", SENDER_LIST, "sender", "send"),
+    SubnetContract("contractDeployerAllowListConfig", DEPLOYER_LIST, "deployer", "deploy"),
+    SubnetContract("contractNativeMinterConfig", MINTER, "minter", "mint"),
+)
+
+_ROLES: Final = {
+    "enabledaddresses": ListRole.ENABLED,
+    "manageraddresses": ListRole.MANAGER,
+    "adminaddresses": ListRole.ADMIN,
+}
+"""The members that list the accounts in each role. An account that is listed twice gets the later role."""
+
+
+class _Activation(NamedTuple):
+    """A contract's configuration from some time on."""
+
+    time: int
+    roles: Roles | None
+    """None disables the contract."""
+    minted: dict[Recipient, int]
+
+
+def is_on(precompile: Fields) -> bool:
+    """Whether subnet-evm ever activates the contract that a member of `config` describes."""
+    return precompile.members.get("blocktimestamp") is not None
+
+
+def is_left_off(precompile: Fields, name: str, draft: Translation) -> bool:
+    """Whether a member of `config` is ignored, because it never takes effect in subnet-evm."""
+    if is_on(precompile):
+        return False
+    theirs = f"{name} has no blockTimestamp, so subnet-evm ignores it"
+    if is_off := draft.may_correct(theirs, "here it holds"):
+        draft.warn(f"{theirs}, and so does this chain")
+    return is_off
+
+
+def take_contract(
+    contract: SubnetContract, config: Fields, alloc: Entries, draft: Translation
+) -> None:
+    """Take a list or the minter from `config`, its upgrades, and the contract's storage in `alloc`."""
+    start = int(draft.fields["timestamp"], 16)
+    activations = _first_activation(contract, config, draft) + _pop_upgrades(
+        contract, config, draft
+    )
+    for each in activations:
+        for account, wei in each.minted.items():
+            if each.time > start or account not in alloc:
+                draft.minted[account] = draft.minted.get(account, 0) + wei
+            else:
+                draft.warn(
+                    f"the initialMint of {data(account)} isn't paid: as in subnet-evm, alloc replaces it"
+                )
+    entry = alloc.get(contract.address)
+    stored = roles_in(entry.storage) if entry else {}
+    time, roles, _ = activations[-1] if activations else (start, None, None)
+    if roles is None:
+        if activations:
+            draft.warn(
+                f"an upgrade disables {contract.name} at time {time}, so {contract.without} from block 0"
+            )
+        elif entry and stored and entry.code != ROLE_CONTRACTS[MINTER]:
+            draft.warn(
+                f"alloc has roles at {data(contract.address)}, but without {contract.name}, {contract.without}"
+            )
+        return
+    is_wiped = any(each.roles is None and each.time > start for each in activations)
+    theirs = f"the storage in alloc changes the roles of {contract.name}"
+    if stored and not is_wiped and draft.may_correct(theirs, "here it doesn't"):
+        roles = stored | roles if time > start else roles | stored
+    _take_roles(contract, {account: role for account, role in roles.items() if role}, draft)
+    if time > start:
+        draft.warn(f"{contract.name} holds from block 0, instead of time {time}")
+
+
+def _first_activation(
+    contract: SubnetContract, config: Fields, draft: Translation
+) -> list[_Activation]:
+    name, is_minter = contract.name, contract.address == MINTER
+    given = config.members.get(name.lower())
+    if given is None or (is_minter and not given):
+        return []
+    theirs, ours = (
+        f"with {name}, accounts can mint ether",
+        "here none can, and no initialMint is paid",
+    )
+    if is_minter and not draft.may_correct(theirs, ours):
+        return []
+    listed = in_lower_case(config.inner(name.lower()))
+    if listed.members.get("disable") is True or is_left_off(listed, name, draft):
+        return []
+    return [_read_activation(contract, listed)]
+
+
+def _pop_upgrades(
+    contract: SubnetContract, config: Fields, draft: Translation
+) -> list[_Activation]:
+    """Remove a contract's upgrades from `config`, and return those that count. `losses` warns of what stays there."""
+    try:
+        listed: list[object] = in_lower_case(config.inner("upgrades")).get(
+            "precompileupgrades", read_list, []
+        )
+        own = [each for each in map(Fields, listed) if contract.name in each.members]
+        found = [
+            _read_activation(contract, in_lower_case(each.inner(contract.name))) for each in own
+        ]
+    except InvalidInput:  # releases have taken files with anything here
+        return []
+    for each in own:
+        del each.members[contract.name]
+    theirs = f"an upgrade of {contract.name} changes who may {contract.verb}"
+    return found if found and draft.may_correct(theirs, "here it doesn't") else []
+
+
+def _take_roles(contract: SubnetContract, roles: Roles, draft: Translation) -> None:
+    name, address, holder, verb = contract
+    words = f"accounts that may {verb}: {len(roles):,}"
+    if not roles and address != MINTER:
+        draft.warn(f"{name} lists nobody, which isn't carried over: {contract.without}")
+        return
+    is_managed = any(role is not ListRole.ENABLED for role in roles.values())
+    if draft.is_base:
+        draft.contracts[address] = first_entry(address, roles)
+    elif len(roles) > ALLOWED_MAX:
+        raise InvalidInput(
+            f"genesis: {name} lists more than {ALLOWED_MAX:,} accounts; `new-genesis --base FILE` takes them"
+        )
+    elif is_managed:
+        draft.may_correct(
+            f"the admins and managers of {name} can change it", "here only the operator can"
+        )
+    if address == MINTER:
+        draft.taken.append(words)
+    elif draft.is_base and (is_managed or len(roles) > ALLOWED_MAX):
+        draft.take(f"{holder}_roles", True, f"{words}, with their roles")
+    else:  # in the rules, the operator can still change a list that has no admin
+        draft.take(f"{holder}s", sorted(map(data, roles)), words)
+
+
+def _read_activation(contract: SubnetContract, listed: Fields) -> _Activation:
+    time = listed.get("blocktimestamp", read_number, 0)
+    if listed.members.get("disable") is True:
+        return _Activation(time, None, {})
+    roles = {
+        account: role
+        for name, role in _ROLES.items()
+        for account in listed.get(name, _read_accounts, list[Recipient]())
+    }
+    gifts = listed.inner("initialmint") if contract.address == MINTER else Fields({})
+    return _Activation(
+        time,
+        roles,
+        {gifts.key(it, read_address): gifts.get(it, read_number) for it in gifts.members},
+    )
+
+
+def _read_accounts(value: object) -> list[Recipient]:
+    return list(map(read_address, read_list(value)))
