@@ -237,9 +237,6 @@ READ_AHEAD_WORDS_MAX: Final = 8
 PREDICTORS_MAX: Final = 256
 """Functions whose storage words a sandbox can predict without a slow first call. Each takes 10 KB at most."""
 
-READ_AHEAD_MS: Final = 0.5
-"""How long a slave goes on reading words for one query of a sandbox. That blocks its event loop."""
-
 STORAGE_ROWS_MAX: Final = 100_000
 """Words of one contract and rows of their history that a shard reads for a page of debug_storageRangeAt. A sandbox
 gets them in about half of a trace's usual time."""
@@ -261,7 +258,7 @@ OPEN_CALLS_MAX: Final = 16
 several waiting, and the wait is longer than what another slave needs to fetch the state."""
 
 KNOWN_ROWS_MAX: Final = 20_000
-"""Accounts and storage words in each of a sandbox's two caches: together 15 MB."""
+"""Accounts and storage words that a sandbox caches, or a slave for its small calls: about 10 MB."""
 
 CHANGED_KEYS_BYTES_MAX: Final = 2**16
 """The changed keys that a shard names to a sandbox, about 1,200. With more, reading the values anew is cheaper."""

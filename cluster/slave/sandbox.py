@@ -50,7 +50,6 @@ from quarkparsec.calls.messages import (
     ChainParameters,
     FromSandbox,
     Get,
-    GetWords,
     PassedOn,
     SandboxDone,
     SandboxQuery,
@@ -60,13 +59,11 @@ from quarkparsec.calls.messages import (
     Scan,
     Scanned,
     Value,
-    Words,
 )
 from quarkparsec.calls.remote_reader import DutyCycle, asking_ms
-from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.interfaces.store import Reader
-from quarkparsec.limits import FRAME_BYTES_MAX, READ_AHEAD_MS, SCANNED_ROWS_MIN
+from quarkparsec.limits import FRAME_BYTES_MAX, SCANNED_ROWS_MIN
 from quarkparsec.state.tables import (
     EPOCH_BYTES,
     HEAD_KEY,
@@ -76,8 +73,6 @@ from quarkparsec.state.tables import (
     PLACE_KEY,
     decode_epoch,
 )
-from quarkparsec.state.view import StateView
-from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot
 from quarkparsec.wire.envelope import Message, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 from quarkparsec.wire.queries import QueryRequest
@@ -249,7 +244,7 @@ class Sandbox(asyncio.Protocol):
 
     async def _reply(
         self, snapshot: Reader, query: SandboxRead
-    ) -> tuple[Value | Words | Scanned | Message, float]:
+    ) -> tuple[Value | Scanned | Message, float]:
         """The answer, and the milliseconds that it has taken from others."""
         if isinstance(query, PassedOn):
             answer = await pass_on(self._ask_cluster, query)
@@ -417,9 +412,7 @@ async def _is_done(work: asyncio.Task[Any], wait_ms: float) -> bool:
     return bool(done)
 
 
-async def _read(
-    snapshot: Reader, query: Get | GetWords | Scan
-) -> tuple[Value | Words | Scanned, float]:
+async def _read(snapshot: Reader, query: Get | Scan) -> tuple[Value | Scanned, float]:
     """Rows, and the milliseconds for which reading them blocked others."""
     if isinstance(query, Scan) and query.rows_max > SCANNED_ROWS_MIN:
         work = asyncio.get_running_loop().run_in_executor(None, _scan_apart, snapshot, query)
@@ -430,19 +423,7 @@ async def _read(
     began_ms = _now_ms()
     if isinstance(query, Get):
         return Value(snapshot.get(query.key)), _now_ms() - began_ms
-    if isinstance(query, GetWords):
-        return _words(snapshot, query, began_ms + READ_AHEAD_MS), _now_ms() - began_ms
     return _scan(snapshot, query), _now_ms() - began_ms
-
-
-def _words(snapshot: Reader, query: GetWords, end_ms: float) -> Words:
-    view, words = StateView(snapshot, query.epoch), []
-    for key in query.keys:
-        word = view.storage(Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:]))
-        words.append(scalar_bytes(word))
-        if _now_ms() > end_ms:
-            break
-    return Words(words)
 
 
 def _scan_apart(snapshot: Reader, query: Scan) -> tuple[Scanned, float]:

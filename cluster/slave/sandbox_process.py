@@ -32,7 +32,6 @@ import msgspec
 from cluster.limits import FORK_ORDER_BYTES, SANDBOX_MEMORY_BYTES_MAX
 from cluster.runtime.engine import start_engine
 from cluster.runtime.lifeline import end_with
-from quarkparsec.calls.dispatch import CallQuery, run_query, time_ms_of
 from quarkparsec.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
@@ -44,9 +43,10 @@ from quarkparsec.calls.messages import (
     ToSandbox,
     wait_ms_of,
 )
-from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
-from quarkparsec.calls.scouting import StartTimer, answer_call
-from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.calls.remote_reader import reader_of
+from quarkparsec.calls.scouting import StartTimer, answer_in_sandbox
+from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.errors import QuarkparsecError, Unavailable, answer_of
 from quarkparsec.limits import (
     FRAME_BYTES_MAX,
 )
@@ -74,31 +74,24 @@ class SandboxProcess:
     def __init__(self, end: socket.socket) -> None:
         self._socket: Final = end
         self._frames: Final = FrameBuffer(FRAME_BYTES_MAX)
-        self._known: Final = KnownRows()
 
     def work(self) -> None:
         """Answer tasks until the slave is gone or the memory runs out."""
         with contextlib.suppress(ConnectionError, MemoryError):
-            chain = self._receive()
+            chain = answer_of("the slave", self._receive(), ChainParameters)
+            cache = StateCache(chain.first_block)
             self._send(SandboxReady(os.getpid()))
-            while isinstance(chain, ChainParameters) and isinstance(
-                task := self._receive(), SandboxTask
-            ):
+            while isinstance(task := self._receive(), SandboxTask):
                 began_s = time.process_time()
-                response = self._handle(chain, task)
+                response = self._handle(chain, cache, task)
                 self._send(SandboxDone(response, (time.process_time() - began_s) * 1000))
 
-    def _handle(self, chain: ChainParameters, task: SandboxTask) -> SandboxResponse:
-        reader = RemoteReader(task, self._known, self._ask)
-        query = task.query
+    def _handle(
+        self, chain: ChainParameters, cache: StateCache, task: SandboxTask
+    ) -> SandboxResponse:
         try:
-            start_timer = _timers(wait_ms_of(query, chain.limits))
-            block_hash = query.environment.block_hash
-            shards = RemoteShards(query.shard_count, block_hash, self._known, self._ask)
-            if not isinstance(query, CallQuery):  # a block that runs again needs no scouting
-                timer = start_timer(time_ms_of(query, chain.limits))
-                return run_query(chain, reader, shards.request, query, timer)
-            return answer_call(chain, reader, shards, query, start_timer)
+            timers = _timers(wait_ms_of(task.query, chain.limits))
+            return answer_in_sandbox(chain, reader_of(task, cache, self._ask), task.query, timers)
         except QuarkparsecError as error:
             return to_failure(error)
 

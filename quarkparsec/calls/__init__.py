@@ -1,4 +1,4 @@
-"""Read-only execution (calls, estimates, traces and log searches), kept apart from the processes that make blocks.
+"""Read-only execution (calls, estimates, simulations and traces), kept apart from the processes that make blocks.
 
 A slave gives each query to a *sandbox*, a process that does nothing else. The sandbox executes and decodes, but only
 the slave has the database open, so the sandbox asks it for every row that it needs. If a call needs an account of
@@ -8,7 +8,7 @@ the slave itself.
 
 messages       what a slave and a sandbox send to each other
 dispatch       which function runs a query
-execution      the scene of a call; estimates and log searches
+execution      the scene of a call; estimates and access lists
 scouting       finds what a call needs of other shards, and fetches it at once
 batch          answers the calls of a message
 small_calls    answers small calls without a sandbox
@@ -19,7 +19,8 @@ tracing        runs transactions again, and shows their course with one of trace
 storage_range  lists a contract's storage before a transaction
 hash_order     the order of that list
 cluster_state  the accounts of all shards as one state
-known_state    what a sandbox keeps of that state from block to block
+state_reader   the rows of any shard, for every call and trace; fetches ahead
+state_cache    what a process keeps of those rows from block to block
 transfer_parties, referred_accounts   what a tracer shows of other shards' accounts
 coinbase, tips   what a tracer shows of the coinbase
 past_epoch     the blocks and the states of an epoch that runs again

@@ -14,17 +14,19 @@ from __future__ import annotations
 import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from typing import Any
 
+from quarkparsec.calls.cluster_state import ClusterState
 from quarkparsec.calls.execution import Scene, timed_out, to_answer
-from quarkparsec.calls.remote_reader import RemoteReader
+from quarkparsec.calls.state_reader import StateReader
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import READ_AHEAD_CALLS_MIN, READ_AHEAD_WORDS_MAX, SMALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.call import CallResult
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.prediction import Called, Predictor, predictor
-from quarkparsec.types import SELECTOR_BYTES, Epoch
+from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.queries import CallResponse, CallResponses, ReadOnlyCall
 
@@ -33,7 +35,7 @@ def run_calls(
     scene: Scene, query: ReadOnlyCall, out_of_time: Callable[[], bool]
 ) -> CallResponse | CallResponses:
     """Run the calls of a message, and undo each. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    first = scene.message(query.call)
+    first = scene.call
     if query.others is None:
         try:
             (result,) = scene.run((first,), out_of_time)
@@ -75,11 +77,11 @@ def _reading_ahead(
     out_of_time: Callable[[], bool],
 ) -> Iterator[CallResult]:
     """Run calls of one function. If the database is in another process, ask it for their words at once."""
-    reader, state = scene.reader, scene.state
-    if not isinstance(reader, RemoteReader):
+    reader = scene.reader
+    if not reader.fetches_ahead:
         yield from scene.run(alike, out_of_time)
         return
-    predictors, name = reader.known.predictors, (query.client, function)
+    predictors, name = reader.cache.predictors, (query.client, function)
     keys_of = predictors.get(name)
     if keys_of is None and len(alike) > READ_AHEAD_CALLS_MIN:
         predictors.put(name, _unpredictable)  # this stays if the slow call runs out of time
@@ -88,14 +90,25 @@ def _reading_ahead(
         yield result
         alike = alike[1:]
     if keys_of is not None:
-        keys = sorted({key for each in alike for key in keys_of(each)})
-        # A wrong prediction may lead to a shard that is away.
-        with contextlib.suppress(Unavailable):
-            state.read_ahead(keys, partial(reader.words, Epoch(query.environment.epoch)))
-    missed_before = state.missed_count
+        _fetch_words(reader, [key for each in alike for key in keys_of(each)])
+    missed_before = reader.single_words
     yield from scene.run(alike, out_of_time)
-    if keys_of is not _unpredictable and state.missed_count > missed_before:
+    if keys_of is not _unpredictable and reader.single_words > missed_before:
         predictors.pop(name)
+
+
+def _fetch_words(reader: StateReader, keys: list[bytes]) -> None:
+    """Read words, by recipient ‖ slot, as a trial, and fetch what that misses."""
+    slots = defaultdict[Any, list[Any]](list)
+    for key in keys:
+        slots[key[:RECIPIENT_BYTES]].append(key[RECIPIENT_BYTES:])
+    # A wrong prediction may lead to a shard that is away.
+    with reader.trial(lambda _: True), contextlib.suppress(Unavailable):
+        for recipient, some in slots.items():
+            account = ClusterState(reader).account(recipient)
+            if account is not None and account.storage_root != EMPTY_TRIE_ROOT:
+                for slot in some:
+                    reader.word(recipient, account.shard_key, slot)
 
 
 def _unpredictable(_: Called) -> list[bytes]:

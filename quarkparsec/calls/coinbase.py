@@ -61,4 +61,4 @@ class PastCoinbase:
 
     @cached_property
     def _code(self) -> bytes:
-        return self._past.after.code(self._address)
+        return self._past.after.code_of(self._address)

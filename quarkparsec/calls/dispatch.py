@@ -7,11 +7,10 @@ from collections.abc import Callable
 from quarkparsec.calls.batch import run_calls
 from quarkparsec.calls.execution import Scene, estimate
 from quarkparsec.calls.messages import ChainParameters, SandboxResponse
-from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.simulation import simulate
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.calls.storage_range import answer_storage
 from quarkparsec.calls.tracing import trace_again, trace_call
-from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import SHARED_CALLS_MS
 from quarkparsec.operator_limits import Limits
 from quarkparsec.runners.trial import OutOfTime
@@ -36,24 +35,23 @@ def time_ms_of(query: ExecutingQuery, limits: Limits) -> int:
 
 def run_query(
     chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
+    reader: StateReader,
     query: ExecutingQuery,
     out_of_time: OutOfTime,
     console: Callable[[bytes], None] | None = None,
 ) -> SandboxResponse:
     """Run a query from its beginning. Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
 
-    Runs share nothing but what `reader` and `ask` remember. Only a plain call prints on the `console`.
+    Runs share nothing but what `reader` has read. Only a plain call prints on the `console`.
     """
     if isinstance(query, ReadOnlyCall):
-        return run_calls(Scene(chain, reader, ask, query, console), query, out_of_time)
+        return run_calls(Scene(chain, reader, query, console), query, out_of_time)
     if isinstance(query, EstimateGas | ListAccesses):
-        return estimate(chain, Scene(chain, reader, ask, query), query, out_of_time)
+        return estimate(chain, Scene(chain, reader, query), query, out_of_time)
     if isinstance(query, Simulate):
-        return simulate(chain, reader, ask, query, out_of_time)
+        return simulate(chain, reader, query, out_of_time)
     if isinstance(query, TraceCall):
-        return trace_call(chain, reader, ask, query, out_of_time)
+        return trace_call(chain, reader, query, out_of_time)
     if isinstance(query, TraceTransactions):
-        return trace_again(chain, reader, ask, query, out_of_time)
-    return answer_storage(chain, reader, ask, query, out_of_time)
+        return trace_again(chain, reader, query, out_of_time)
+    return answer_storage(chain, reader, query, out_of_time)

@@ -8,10 +8,10 @@ from typing import Final
 from quarkparsec.calls.cluster_state import ClusterState
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
-from quarkparsec.calls.past_shard import AskAny, PastShards
-from quarkparsec.calls.remote_reader import RemoteReader
+from quarkparsec.calls.past_shard import PastShards
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
-from quarkparsec.errors import Elsewhere, NeedsMoreGas, Rejected
+from quarkparsec.errors import NeedsMoreGas, Rejected
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import CALL_OUTPUT_BYTES_MAX
 from quarkparsec.operator_limits import Limits
@@ -26,12 +26,10 @@ from quarkparsec.runners.validity import check_target
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
-from quarkparsec.state.view import ShardView, StateView
-from quarkparsec.types import Address, Epoch, Gas, Hash32, ShardId, Wei
+from quarkparsec.types import Address, Gas, Hash32, ShardId, Wei
 from quarkparsec.wire import queries
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.queries import AccessesResponse, CallResponse
-from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
 
 EVERYWHERE: Final = Place(ShardId(0), 1)
@@ -44,30 +42,28 @@ class Scene:
     def __init__(
         self,
         chain: ChainParameters,
-        reader: Reader,
-        ask: AskAny,
+        reader: StateReader,
         query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses | TraceCall,
         console: Callable[[bytes], None] | None = None,
     ) -> None:
         """Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-        transaction = decode_call(query.call).unsigned()
-        view, state = state_of(chain, reader, ask, query, transaction.named)
-        block = block_of(chain, reader, query.environment)._replace(console=console)
+        call = decode_call(query.call)
+        named = () if query.call.key is None else call.unsigned().named
+        block = block_of(chain, reader.snapshot, query.environment, console)
         self.reader: Final = reader
         self.limits: Final = chain.limits
-        self.state: Final = state
+        self.state: Final = state_of(reader, query.environment, named)
         self.working: Final = block.working_state(self.state, EVERYWHERE)
         self.journal: Final = self.working.journal
-        if transaction.named:
-            check_target(block.working_state(view, view.place), transaction, block.fork)
-        self.block: Final = override(self.journal, block, query.overrides, transaction.named)
+        if named:
+            own = PastShards(reader, query.environment.shard_count or query.shard_count).own
+            check_target(block.working_state(own, own.place), call.unsigned(), block.fork)
+        self.block: Final = override(self.journal, block, query.overrides, named)
+        self.call: Final = call.with_fee_cap(self.block.base_fee)
+        """The query's first call, as it runs in this block."""
         self.rules = rules_in(self.block)
         self._free_block: Final = self.block._replace(base_fee=Wei(0))
         """What calls without fees see. With one block, they share the interpreter's cache, too."""
-
-    def message(self, call: queries.UnsignedCall) -> CallMessage:
-        """A call as it runs in this block."""
-        return decode_call(call).with_fee_cap(self.block.base_fee)
 
     def run(
         self,
@@ -87,7 +83,7 @@ def estimate(
     out_of_time: Callable[[], bool],
 ) -> CallResponse | AccessesResponse:
     """Estimate the gas of a call, or find its access list. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    journal, wanted, block = scene.journal, scene.message(query.call), scene.block
+    journal, wanted, block = scene.journal, scene.call, scene.block
     limits = chain.limits
     try:
         if isinstance(query, queries.ListAccesses):
@@ -97,9 +93,7 @@ def estimate(
         blocks, earlier = [block], query.environment.earlier_timestamp
         if earlier and query.overrides.block.timestamp is None:
             blocks.append(block._replace(timestamp=earlier))
-        gas = estimate_in_all(
-            journal, wanted, blocks, Gas(min(limits.call_gas, most)), out_of_time
-        )
+        gas = estimate_in_all(journal, wanted, blocks, Gas(min(limits.call_gas, most)), out_of_time)
     except AlwaysFails as failed:
         return to_answer(journal, failed.result)
     except ExceedsAllowance as error:
@@ -118,43 +112,24 @@ def timed_out(limits: Limits) -> Rejected:
 
 
 def state_of(
-    chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
-    query: queries.ReadOnlyCall
-    | queries.EstimateGas
-    | queries.ListAccesses
-    | TraceCall
-    | Simulate,
-    named: Collection[Address],
-) -> tuple[ShardView, ClusterState]:
-    """The state of the shard where a call runs, and that of all shards. Raises Elsewhere, PrunedHistory.
+    reader: StateReader, environment: queries.BlockEnvironment, named: Collection[Address]
+) -> ClusterState:
+    """The state of all shards.
 
     What a call finds under an explicit key depends on which keys share a shard. So if it has `named` accounts, it
     sees the shards of its block. Any other call finds the same in the present ones, with fewer queries.
     """
-    epoch, shard_count = Epoch(query.environment.epoch), query.environment.shard_count
-    view = view_of(reader, query, epoch)
-    if named and shard_count is not None:
-        past = PastShards(view, epoch, shard_count, ask)
-        return past.own, ClusterState(past.own, epoch, past.lend, named)
-    # Before a migration, what a call finds also depends on the shard in which it runs.
-    if named or epoch < chain.first_block or not isinstance(reader, RemoteReader):
-        return view, ClusterState(view, epoch, ask, named)
-    reader.known.state.begin(epoch, query.shard_count, ask)
-    return view, ClusterState(view, epoch, ask, known=reader.known.state)
-
-
-def view_of(reader: Reader, query: queries.AtKey, epoch: Epoch) -> StateView:
-    """What the shard of a query had after an epoch. Raises Elsewhere, PrunedHistory."""
-    view = StateView(reader, epoch)
-    if view.place.shard_count != query.shard_count:
-        raise Elsewhere(f"shard {query.shard_id} was split")
-    return view
+    count = environment.shard_count
+    if named and count and count != reader.place.shard_count:
+        return ClusterState(PastShards(reader, count), named)
+    return ClusterState(reader, named)
 
 
 def block_of(
-    chain: ChainParameters, reader: Reader, environment: queries.BlockEnvironment
+    chain: ChainParameters,
+    reader: Reader,
+    environment: queries.BlockEnvironment,
+    console: Callable[[bytes], None] | None = None,
 ) -> BlockContext:
     """The block that a call sees.
 
@@ -182,6 +157,7 @@ def block_of(
         # Block 0 names no rules, and a call there must foresee a new chain's first mint.
         direct_mints=rules.direct_mints or not environment.rules,
         is_development=chain.is_development,
+        console=console,
     )
 
 

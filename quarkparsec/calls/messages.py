@@ -6,9 +6,7 @@
     SandboxTask         ─>
                         <─    Get or Scan          for each row that it needs
     Value or Scanned    ─>
-                        <─    GetWords             for storage words that it will probably need
-    Words               ─>
-                        <─    QueryRequest         for accounts and words of another shard
+                        <─    QueryRequest         for many rows at once, or those of another shard
     Response or Failure   ─>
                         <─    ReadRootHashes       for each block hash that the shard no longer has
     RootHashes, Failure ─>
@@ -27,7 +25,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, encode_rules
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
-from quarkparsec.types import Epoch, Recipient
+from quarkparsec.types import Recipient
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Failure
@@ -136,20 +134,6 @@ class Value(msgspec.Struct, frozen=True, tag=True):
     value: bytes | None
 
 
-class GetWords(msgspec.Struct, frozen=True, tag=True):
-    """Read the words that some slots had after an epoch. Answered by Words."""
-
-    epoch: Epoch
-    keys: list[bytes]
-    """Each is recipient ‖ slot."""
-
-
-class Words(msgspec.Struct, frozen=True, tag=True):
-    """The first of these words: at least one, and as many as the slave had time for."""
-
-    words: list[bytes]
-
-
 class Scan(msgspec.Struct, frozen=True, tag=True):
     """Read at most `rows_max` rows with start ≤ key < stop, in order. Answered by Scanned."""
 
@@ -167,10 +151,8 @@ class Scanned(msgspec.Struct, frozen=True, tag=True):
 
 PassedOn = QueryRequest | ReadRootHashes
 """The queries that a slave passes on to a shard or to the master."""
-SandboxRead = Get | GetWords | Scan | PassedOn
-ToSandbox = (
-    ChainParameters | SandboxTask | Value | Words | Scanned | Response | RootHashes | Failure
-)
+SandboxRead = Get | Scan | PassedOn
+ToSandbox = ChainParameters | SandboxTask | Value | Scanned | Response | RootHashes | Failure
 SandboxResponse = (
     CallResponse | CallResponses | AccessesResponse | Simulated | Traces | StorageWords | Failure
 )

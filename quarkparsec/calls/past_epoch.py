@@ -5,12 +5,12 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
-from quarkparsec.calls.execution import block_of, view_of
+from quarkparsec.calls.execution import block_of
 from quarkparsec.calls.messages import ChainParameters, environment_in
-from quarkparsec.calls.past_shard import AskAny, PastShard, PastShards
+from quarkparsec.calls.past_shard import PastShard, PastShards
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
-from quarkparsec.interfaces.store import Reader
 from quarkparsec.queries.blocks import ReadBlock
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.store import BlockStore
@@ -26,14 +26,12 @@ class PastEpoch:
     def __init__(
         self,
         chain: ChainParameters,
-        reader: Reader,
-        ask: AskAny,
+        reader: StateReader,
         query: TraceTransactions | ReplayStorage,
     ) -> None:
         """Open the epoch that a query names. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
         self._chain: Final = chain
         self._reader: Final = reader
-        self._ask: Final = ask
         self._shard_count: Final = query.environment.shard_count
         self.number: Final = Epoch(query.environment.epoch)
         if 0 < self.number < chain.first_block:
@@ -41,29 +39,26 @@ class PastEpoch:
                 f"block {self.number} ran under the rules of an earlier release, so it can't be traced; "
                 f"traces begin with block {chain.first_block}"
             )
-        block = BlockStore(reader).block(self.number)
+        block = BlockStore(reader.snapshot).block(self.number)
         if block is None:
             raise Unavailable(f"shard {query.shard_id} has no block {self.number}")
         self.own_block: Final[ShardBlock] = block
-
-        def shards_after(epoch: Epoch) -> PastShards:
-            return PastShards(view_of(reader, query, epoch), epoch, self._shard_count, ask)
-
-        self.before: Final = shards_after(Epoch(self.number - 1))
-        self.after: Final = shards_after(self.number)
+        self.before: Final = PastShards(reader.before(), self._shard_count)
+        self.after: Final = PastShards(reader, self._shard_count)
         self.own_id: Final = self.before.own.place.shard_id
         self._blocks: Final = {self.own_id: block}
 
     def block(self, shard_id: ShardId) -> ShardBlock:
         """The block of a shard that has taken part."""
         if shard_id not in self._blocks:
-            self._blocks[shard_id] = self._ask(ReadBlock(shard_id, self.number))
+            self._blocks[shard_id] = self._reader.ask(ReadBlock(shard_id, self.number))
         return self._blocks[shard_id]
 
     def start_of(self, shard_id: ShardId) -> tuple[WorkingState, BlockContext]:
         """The state and the context in which a shard's block runs again."""
         block, shard = self.block(shard_id), self.before.shard(ShardKey(shard_id))
-        context = block_of(self._chain, self._reader, environment_in(block, self._shard_count))
+        environment = environment_in(block, self._shard_count)
+        context = block_of(self._chain, self._reader.snapshot, environment)
         return context.working_state(
             _ReplayedState(shard, block, self.after), shard.place
         ), context
@@ -96,5 +91,5 @@ class _ReplayedState:
             with suppress(Corrupt):  # the journal knows whether the shard must have it
                 return self._shard.code(code_hash)
         if code_hash not in self._codes and code_hash in self._borrowed:
-            self._codes[code_hash] = self._after.code(self._borrowed[code_hash])
+            self._codes[code_hash] = self._after.code_of(self._borrowed[code_hash])
         return self._codes.get(code_hash)

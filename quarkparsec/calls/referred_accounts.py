@@ -71,7 +71,7 @@ class ReferredAccounts:
         self._replays: Final[dict[ShardId, _OtherBlock]] = {}
 
     def code(self, contract: Address) -> bytes:
-        return self._past.after.code(contract)
+        return self._past.after.code_of(contract)
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
         """An account before the transaction that runs next in the draft; None if that would have borrowed it."""

@@ -24,7 +24,7 @@ from quarkparsec.calls.cluster_state import ClusterState
 from quarkparsec.calls.execution import EVERYWHERE, block_of, state_of, timed_out
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
-from quarkparsec.calls.past_shard import AskAny
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.fees import next_base_fee, within_rules
 from quarkparsec.chain.fork import FEATURES
@@ -41,7 +41,6 @@ from quarkparsec.chain.transaction import (
 )
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Rejected
-from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import (
     SIMULATED_BLOCKS_MAX,
     SIMULATED_BYTES_MAX,
@@ -108,8 +107,7 @@ class Refused(Rejected):
 
 def simulate(
     chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
+    reader: StateReader,
     query: Simulate,
     out_of_time: Callable[[], bool],
 ) -> Simulated:
@@ -118,10 +116,10 @@ def simulate(
         planned = planned_blocks(query)
         calls = (decode_call(each.call) for block in planned for each in block.calls)
         named = {address for call in calls for address in call.unsigned().named}
-        _, state = state_of(chain, reader, ask, query, named)
+        state = state_of(reader, query.environment, named)
         simulation = _Simulation(
             state,
-            block_of(chain, reader, query.environment),
+            block_of(chain, reader.snapshot, query.environment),
             query,
             out_of_time,
             chain.limits.call_gas,

@@ -13,30 +13,27 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import islice
 
-from quarkparsec.calls.execution import view_of
 from quarkparsec.calls.hash_order import first_words
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.past_epoch import PastEpoch
-from quarkparsec.calls.past_shard import AskAny
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.calls.tracing import TIMED_OUT, trace_timed_out
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.legs import TicketLeg
 from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.errors import Corrupt, Rejected
-from quarkparsec.interfaces.store import Reader
 from quarkparsec.runners.evm import world
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.types import Epoch, Lane
+from quarkparsec.types import Lane
 from quarkparsec.wire.traces import Cut, ListStorage, ReplayStorage, StorageWords, Word
 
 
 def answer_storage(
     chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
+    reader: StateReader,
     query: ListStorage | ReplayStorage,
     out_of_time: OutOfTime,
 ) -> StorageWords:
@@ -44,28 +41,27 @@ def answer_storage(
     if isinstance(query, ListStorage):
         return list_storage(reader, query)
     try:
-        return replay_storage(chain, reader, ask, query, out_of_time)
+        return replay_storage(chain, reader, query, out_of_time)
     except world.OutOfTime as error:
         raise trace_timed_out(chain.limits) from error
     except Corrupt as error:  # no reason to stop the shard, as with a trace
         raise Rejected(f"the block can't be run again: {error}") from error
 
 
-def list_storage(reader: Reader, query: ListStorage) -> StorageWords:
+def list_storage(reader: StateReader, query: ListStorage) -> StorageWords:
     """The first words from a hash on, of the accounts that the shard owns."""
-    words = view_of(reader, query, Epoch(query.environment.epoch)).own_words(query.holders)
+    words = reader.view.own_words(query.holders)
     return StorageWords(first_words(words.items(), query.start, query.count))
 
 
 def replay_storage(
     chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
+    reader: StateReader,
     query: ReplayStorage,
     out_of_time: OutOfTime,
 ) -> StorageWords:
     """The words that a shard's block has changed before a transaction."""
-    past = PastEpoch(chain, reader, ask, query)
+    past = PastEpoch(chain, reader, query)
     block, draft = past.own_block, BlockDraft(*past.start_of(past.own_id))
     if isinstance(query.until, Cut):
         return StorageWords(_changed_at(draft, block, query.until, query.holders, out_of_time))

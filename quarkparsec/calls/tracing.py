@@ -27,8 +27,8 @@ from quarkparsec.calls.execution import Scene
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import top_up
 from quarkparsec.calls.past_epoch import PastEpoch
-from quarkparsec.calls.past_shard import AskAny
 from quarkparsec.calls.referred_accounts import ReferredAccounts
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.calls.tracers.state import Coinbase, TracedState
 from quarkparsec.calls.tracers.table import tracer_for
 from quarkparsec.calls.tracers.tracer import Traced, Tracer, too_large
@@ -37,7 +37,6 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
-from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import NONCE_MAX
 from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.accounts import Lend
@@ -72,15 +71,14 @@ def trace_timed_out(limits: Limits, options: TraceOptions | None = None) -> Reje
 
 def trace_again(
     chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
+    reader: StateReader,
     query: TraceTransactions,
     out_of_time: Clock,
 ) -> Traces:
     """Trace transactions of one shard block. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     query = replace(query, options=_limited(query.options, chain))
     try:
-        return _traces(_Replay(chain, reader, ask, query, out_of_time), query)
+        return _traces(_Replay(chain, reader, query, out_of_time), query)
     except OutOfTime as error:
         raise trace_timed_out(chain.limits, query.options) from error
     except (
@@ -91,14 +89,13 @@ def trace_again(
 
 def trace_call(
     chain: ChainParameters,
-    reader: Reader,
-    ask: AskAny,
+    reader: StateReader,
     query: TraceCall,
     out_of_time: Clock,
 ) -> Traces:
     """Trace a call on committed state. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    scene = Scene(chain, reader, ask, query)
-    journal, wanted, block = scene.journal, scene.message(query.call), scene.block
+    scene = Scene(chain, reader, query)
+    journal, wanted, block = scene.journal, scene.call, scene.block
     if query.options.tracer == "parityReplay":
         # trace_call does so in Parity; geth's tracers don't
         top_up(journal, wanted)
@@ -161,16 +158,15 @@ class _Replay:
     def __init__(
         self,
         chain: ChainParameters,
-        reader: Reader,
-        ask: AskAny,
+        reader: StateReader,
         query: TraceTransactions,
         out_of_time: Clock,
     ) -> None:
         self._query: Final = query
         self._out_of_time: Final = out_of_time
-        past = self._past = PastEpoch(chain, reader, ask, query)
+        past = self._past = PastEpoch(chain, reader, query)
         block = self._block = past.own_block
-        self._receipts: Final = BlockStore(reader).receipts(past.number)
+        self._receipts: Final = BlockStore(reader.snapshot).receipts(past.number)
         self._logs_before: Final = [0, *accumulate(len(each.logs) for each in self._receipts)]
         past.before.own.expect(_parties(block, query.position))
         self._draft: Final = BlockDraft(*past.start_of(past.own_id))
@@ -179,7 +175,9 @@ class _Replay:
         self._coinbase: Final = PastCoinbase(past, self._draft, self._others, participants)
         self._parties: TransferParties | None = None
         if tracer_for(query.options).shows_accounts and block.is_true and block.transfers:
-            self._parties = TransferParties(block, self._draft.context.fork, past.after, ask)
+            self._parties = TransferParties(
+                block, self._draft.context.fork, past.after, reader.ask
+            )
 
     def run(self) -> Iterator[Due]:
         """Run all transactions. Stops before each one."""

@@ -16,7 +16,8 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from typing import Final
 
-from quarkparsec.calls.past_shard import AskAny, PastShards
+from quarkparsec.calls.past_shard import PastShards
+from quarkparsec.calls.state_reader import AskAny
 from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.fees import effective_gas_price, floor_gas, intrinsic_gas
 from quarkparsec.chain.fork import Fork

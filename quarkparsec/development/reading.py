@@ -12,6 +12,8 @@ from typing import Any, Final
 from quarkparsec.calls.dispatch import ExecutingQuery, run_query, time_ms_of
 from quarkparsec.calls.messages import parameters_of
 from quarkparsec.calls.scouting import StartTimer
+from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.development.amendments import flat_rows, read_amendments
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sealed
@@ -67,9 +69,11 @@ class Reading:
                 query.handle(self._shard(shard_of(key, message.shard_count), pending))
             )
 
-        reader = self._reader(shard_id, pending)
+        # Amendments and reverts are changes that no shard names. So a row serves only its block, in this query.
+        snapshot, epoch = self._reader(shard_id, pending), message.environment.epoch
+        reader = StateReader(snapshot, ask, StateCache(epoch + 1), message.shard_count, epoch)
         timer = self._start_timer(time_ms_of(message, chain.limits))
-        return run_query(self._parameters, reader, ask, message, timer, self._console)
+        return run_query(self._parameters, reader, message, timer, self._console)
 
     def find(self, request: queries.FindTransaction | queries.FindStatus) -> Message:
         """Look for a transaction in all shards."""

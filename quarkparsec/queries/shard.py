@@ -8,7 +8,7 @@ from typing import Final
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Elsewhere, PrunedHistory
 from quarkparsec.index.progress import IndexProgress, read_progress
-from quarkparsec.interfaces.store import Source
+from quarkparsec.interfaces.store import Reader, Source
 from quarkparsec.limits import CHANGED_BLOCKS_MAX, CHANGED_KEYS_BYTES_MAX
 from quarkparsec.queries.state_pages import state_page
 from quarkparsec.shard.blocks.store import BlockStore
@@ -92,23 +92,11 @@ class Shard:
         return changes_bytes(self._store, epoch, None, size_bytes) > size_bytes
 
     def changed_lists(self, after: Epoch, until: Epoch) -> list[bytes] | None:
-        """For each block between two epochs, the encoded keys that it has changed. None if they are many, or pruned.
-
-        Raises Elsewhere after a split.
-        """
+        """The `few_changed_lists` of this shard. Raises Elsewhere after a split."""
         snapshot = self._store.snapshot()
         if read_place(snapshot).shard_count != self._shard_count:
             raise Elsewhere(f"shard {self._shard_id} has been split")
-        if after < read_oldest(snapshot):
-            return None
-        lists: list[bytes] = []
-        size_bytes = 0
-        for _, encoded in changed_lists(snapshot, after, until):
-            size_bytes += len(encoded)
-            if size_bytes > CHANGED_KEYS_BYTES_MAX or len(lists) == CHANGED_BLOCKS_MAX:
-                return None
-            lists.append(encoded)
-        return lists
+        return few_changed_lists(snapshot, after, until)
 
     def state_page(
         self, epoch: Epoch, shard_count: int, start: bytes
@@ -133,3 +121,17 @@ class Shard:
     def size_bytes(self) -> int:
         """The approximate size of the database."""
         return self._store.size_bytes()
+
+
+def few_changed_lists(snapshot: Reader, after: Epoch, until: Epoch) -> list[bytes] | None:
+    """For each block between two epochs, the encoded keys that it has changed. None if they are many, or pruned."""
+    if after < read_oldest(snapshot):
+        return None
+    lists: list[bytes] = []
+    size_bytes = 0
+    for _, encoded in changed_lists(snapshot, after, until):
+        size_bytes += len(encoded)
+        if size_bytes > CHANGED_KEYS_BYTES_MAX or len(lists) == CHANGED_BLOCKS_MAX:
+            return None
+        lists.append(encoded)
+    return lists

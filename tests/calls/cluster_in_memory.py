@@ -8,17 +8,19 @@ from typing import Any, Final
 import msgspec
 import orjson
 
+from cluster.slave import sandbox
 from quarkparsec.calls.cluster_state import ClusterState
 from quarkparsec.calls.dispatch import CallQuery
-from quarkparsec.calls.messages import SandboxResponse, parameters_of
-from quarkparsec.calls.remote_reader import KnownRows, RemoteShards
-from quarkparsec.calls.scouting import StartTimer, answer_call
+from quarkparsec.calls.messages import Get, SandboxResponse, Scan, Value, parameters_of
+from quarkparsec.calls.remote_reader import reader_of, request_for
+from quarkparsec.calls.scouting import StartTimer, answer_in_sandbox
+from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.interfaces.store import MemoryStore, Store
 from quarkparsec.queries.shard import Shard
-from quarkparsec.queries.table import decode_query, encode_response
+from quarkparsec.queries.table import decode_query, encode_response, read_response
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.state.view import StateView
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import (
@@ -70,15 +72,16 @@ class ClusterInMemory:
         self._genesis: Final = genesis
         self.stores: Final = stores
         self._epoch: Final = Epoch(epoch)
-        self._known: Final = KnownRows()
+        self.cache = StateCache()
         self.asked = 0
         """How many queries calls have sent to other shards."""
         self.start_timer: StartTimer = lambda _: lambda: False
 
     def state(self, shard_id: int, *named: Address) -> ClusterState:
         """What a call sees that runs in this shard."""
-        here = StateView(self.stores[ShardId(shard_id)].snapshot(), self._epoch)
-        return ClusterState(here, self._epoch, self._shards().request, named)
+        snapshot = self.stores[ShardId(shard_id)].snapshot()
+        reader = StateReader(snapshot, self.ask, self.cache, len(self.stores), self._epoch)
+        return ClusterState(reader, named)
 
     def handle(
         self,
@@ -100,9 +103,10 @@ class ClusterInMemory:
 
     def request(self, query: CallQuery) -> SandboxResponse:
         """Answer a query as the sandbox of its shard does."""
-        reader = self.stores[ShardId(query.shard_id)].snapshot()
-        chain = parameters_of(self._genesis)
-        return answer_call(chain, reader, self._shards(), query, self.start_timer)
+        snapshot = self.stores[ShardId(query.shard_id)].snapshot()
+        task = sandbox._task(query, snapshot)
+        reader = reader_of(task, self.cache, lambda asked: self._reply(snapshot, asked))
+        return answer_in_sandbox(parameters_of(self._genesis), reader, query, self.start_timer)
 
     def _execute(
         self,
@@ -121,8 +125,17 @@ class ClusterInMemory:
         key = self._genesis.key_of_contract(to)
         return home_key(to) if key is None else key
 
-    def _shards(self) -> RemoteShards:
-        return RemoteShards(len(self.stores), b"", self._known, self._answer_query)
+    def ask(self, query: Any) -> Any:
+        """Ask any shard."""
+        return read_response(query, self._answer_query(request_for(query, len(self.stores))).value)
+
+    def _reply(self, snapshot: Any, asked: object) -> object:
+        """What a slave answers its sandbox."""
+        if isinstance(asked, Get):
+            return Value(snapshot.get(asked.key))
+        if isinstance(asked, Scan):
+            return sandbox._scan(snapshot, asked)
+        return self._answer_query(asked)
 
     def _answer_query(self, asked: object) -> Response:
         assert isinstance(asked, QueryRequest)

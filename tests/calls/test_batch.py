@@ -6,35 +6,25 @@ from collections.abc import Sequence
 
 import pytest
 
-from cluster.slave import sandbox
 from quarkparsec.calls import batch
-from quarkparsec.calls.dispatch import run_query
 from quarkparsec.calls.messages import (
     Get,
-    GetWords,
-    SandboxRead,
-    SandboxTask,
-    Scan,
-    parameters_of,
 )
-from quarkparsec.calls.remote_reader import KnownRows, RemoteReader
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.limits import READ_AHEAD_WORDS_MAX
-from quarkparsec.queries.accounts import Lend
+from quarkparsec.queries.accounts import LendMany
+from quarkparsec.queries.table import decode_query
 from quarkparsec.runners.evm import call
 from quarkparsec.state.tables import (
     HEAD_KEY,
-    PLACE_KEY,
     STORAGE,
     diff_keys,
     encode_epoch,
     storage_key,
 )
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Slot
-from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.queries import BlockEnvironment, ReadOnlyCall, SimpleCall
-from tests.calls.cluster_in_memory import first_stores, genesis_with, message
-from tests.cluster.steady_loop import run_steadily
+from quarkparsec.wire.queries import BlockEnvironment, QueryRequest, ReadOnlyCall, SimpleCall
+from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with, message
 from tests.runners.assembler import assemble, returning
 from tests.spies import spy
 
@@ -52,20 +42,16 @@ def slot_of(holder: int) -> Slot:
     return Slot(keccak(word(holder) + word(7)))
 
 
-def no_other_shard(query: Lend) -> EntryCopy:
-    raise AssertionError(query)
-
-
-class Slave:
+class Slave(ClusterInMemory):
     """Has a contract in which each holder has ten times its number, and notes the queries for storage."""
 
     def __init__(self, program: str) -> None:
         storage = {f"0x{slot_of(each).hex()}": f"0x{word(10 * each).hex()}" for each in HOLDERS}
         code = assemble(f"{program} {returning(1)}")
-        self._genesis = genesis_with({TOKEN: {"code": f"0x{code.hex()}", "storage": storage}}, 1)
-        self.store = first_stores(self._genesis)[ShardId(0)]
-        self.queries: list[Get | GetWords] = []
-        self._known = KnownRows()
+        genesis = genesis_with({TOKEN: {"code": f"0x{code.hex()}", "storage": storage}}, 1)
+        super().__init__(genesis, first_stores(genesis))
+        self.store = self.stores[ShardId(0)]
+        self.queries: list[Get | LendMany] = []
 
     def run(self, holders: Sequence[int], client: str = "client") -> list[int]:
         """What the contract returns for each holder at genesis."""
@@ -88,29 +74,21 @@ class Slave:
             client,
             others=others,
         )
-        head, place = (self.store.get(key) or b"" for key in (HEAD_KEY, PLACE_KEY))
-        reader = RemoteReader(SandboxTask(query, head, place), self._known, self._answer)
-        chain = parameters_of(self._genesis)
-        return run_query(chain, reader, no_other_shard, query, out_of_time).outcomes
+        self.start_timer = lambda _: out_of_time
+        return self.request(query).outcomes
 
-    def _answer(self, query: SandboxRead) -> object:
-        assert isinstance(query, Get | GetWords | Scan)
-        if isinstance(query, GetWords) or (
-            isinstance(query, Get) and query.key.startswith(STORAGE)
-        ):
-            self.queries.append(query)
-        return run_steadily(sandbox._read(self.store, query))[0]
-
-
-@pytest.fixture(autouse=True)
-def ample_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sandbox, "READ_AHEAD_MS", 60_000)
+    def _reply(self, snapshot, asked: object) -> object:
+        if isinstance(asked, QueryRequest):
+            self.queries.append(decode_query(asked.query))
+        elif isinstance(asked, Get) and asked.key.startswith(STORAGE):
+            self.queries.append(asked)
+        return super()._reply(snapshot, asked)
 
 
 def test_only_the_first_call_of_a_function_asks_for_its_own_word() -> None:
     slave = Slave(BALANCE)
     assert slave.run([*HOLDERS, 99]) == [*(10 * each for each in HOLDERS), 0]
-    assert [type(each) for each in slave.queries] == [Get, GetWords]
+    assert [type(each) for each in slave.queries] == [Get, LendMany]
 
 
 def test_a_later_batch_of_the_same_client_asks_for_all_its_words_together() -> None:
@@ -118,9 +96,9 @@ def test_a_later_batch_of_the_same_client_asks_for_all_its_words_together() -> N
     slave.run(HOLDERS[:5])
     slave.queries.clear()
     assert slave.run(HOLDERS[5:10]) == [60, 70, 80, 90, 100]
-    assert [type(each) for each in slave.queries] == [GetWords]
+    assert [type(each) for each in slave.queries] == [LendMany]
     slave.run(HOLDERS[10:], "another client")
-    assert [type(each) for each in slave.queries] == [GetWords, Get, GetWords]
+    assert [type(each) for each in slave.queries] == [LendMany, Get, LendMany]
 
 
 def test_a_prediction_that_was_wrong_is_made_anew_in_the_next_batch() -> None:
@@ -129,23 +107,14 @@ def test_a_prediction_that_was_wrong_is_made_anew_in_the_next_batch() -> None:
     assert slave.run([1, 2, 3, 4]) + slave.run([11, 12, 13, 14]) == [0] * 4 + [110, 120, 130, 140]
     slave.queries.clear()
     assert slave.run([15, 16, 17, 18]) == [150, 160, 170, 180]
-    assert [type(each) for each in slave.queries] == [Get, GetWords]
-
-
-def test_a_slave_without_time_reads_one_word_for_each_query(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(sandbox, "READ_AHEAD_MS", -1)
-    slave = Slave(BALANCE)
-    assert slave.run(HOLDERS) == [10 * each for each in HOLDERS]
-    assert len(slave.queries) == len(HOLDERS)
+    assert [type(each) for each in slave.queries] == [Get, LendMany]
 
 
 def test_a_wrong_prediction_changes_no_answer() -> None:
     squared = BALANCE.replace("CALLDATALOAD", "CALLDATALOAD DUP1 MUL")
     slave = Slave(squared)
     assert slave.run([1, 2, 3, 4, 5]) == [10, 40, 90, 160, 0]
-    assert GetWords in map(type, slave.queries)
+    assert LendMany in map(type, slave.queries)
 
 
 def test_words_are_read_as_they_were_after_the_block_of_the_batch() -> None:
@@ -154,14 +123,14 @@ def test_words_are_read_as_they_were_after_the_block_of_the_batch() -> None:
     head = encode_epoch(1) + bytes(32)
     slave.store.write({key: b"\xff", diff: bytes([30]), HEAD_KEY: head}, sync=False)
     assert slave.run([1, 2, 3, 4]) == [10, 20, 30, 40]
-    assert GetWords in map(type, slave.queries)
+    assert LendMany in map(type, slave.queries)
 
 
 def test_calls_that_use_many_words_are_not_prediction() -> None:
     others = " ".join(f"{slot} SLOAD POP" for slot in range(READ_AHEAD_WORDS_MAX))
     slave = Slave(f"{others} {BALANCE}")
     assert slave.run(HOLDERS) == [10 * each for each in HOLDERS]
-    assert GetWords not in map(type, slave.queries)
+    assert LendMany not in map(type, slave.queries)
 
 
 @pytest.mark.parametrize("is_in_time", [True, False])

@@ -1,4 +1,4 @@
-"""A remote snapshot reads like a local one, and values that can't have changed are only requested once."""
+"""A remote snapshot reads like a local one."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ from itertools import islice
 import pytest
 
 from quarkparsec.calls.messages import Get, SandboxRead, SandboxTask, Scan, Scanned, Value
-from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards, asking_ms
+from quarkparsec.calls.remote_reader import RemoteReader, asking_ms
 from quarkparsec.errors import InvalidInput
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.limits import ASKING_MS, SCANNED_ROWS_MAX
 from quarkparsec.queries.accounts import Lend
-from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY, account_key, code_key, storage_key
-from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, Slot
+from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
+from quarkparsec.types import Epoch, Recipient, ShardKey
 from quarkparsec.wire.queries import QueryRequest, Response
 from quarkparsec.wire.traces import PastBlock, TraceOptions, TraceTransactions
 
-WHO, SLOT, CODE_HASH = Recipient(b"w" * 20), Slot(bytes(32)), Hash32(b"c" * 32)
+WHO = Recipient(b"w" * 20)
 
 
 class Slave:
@@ -40,40 +40,20 @@ def query_to(shard):
     return TraceTransactions(shard, 2, PastBlock(1, b"", 2, 0), None, TraceOptions(), "")
 
 
-def reader(slave: Slave, known: KnownRows, head: bytes = b"head", shard: int = 0) -> RemoteReader:
-    task = SandboxTask(query_to(shard), head, b"place")
-    return RemoteReader(task, known, slave.handle)
+def reader(slave: Slave) -> RemoteReader:
+    return RemoteReader(SandboxTask(query_to(0), b"head", b"place"), slave.handle)
 
 
 def test_values_in_the_task_are_not_requested() -> None:
     slave = Slave({})
-    remote = reader(slave, KnownRows())
+    remote = reader(slave)
     assert (remote.get(HEAD_KEY), remote.get(PLACE_KEY)) == (b"head", b"place")
     assert not slave.queries
 
 
-@pytest.mark.parametrize("row", [b"there", None])
-def test_state_is_requested_once_per_head_of_a_shard(row: bytes | None) -> None:
-    keys = account_key(WHO), storage_key(WHO, SLOT)
-    slave, known = Slave({key: row for key in keys if row}), KnownRows()
-    for _ in range(3):
-        assert [reader(slave, known).get(key) for key in keys] == [row, row]
-    assert len(slave.queries) == 2
-    assert reader(slave, known, head=b"next").get(keys[0]) == row
-    assert reader(slave, known, shard=1).get(keys[0]) == row
-    assert len(slave.queries) == 4
-
-
-def test_code_is_only_requested_once() -> None:
-    slave, known = Slave({code_key(CODE_HASH): b"\x00"}), KnownRows()
-    for head in (b"one", b"two"):
-        assert reader(slave, known, head).get(code_key(CODE_HASH)) == b"\x00"
-    assert len(slave.queries) == 1
-
-
 def test_rows_that_can_change_are_requested_every_time() -> None:
     slave = Slave({b"h1": b"row"})
-    remote = reader(slave, KnownRows())
+    remote = reader(slave)
     assert [remote.get(b"h1"), remote.get(b"h1"), remote.get(b"h2")] == [b"row", b"row", None]
     assert len(slave.queries) == 3
 
@@ -82,7 +62,7 @@ def test_rows_that_can_change_are_requested_every_time() -> None:
 def test_a_scan_requests_more_rows_each_time(count: int) -> None:
     rows = {number.to_bytes(2, "big"): b"value" for number in range(count)}
     slave = Slave(rows)
-    remote = reader(slave, KnownRows())
+    remote = reader(slave)
     assert list(remote.scan(b"\x00", b"\xff")) == list(rows.items())
     sizes = [query.rows_max for query in slave.queries if isinstance(query, Scan)]
     assert sizes == [min(4 ** (step + 1), SCANNED_ROWS_MAX) for step in range(len(sizes))]
@@ -90,18 +70,18 @@ def test_a_scan_requests_more_rows_each_time(count: int) -> None:
 
 def test_the_first_row_takes_one_query_for_a_few_rows() -> None:
     slave = Slave({b"1": b"one", b"2": b"two"})
-    assert next(reader(slave, KnownRows()).scan(b"0", b"9")) == (b"1", b"one")
+    assert next(reader(slave).scan(b"0", b"9")) == (b"1", b"one")
     assert slave.queries == [Scan(b"0", b"9", 4)]
 
 
 def test_an_answer_to_another_query_is_refused() -> None:
-    confused = RemoteReader(SandboxTask(query_to(0), b"", b""), KnownRows(), lambda _: None)
+    confused = RemoteReader(SandboxTask(query_to(0), b"", b""), lambda _: None)
     with pytest.raises(InvalidInput):
         confused.get(b"r")
     with pytest.raises(InvalidInput):
         next(confused.scan(b"a", b"b"))
     with pytest.raises(InvalidInput):
-        RemoteShards(4, b"", KnownRows(), lambda _: None).request(Lend(WHO, ShardKey(1), Epoch(0)))
+        confused.request(Lend(WHO, ShardKey(1), Epoch(0)))
 
 
 def test_a_large_query_or_answer_costs_the_call_more_than_a_small_one() -> None:

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import pytest
 
-from quarkparsec.calls import dispatch, scouting, tracing
+from quarkparsec.calls import dispatch, scouting, state_reader, tracing
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.limits import (
     LENT_AT_ONCE_MAX,
@@ -192,7 +192,7 @@ def test_a_shard_that_is_away_matters_only_if_the_call_really_needs_it() -> None
     ("module", "limit", "asked"),
     [
         (accounts, "LENT_CODE_BYTES_MAX", range(30, 60)),
-        (scouting, "SCOUTED_CODE_BYTES_MAX", range(200, 302)),
+        (state_reader, "SCOUTED_CODE_BYTES_MAX", range(200, 302)),
         (scouting, "SCOUTED_ENTRIES_MAX", range(200, 302)),
     ],
 )
@@ -208,4 +208,4 @@ def test_limits_only_cost_queries(
 def test_a_shard_refuses_to_lend_too_much_at_once() -> None:
     lend = Lend(FAR, ShardKey(1), Epoch(0), (Slot(bytes(32)),) * (LENT_AT_ONCE_MAX + 1))
     with pytest.raises(Rejected, match="at once"):
-        Cluster("0")._shards().request(LendMany(ShardId(1), [lend]))
+        Cluster("0").ask(LendMany(ShardId(1), [lend]))

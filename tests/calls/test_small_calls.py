@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from quarkparsec.calls import small_calls
 from quarkparsec.calls.messages import parameters_of
 from quarkparsec.calls.small_calls import SKIPPED_CALLS, SmallCalls
 from quarkparsec.errors import Elsewhere, PrunedHistory
 from quarkparsec.runners.evm import call
-from quarkparsec.state.tables import HEAD_KEY, OLDEST_KEY, diff_keys, encode_epoch, storage_key
+from quarkparsec.state import history
+from quarkparsec.state.tables import HEAD_KEY, OLDEST_KEY, encode_epoch, storage_key
 from quarkparsec.wire.queries import BlockEnvironment, QueryRequest, ReadOnlyCall
 from tests.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with, message
 from tests.runners.assembler import assemble, returning
@@ -107,12 +107,12 @@ def test_a_function_that_was_not_small_rests_for_that_client(monkeypatch) -> Non
     assert len(runs) == 3
 
 
-def test_a_kept_scene_never_shows_another_block_or_a_pruned_one() -> None:
+def test_a_small_call_never_sees_another_block_or_a_pruned_one() -> None:
     slave, key = Slave(f"CALLDATASIZE SLOAD {ONE}"), storage_key(OUTER, bytes(32))
     assert slave.small(query_at(data=b"x")).output[-1] == 0
-    (diff,) = diff_keys([key], 1)
+    diffs = history.record({key: b"\x07"}, 1)
     slave.stores[0].write(
-        {key: b"\x08", diff: b"\x07", HEAD_KEY: encode_epoch(1) + bytes(32)}, sync=False
+        diffs | {key: b"\x08", HEAD_KEY: encode_epoch(1) + bytes(32)}, sync=False
     )
     assert [slave.small(query_at(epoch)).output[-1] for epoch in (0, 1, 0)] == [7, 8, 7]
     slave.stores[0].write({OLDEST_KEY: encode_epoch(1)}, sync=False)
@@ -123,9 +123,11 @@ def test_a_kept_scene_never_shows_another_block_or_a_pruned_one() -> None:
         slave.small(replace(query_at(1), shard_count=1))
 
 
-@pytest.mark.parametrize("limit", ["SCENE_BYTES_MAX", "SCENE_RUNS_MAX"])
-def test_a_scene_that_has_grown_is_dropped(limit: str, monkeypatch) -> None:
-    monkeypatch.setattr(small_calls, limit, 1)
+def test_a_new_block_costs_one_query_for_all_senders_of_a_shard() -> None:
     slave = Slave("STOP")
-    assert slave.small(query_at()) == slave.small(query_at()) is not None
-    assert slave.asked == 2
+    for epoch, asked in (0, 3), (1, 4):
+        for number in range(3):
+            query = query_at(epoch)
+            sender = bytes([number]) + SENDER[1:]
+            assert slave.small(replace(query, call=replace(query.call, sender=sender)))
+        assert slave.asked == asked

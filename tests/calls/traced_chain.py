@@ -5,6 +5,8 @@ from typing import NamedTuple
 import orjson
 
 from quarkparsec.calls.messages import ChainParameters
+from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.calls.tips import unpaid_tips
 from quarkparsec.calls.tracing import trace_again
 from quarkparsec.chain.block_order import BlockOrder, outline_of
@@ -53,6 +55,7 @@ class TracedChain:
             address.recipient: Holding(entry.nonce, entry.balance, entry.code)
             for address, entry in entries.items()
         }
+        self._cache = StateCache()
         self.shard_counts = {}
         """By block number."""
 
@@ -112,8 +115,9 @@ class TracedChain:
             unpaid_tips=tuple(map(to_amount, tips)),
         )
         query = TraceTransactions(shard_id, self.shards.count, block, position, options, "")
-        reader = self.shards.stores[shard_id].snapshot()
-        answer = trace_again(PARAMETERS, reader, self._ask, query, lambda: False)
+        snapshot = self.shards.stores[shard_id].snapshot()
+        reader = StateReader(snapshot, self._ask, self._cache, self.shards.count, number)
+        answer = trace_again(PARAMETERS, reader, query, lambda: False)
         return {each.transaction_hash: orjson.loads(each.json) for each in answer.traces}
 
     def _ask(self, query):

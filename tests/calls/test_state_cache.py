@@ -2,35 +2,26 @@
 
 from __future__ import annotations
 
-import random
-from itertools import islice
+from collections import Counter
 from typing import Any, Final
 
 import pytest
 
 from quarkparsec.calls.dispatch import CallQuery
 from quarkparsec.calls.messages import (
-    Get,
-    GetWords,
-    SandboxTask,
     Scan,
-    Scanned,
-    Value,
-    Words,
-    parameters_of,
 )
-from quarkparsec.calls.remote_reader import KnownRows, RemoteReader, RemoteShards
-from quarkparsec.calls.scouting import answer_call
+from quarkparsec.calls.state_cache import StateCache
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.limits import CHANGED_BLOCKS_MAX, SINGLE_QUERIES_MAX
-from quarkparsec.queries.accounts import Lend, LendMany, ReadChangedKeys
+from quarkparsec.queries.accounts import Lend, LendMany, ReadAccounts, ReadChangedKeys
 from quarkparsec.queries.table import decode_query
 from quarkparsec.state import history
 from quarkparsec.state.account import Account
 from quarkparsec.state.tables import (
     ACCOUNT,
+    CODE,
     HEAD_KEY,
-    PLACE_KEY,
     STORAGE,
     account_key,
     code_key,
@@ -61,7 +52,7 @@ class Chain(ClusterInMemory):
         contract = {"code": "0x" + assemble(program).hex(), "storage": storage}
         genesis = genesis_with({FAR: contract, SENDER: {"balance": "0x1"}}, 4)
         super().__init__(genesis, first_stores(genesis))
-        self.head, self.known = 0, KnownRows()
+        self.head = 0
         self.queries: list[type] = []
         """The kinds of the sandbox's queries for accounts and words."""
         self.refusal: Exception | None = None
@@ -89,50 +80,39 @@ class Chain(ClusterInMemory):
         output = self.in_sandbox(self.query(shard_id, epoch)).output
         return [int.from_bytes(output[at : at + 32]) for at in range(0, len(output), 32)]
 
-    def in_sandbox(self, query: CallQuery, known: KnownRows | None = None) -> Any:
-        store, known = self.stores[query.shard_id], known or self.known
+    def in_sandbox(self, query: CallQuery) -> Any:
         self.queries.clear()
+        return self.request(query)
 
-        def ask(asked: object) -> object:
-            if isinstance(asked, Get):
-                self.queries += [Get] * asked.key.startswith((ACCOUNT, STORAGE))
-                return Value(store.get(asked.key))
-            if isinstance(asked, GetWords):
-                return Words([store.get(STORAGE + key) or b"" for key in asked.keys])
-            if isinstance(asked, Scan):
-                self.queries.append(Scan)
-                rows = list(islice(store.scan(asked.start, asked.stop), asked.rows_max))
-                return Scanned(rows, are_all=len(rows) < asked.rows_max)
-            assert isinstance(asked, QueryRequest)
+    def _reply(self, snapshot: Any, asked: object) -> object:
+        if isinstance(asked, QueryRequest):
             self.queries.append(type(decode_query(asked.query)))
             if self.refusal and self.queries[-1] is not Lend:
                 raise self.refusal
-            return self._answer_query(asked)
-
-        task = SandboxTask(query, store.get(HEAD_KEY), store.get(PLACE_KEY))
-        shards = RemoteShards(4, query.environment.block_hash, known, ask)
-        reader = RemoteReader(task, known, ask)
-        return answer_call(parameters_of(self._genesis), reader, shards, query, self.start_timer)
+        elif isinstance(asked, Scan) or asked.key.startswith((ACCOUNT, STORAGE, CODE)):
+            self.queries.append(type(asked))
+        return super()._reply(snapshot, asked)
 
 
 def word(slot: int, value: int) -> tuple[int, bytes, bytes | None]:
     return 1, storage_key(FAR, slot.to_bytes(32)), bytes([value]) if value else None
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(8))
-def test_calls_at_any_block_in_any_shard_agree_with_those_of_a_new_sandbox(seed: int) -> None:
-    dice, chain = random.Random(seed), Chain(READS_ALL)
-    for _ in range(60):
-        for _ in range(dice.choice((0, 1, 1, 3))):
-            richer = chain.account(2, SENDER)._replace(balance=dice.randrange(1, 99)).encode()
-            changes = [word(slot, dice.randrange(3)) for slot in SLOTS]
-            changes.append((2, account_key(SENDER), richer))
-            chain.commit(*dice.sample(changes, dice.randrange(6)))
-        chain.refusal = InvalidInput("a malformed query") if dice.random() < 0.1 else None
-        epoch = max(chain.head - dice.choice((0, 0, 0, 1, 2, 9)), 0)
-        query = chain.query(dice.randrange(4), epoch)
-        assert chain.in_sandbox(query) == chain.in_sandbox(query, KnownRows())
+@pytest.mark.parametrize("shard_id", [0, 1])
+def test_an_old_block_is_read_once_and_leaves_the_latest_one_cached(shard_id) -> None:
+    chain = Chain(READS_TWO)
+    chain.commit(word(1, 7))
+    chain.words(shard_id)
+    chain.words(shard_id, 0)
+    assert (chain.words(shard_id, 0), chain.queries) == ([1, 2], [])
+    assert (chain.words(shard_id), chain.queries) == ([7, 2], [])
+
+
+def test_a_row_from_before_a_migration_serves_only_its_own_block() -> None:
+    cache, row = StateCache(first_block=5), (0, account_key(NOBODY))
+    assert cache.get(row, 0, 3, None) is None
+    cache.put(row, 3, None)
+    assert [cache.get(row, 0, epoch, None) for epoch in (3, 4, 6)] == [(3, None), None, None]
 
 
 @pytest.mark.parametrize("shard_id", [0, 1])
@@ -140,13 +120,13 @@ def test_after_a_block_each_shard_is_asked_once_and_once_more_for_all_its_change
     shard_id,
 ) -> None:
     chain = Chain(READS_ALL)
-    first = chain.words(shard_id)
+    first, shards = chain.words(shard_id), len({shard_id, 1, 2})
     assert (chain.words(shard_id), chain.queries) == (first, [])
     chain.commit(word(99, 1))
-    assert (chain.words(shard_id), chain.queries) == (first, [ReadChangedKeys] * 2)
+    assert (chain.words(shard_id), chain.queries) == (first, [ReadChangedKeys] * shards)
     chain.commit(*[word(slot, 0) for slot in SLOTS])
     assert sorted(chain.words(shard_id)) == [0] * len(SLOTS) + [1]
-    assert chain.queries == [ReadChangedKeys, ReadChangedKeys, LendMany]
+    assert Counter(chain.queries) == {ReadChangedKeys: shards, LendMany: 1}
 
 
 def test_a_word_that_no_call_uses_any_more_is_not_read_again_and_again() -> None:
@@ -173,7 +153,7 @@ def test_a_shard_that_does_not_name_its_changes_is_read_anew(obstacle: str) -> N
     if obstacle == "release":
         chain.refusal = InvalidInput("a malformed query")
     assert chain.words() == [7, 2]
-    assert chain.queries.count(Lend) >= 3
+    assert chain.queries.count(Lend) == (4 if obstacle == "release" else 0)
 
 
 def test_on_a_busy_shard_what_calls_keep_wanting_is_read_at_once() -> None:
@@ -181,7 +161,7 @@ def test_on_a_busy_shard_what_calls_keep_wanting_is_read_at_once() -> None:
     for value in range(2, 6):
         chain.commit(word(SLOTS[-1], value), *[word(100 + slot, 1) for slot in range(2_000)])
         assert chain.words()[1] == value
-    assert chain.queries == [ReadChangedKeys, ReadChangedKeys, LendMany]
+    assert Counter(chain.queries) == {ReadChangedKeys: 3, LendMany: 1}
 
 
 def test_changes_are_not_lost_while_a_shard_is_away() -> None:
@@ -210,18 +190,18 @@ def test_a_contract_is_found_that_is_created_away_from_its_home() -> None:
 
 def test_a_code_that_the_cache_has_lost_is_fetched_from_its_shard() -> None:
     chain = Chain(READS_TWO)
-    chain.words(1)
-    chain.known.codes.pop(code_key(chain.account(1, FAR).code_hash))
+    chain.words(0)
+    chain.cache.codes.pop(chain.account(1, FAR).code_hash)
     assert (chain.words(0), chain.queries) == ([1, 2], [Lend])
 
 
 def test_nothing_is_kept_over_a_split() -> None:
-    state = KnownRows().state
-    state.begin(Epoch(0), 2, None)
-    state.put_account(NOBODY, None)
-    assert state.get(account_key(NOBODY))
-    state.begin(Epoch(0), 4, None)
-    assert state.get(account_key(NOBODY)) is None
+    cache, row = StateCache(), (1, account_key(NOBODY))
+    for shard_count in 2, 4:
+        cache.use_shards(shard_count)
+        assert cache.get(row, 3, 0, None) is None
+        cache.put(row, 0, None)
+        assert cache.get(row, 3, 0, None)
 
 
 def test_a_batch_in_another_shard_gets_its_words_together() -> None:
@@ -232,3 +212,11 @@ def test_a_batch_in_another_shard_gets_its_words_together() -> None:
     chain.words()
     assert chain.in_sandbox(chain.query(0, others=others)).outcomes == [bytes(32)] * 51
     assert chain.queries == [Lend, LendMany]
+
+
+def test_a_busy_own_shard_is_asked_at_once_which_accounts_it_lacks() -> None:
+    chain = Chain(" ".join(f"{4 * each + 3} BALANCE" for each in range(100, 150)))
+    chain.words(1)
+    chain.commit(*[word(100 + slot, 1) for slot in range(2_000)])
+    chain.words(1)
+    assert Counter(chain.queries) == {ReadChangedKeys: 3, LendMany: 1, ReadAccounts: 1}

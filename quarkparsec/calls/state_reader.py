@@ -1,0 +1,249 @@
+"""The reader through which every call and trace gets accounts, words and codes, from any shard.
+
+It looks into the cache (`state_cache`). Otherwise it reads the database of the query's *own* shard, or asks another.
+
+It fetches ahead in one way. In a *trial* (`scouting`, `batch`), a row that isn't at hand gets an empty *stand-in*,
+and is noted as missing. Then each shard is asked for all its missing rows at once. Rows in use that a new block has
+changed are missing, too. Only what a shard has answered is kept, so a wrong guess changes no answer.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any, Final, Protocol
+
+from quarkparsec.calls.state_cache import Row, StateCache
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
+from quarkparsec.errors import Elsewhere, InvalidInput, QuarkparsecError
+from quarkparsec.interfaces.store import Reader
+from quarkparsec.limits import LENT_AT_ONCE_MAX, SCOUTED_CODE_BYTES_MAX
+from quarkparsec.queries.accounts import (
+    READ_ACCOUNTS_MAX,
+    Lend,
+    LendMany,
+    ReadAccounts,
+    ReadChangedKeys,
+)
+from quarkparsec.queries.query import Query, Result
+from quarkparsec.state.account import Account
+from quarkparsec.state.copies import account_of
+from quarkparsec.state.place import Place
+from quarkparsec.state.tables import ACCOUNT, STORAGE
+from quarkparsec.state.view import StateView
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    Epoch,
+    Hash32,
+    Nonce,
+    Recipient,
+    ShardId,
+    ShardKey,
+    Slot,
+    Wei,
+    home_key,
+    shard_of,
+)
+from quarkparsec.wire.borrowing import EntryCopy
+
+_SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
+
+
+class AskAny(Protocol):
+    """Asks a shard any query that names a shard or a key."""
+
+    def __call__(self, query: Query[Any, Result], /) -> Result: ...
+
+
+class StateReader:
+    """The rows of all shards after one epoch, for one query. Reads raise Elsewhere, Unavailable, PrunedHistory."""
+
+    def __init__(
+        self,
+        snapshot: Reader,
+        ask: AskAny,
+        cache: StateCache,
+        shard_count: int,
+        epoch: int,
+        *,
+        fetches_ahead: bool = False,
+    ) -> None:
+        """`snapshot`: of the own shard's database. Fetching ahead only pays if that is in another process."""
+        self.view: Final = StateView(snapshot, Epoch(epoch))
+        self.place: Final[Place] = self.view.place
+        if self.place.shard_count != shard_count:
+            raise Elsewhere(f"shard {self.place.shard_id} was split")
+        cache.use_shards(shard_count)
+        self.snapshot: Final = snapshot
+        self.ask: Final = ask
+        self.cache: Final = cache
+        self.epoch: Final = Epoch(epoch)
+        self.fetches_ahead: Final = fetches_ahead
+        self._stands_in: Callable[[ShardId], bool] | None = None
+        self.missing: Final[dict[Row, ShardKey]] = {}
+        """The rows for which the present trial has got stand-ins, with the keys under which to ask for them."""
+        self.rows: Final[dict[Row, Any]] = {}
+        """What this query has got. The cache may be too small for all of it."""
+        self.single_words = 0
+        """How many words had to be read one by one."""
+        self._codes: Final[dict[Hash32, bytes]] = {}
+        self._code_bytes = 0
+        self._owners: Final[dict[Hash32, tuple[Recipient, ShardId, ShardKey]]] = {}
+        """For each code, an account that has it, the shard that has shown it, and its key."""
+
+    def before(self) -> StateReader:
+        """A reader of the state before this epoch."""
+        count = self.place.shard_count
+        return StateReader(self.snapshot, self.ask, self.cache, count, self.epoch - 1)
+
+    def entry(self, recipient: Recipient, key: ShardKey) -> Account | None:
+        """What the shard of a key has of an account. Another shard hides users under its other keys."""
+        row = shard_of(key, self.place.shard_count), ACCOUNT + recipient
+        if not self._has(row, key):
+            if self._is_put_off(row, key):
+                return Account(Nonce(0), Wei(0), EMPTY_TRIE_ROOT, EMPTY_HASH, key)
+            if row[0] == self.place.shard_id:
+                self._keep(row, self.view.account(recipient))
+            else:  # the home has the code, wherever the contract lives
+                lend = Lend(recipient, key, self.epoch, with_code=key == home_key(recipient))
+                self._keep_copy(row[0], self.ask(lend))
+        entry: Account | None = self.rows.get(row)
+        if entry is not None and entry.code_hash not in self._owners:
+            self._owners[entry.code_hash] = recipient, row[0], entry.shard_key
+        return entry
+
+    def entries(self, shard_id: ShardId, recipients: Sequence[Recipient]) -> list[Account | None]:
+        """What a shard has of some accounts, under whichever keys. Another one is asked for many at once."""
+        key = ShardKey(shard_id)
+        wanted = [each for each in recipients if not self._has((shard_id, ACCOUNT + each), key)]
+        if shard_id != self.place.shard_id:
+            self._fetch_entries(shard_id, wanted)
+        return [self.entry(each, key) for each in recipients]
+
+    def word(self, recipient: Recipient, key: ShardKey, slot: Slot) -> int:
+        """A word of an account that lives under a key."""
+        row = shard_of(key, self.place.shard_count), STORAGE + recipient + slot
+        if not self._has(row, key):
+            if self._is_put_off(row, key):
+                return 0
+            self.single_words += 1
+            if row[0] == self.place.shard_id:
+                self._keep(row, self.view.storage(recipient, slot))
+            else:
+                self._keep_copy(row[0], self.ask(Lend(recipient, key, self.epoch, (slot,))))
+        word: int = self.rows[row]
+        return word
+
+    def code(self, code_hash: Hash32) -> bytes:
+        """The code of an entry that has been read, or one of the own shard. Raises Corrupt if that lacks it."""
+        code = self._codes.get(code_hash) or self.cache.codes.get(code_hash)
+        if code is None:
+            owner = self._owners.get(code_hash)
+            if owner is None or owner[1] == self.place.shard_id:
+                code = self.view.code(code_hash)
+            else:
+                recipient, shard_id, key = owner
+                if shard_of(key, self.place.shard_count) != shard_id:  # it was a reference
+                    key = ShardKey(shard_id)
+                copy = self.ask(Lend(recipient, key, self.epoch, with_code=True))
+                code, code_hash = copy.code, keccak(copy.code)
+            self._keep_code(code_hash, code)
+        return code
+
+    @contextmanager
+    def trial(self, stands_in: Callable[[ShardId], bool]) -> Iterator[None]:
+        """Give a stand-in for a shard's row whenever `stands_in` says so, and fetch all those rows at the end."""
+        self._stands_in = stands_in
+        try:
+            yield
+            self._fetch(self.missing, with_code=True)
+        finally:
+            self._stands_in = None
+            self.missing.clear()
+
+    def _fetch(self, rows: Mapping[Row, ShardKey], *, with_code: bool) -> None:
+        """Get rows that will probably be wanted, with as few queries to each shard as it allows. Raises nothing."""
+        by_shard = defaultdict[ShardId, list[tuple[bytes, ShardKey]]](list)
+        for (shard_id, name), key in rows.items():
+            by_shard[shard_id].append((name, key))
+        for shard_id, wanted in by_shard.items():
+            # The shard may be away, and only a wrong guess may have led to it.
+            with suppress(QuarkparsecError):
+                for start in range(0, len(wanted), LENT_AT_ONCE_MAX):
+                    lends = self._lends(wanted[start : start + LENT_AT_ONCE_MAX], with_code)
+                    self._fetch_from(shard_id, lends)
+
+    def _lends(self, wanted: list[tuple[bytes, ShardKey]], with_code: bool) -> list[Lend]:
+        """The queries for some rows of a shard: one for each account, with all its words."""
+        slots = defaultdict[tuple[Any, ShardKey], list[Any]](list)
+        for name, key in wanted:
+            of_account = slots[name[len(STORAGE) : _SLOT_START], key]
+            if slot := name[_SLOT_START:]:
+                of_account.append(slot)
+        return [
+            Lend(to, key, self.epoch, tuple(some), with_code and not some and key == home_key(to))
+            for (to, key), some in slots.items()
+        ]
+
+    def _fetch_from(self, shard_id: ShardId, lends: list[Lend]) -> None:
+        while lends and self._code_bytes < SCOUTED_CODE_BYTES_MAX:
+            copies = self.ask(LendMany(shard_id, lends))
+            for copy in copies:
+                self._keep_copy(shard_id, copy)
+            self._fetch_entries(shard_id, [each.recipient for each in copies if _may_hide(each)])
+            lends = lends[len(copies) :]
+
+    def _fetch_entries(self, shard_id: ShardId, recipients: list[Recipient]) -> None:
+        for start in range(0, len(recipients), READ_ACCOUNTS_MAX):
+            query = ReadAccounts(
+                shard_id, self.epoch, recipients[start : start + READ_ACCOUNTS_MAX]
+            )
+            for recipient, entry in zip(query.recipients, self.ask(query), strict=True):
+                self._keep((shard_id, ACCOUNT + recipient), entry)
+
+    def _has(self, row: Row, key: ShardKey) -> bool:
+        """Whether a row is in `rows`, after a look into the cache."""
+        cached = self.cache.get(row, key, self.epoch, self._check)
+        if cached is None:
+            return row in self.rows
+        self.rows[row] = cached[1]
+        return True
+
+    def _check(self, shard_id: ShardId, after: Epoch) -> None:
+        changed = None
+        with suppress(InvalidInput):  # the shard is of an earlier release
+            changed = self.ask(ReadChangedKeys(shard_id, after, self.epoch))
+        in_use = self.cache.drop(shard_id, changed, self.epoch)
+        if self.fetches_ahead:
+            self._fetch(in_use, with_code=False)
+
+    def _is_put_off(self, row: Row, key: ShardKey) -> bool:
+        if self._stands_in is None or not self._stands_in(row[0]):
+            return False
+        self.missing[row] = key
+        return True
+
+    def _keep_copy(self, shard_id: ShardId, copy: EntryCopy) -> None:
+        if not _may_hide(copy):
+            self._keep((shard_id, ACCOUNT + copy.recipient), account_of(copy))
+        prefix = STORAGE + copy.recipient
+        for slot, word in copy.slots:
+            self._keep((shard_id, prefix + slot), int.from_bytes(word))
+        if copy.code:
+            self._keep_code(keccak(copy.code), copy.code)
+
+    def _keep(self, row: Row, value: Account | int | None) -> None:
+        self.rows[row] = value
+        self.cache.put(row, self.epoch, value)
+
+    def _keep_code(self, code_hash: Hash32, code: bytes) -> None:
+        self.cache.codes.put(code_hash, code)
+        if code_hash not in self._codes and self._code_bytes < SCOUTED_CODE_BYTES_MAX:
+            self._codes[code_hash] = code
+            self._code_bytes += len(code)
+
+
+def _may_hide(copy: EntryCopy) -> bool:
+    """Whether a copy only says to ask the home. The shard may still have an entry, under another key."""
+    return copy.is_reference and not copy.account
