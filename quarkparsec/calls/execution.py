@@ -19,7 +19,7 @@ from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage, decode_call
 from quarkparsec.runners.evm.access_list import list_accesses
 from quarkparsec.runners.evm.call import CallResult, call_each
-from quarkparsec.runners.evm.estimate import AlwaysFails, ExceedsAllowance, estimate_in_all
+from quarkparsec.runners.evm.estimate import AlwaysFails, ExceedsAllowance, estimate_gas
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.validity import check_target
@@ -93,7 +93,7 @@ def estimate(
         blocks, earlier = [block], query.environment.earlier_timestamp
         if earlier and query.overrides.block.timestamp is None:
             blocks.append(block._replace(timestamp=earlier))
-        gas = estimate_in_all(journal, wanted, blocks, Gas(min(limits.call_gas, most)), out_of_time)
+        gas = estimate_gas(journal, wanted, blocks, Gas(min(limits.call_gas, most)), out_of_time)
     except AlwaysFails as failed:
         return to_answer(journal, failed.result)
     except ExceedsAllowance as error:

@@ -28,9 +28,12 @@ from quarkparsec.runners.evm.runner import end
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.validity import GasTerms, check_type, insufficient_funds, is_meant
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import Gas, Recipient, Wei
+from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 
 _ALL_BUT_DATA: Final = attrgetter(*[each for each in CallMessage._fields if each != "data"])
+
+Effects = dict[object, object]
+"""What a call does, apart from its fee: its output, each log, and each account and word that it changes."""
 
 
 class GasTooLow(Rejected):
@@ -66,6 +69,35 @@ def call(
     """
     (result,) = call_each(journal, (call,), block, out_of_time)
     return result
+
+
+def call_with_effects(
+    journal: Journal, call: CallMessage, block: BlockContext, out_of_time: Callable[[], bool]
+) -> tuple[CallResult, Effects]:
+    """Run and undo a call, and say what it would have left behind. Raises the errors of `call`."""
+    seen, terms = prepare(journal, call, block)
+    try:
+        world = _begin(journal, call, seen, terms, out_of_time)
+        result = _run(world, call)
+        journal.add_balance(call.sender, call.gas_limit * terms.gas_price)
+        return result, _effects(world) | {"output": result.output}
+    finally:
+        journal.rollback(0)
+
+
+def _effects(world: World) -> Effects:
+    journal = world.journal
+    effects: Effects = dict(enumerate(world.logs))
+    effects["destroyed"], effects["credits"] = world.destroyed, dict(journal.row_credits)
+    for recipient in journal.touched:
+        entry = journal.entries[recipient]
+        effects[recipient] = entry.nonce, entry.balance, entry.code_hash
+    for key in journal.originals:
+        entry = journal.entries[Recipient(key[:RECIPIENT_BYTES])]
+        slot = Slot(key[RECIPIENT_BYTES:])
+        if (word := entry.storage.get(slot)) != entry.loaded.get(slot):
+            effects[key] = word
+    return effects
 
 
 def call_each(

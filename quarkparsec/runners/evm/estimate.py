@@ -4,22 +4,29 @@ The first run has the highest limit. If it fails, every lower limit would fail, 
 refunds is a lower bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often
 an upper bound at once. Then bisection narrows the bounds to within 1.5 %.
 
-Beyond geth, a limit below the guess only counts if the call spends as much with it as in the first run.
+Beyond geth, success isn't enough, because a contract may go on when an inner call has run out of gas, or skip work
+when little is left. A limit only counts if the call has the same effects with it as in the first run.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from quarkparsec.errors import NeedsMoreGas, Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.call import CallResult, GasTooLow, available, call
+from quarkparsec.runners.evm.call import (
+    CallResult,
+    Effects,
+    GasTooLow,
+    available,
+    call_with_effects,
+)
 from quarkparsec.runners.evm.faults import OUT_OF_GAS
 from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS
 from quarkparsec.state.journal import Journal
-from quarkparsec.types import Gas
+from quarkparsec.types import Gas, Wei
 
 TRANSFER_GAS: Final = 21_000
 TOLERANCE: Final = 0.015
@@ -42,64 +49,115 @@ class ExceedsAllowance(NeedsMoreGas):
         self.allowance: Final = allowance
 
 
-def estimate_gas(
-    journal: Journal,
-    wanted: CallMessage,
-    block: BlockContext,
-    gas_cap: Gas,
-    out_of_time: Callable[[], bool],
-) -> Gas:
-    """The gas limit to sign: never too low, and at most 1.5 % too high.
+class _Run(NamedTuple):
+    """A run that has succeeded."""
 
-    `wanted.gas_limit` is the sender's own limit; below 21,000 it doesn't count. Raises AlwaysFails, and Rejected as
-    `call` does. OutOfTime limits all runs together.
-    """
+    spent: int
+    """The gas that it has used before its refunds."""
+    effects: Effects
 
-    def run(gas_limit: int) -> CallResult | None:
-        """The result of the call with a gas limit; None if that is below the intrinsic gas."""
-        try:
-            return call(journal, wanted._replace(gas_limit=Gas(gas_limit)), block, out_of_time)
-        except GasTooLow:
-            return None
+    def has_course_of(self, other: _Run) -> bool:
+        """Whether both spend the same and change the same things, perhaps to other values."""
+        return self.spent == other.spent and self.effects.keys() == other.effects.keys()
 
-    highest = _highest(journal, wanted, block, gas_cap)
-    is_plain = _is_plain(journal, wanted) and highest >= TRANSFER_GAS
-    if is_plain and (result := run(TRANSFER_GAS)) is not None and result.error is None:
-        return Gas(TRANSFER_GAS)
-    result = run(highest)
-    if result is None or result.error == OUT_OF_GAS:
-        raise ExceedsAllowance(highest)
-    if result.error is not None:
-        raise AlwaysFails(result)
-    spent = result.gas_used + result.refund
-    guess = (spent + CALL_STIPEND_GAS) * 64 // 63
 
-    def suffices(gas_limit: int) -> bool:
-        other = run(gas_limit)
-        if other is None or other.error is not None:
+class _Estimator:
+    """The runs of a call in one block."""
+
+    def __init__(
+        self,
+        journal: Journal,
+        wanted: CallMessage,
+        block: BlockContext,
+        gas_cap: Gas,
+        out_of_time: Callable[[], bool],
+    ) -> None:
+        self._journal, self._wanted, self._out_of_time = journal, wanted, out_of_time
+        self._highest: Final = _highest(journal, wanted, block, gas_cap)
+        # With one block for all runs, they share the interpreter's cache.
+        self._block: Final = block if wanted.max_fee_per_gas else block._replace(base_fee=Wei(0))
+        self._runs: Final[dict[int, _Run | CallResult | None]] = {}
+
+    def run(self, gas_limit: int) -> _Run | CallResult | None:
+        """The run with a gas limit; its result if it fails, and None if the limit is below the intrinsic gas."""
+        if gas_limit not in self._runs:
+            limited = self._wanted._replace(gas_limit=Gas(gas_limit))
+            try:
+                result, effects = call_with_effects(
+                    self._journal, limited, self._block, self._out_of_time
+                )
+            except GasTooLow:
+                return None
+            spent = result.gas_used + result.refund
+            self._runs[gas_limit] = _Run(spent, effects) if result.error is None else result
+        return self._runs[gas_limit]
+
+    def estimate(self) -> Gas:
+        """The lowest limit that `suffices`, within the tolerance."""
+        is_plain = _is_plain(self._journal, self._wanted) and self._highest >= TRANSFER_GAS
+        if is_plain and isinstance(self.run(TRANSFER_GAS), _Run):
+            return Gas(TRANSFER_GAS)
+        spent = self._with_plenty().spent
+        return _bisect(self.suffices, spent - 1, self._highest, _guess(spent))
+
+    def suffices(self, gas_limit: int) -> bool:
+        """Whether the call does with this limit what it does with the highest."""
+        plenty, run = self._with_plenty(), self.run(gas_limit)
+        if not isinstance(run, _Run):
             return False
-        # A contract may go on when its inner call has run out of gas. It then spends another amount.
-        return gas_limit >= guess or other.gas_used + other.refund == spent
+        if run.effects == plenty.effects:
+            # An inner call without effects may have run out of gas. The call then spends another amount.
+            return run.spent == plenty.spent or gas_limit >= _guess(plenty.spent)
+        return run.has_course_of(plenty) and self._only_records_gas(run, plenty)
 
-    return _bisect(suffices, spent - 1, highest, guess)
+    def _only_records_gas(self, run: _Run, plenty: _Run) -> bool:
+        """Whether two runs differ only in values that no two limits have in common, such as a logged `gasleft()`."""
+        third = self.run(self._highest - self._highest // 64)
+        if not (isinstance(third, _Run) and third.has_course_of(plenty)):
+            return False
+        return all(
+            value == plenty.effects[name]
+            or third.effects[name] not in (value, plenty.effects[name])
+            for name, value in run.effects.items()
+        )
+
+    def _with_plenty(self) -> _Run:
+        run = self.run(self._highest)
+        if isinstance(run, _Run):
+            return run
+        if run is None or run.error == OUT_OF_GAS:
+            raise ExceedsAllowance(self._highest)
+        raise AlwaysFails(run)
 
 
-def estimate_in_all(
+def estimate_gas(
     journal: Journal,
     wanted: CallMessage,
     blocks: Sequence[BlockContext],
     gas_cap: Gas,
     out_of_time: Callable[[], bool],
 ) -> Gas:
-    """A gas limit that suffices in whichever of these blocks comes next. Raises the errors of `estimate_gas`.
+    """The gas limit to sign, whichever of these blocks comes next: never too low, and at most 1.5 % too high.
 
-    Mostly the first block's estimate holds in the others, which takes one run to see.
+    `wanted.gas_limit` is the sender's own limit; below 21,000 it doesn't count. Raises AlwaysFails, and Rejected as
+    `call` does. OutOfTime limits all runs together.
     """
-    gas = estimate_gas(journal, wanted, blocks[0], gas_cap, out_of_time)
-    for block in blocks[1:]:
-        if call(journal, wanted._replace(gas_limit=gas), block, out_of_time).error is not None:
-            gas = max(gas, estimate_gas(journal, wanted, block, gas_cap, out_of_time))
+    first, *others = (_Estimator(journal, wanted, each, gas_cap, out_of_time) for each in blocks)
+    gas = first.estimate()
+    expected = first.run(gas)
+    for other in others:
+        # Mostly the call takes the same course there, which takes one run to see.
+        run = other.run(gas)
+        is_alike = (
+            isinstance(run, _Run) and isinstance(expected, _Run) and run.has_course_of(expected)
+        )
+        if not (is_alike or other.suffices(gas)):
+            gas = max(gas, other.estimate())
     return gas
+
+
+def _guess(spent: int) -> int:
+    return (spent + CALL_STIPEND_GAS) * 64 // 63
 
 
 def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: int) -> Gas:

@@ -9,9 +9,11 @@ import pytest
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm import estimate as estimating
-from quarkparsec.runners.evm.estimate import TOLERANCE, AlwaysFails, estimate_gas, estimate_in_all
+from quarkparsec.runners.evm.estimate import TOLERANCE, AlwaysFails, estimate_gas
+from quarkparsec.runners.lua import PREFIX
 from quarkparsec.types import Gas, Recipient, Wei
-from tests.runners.assembler import assemble, deploying
+from tests.runners.assembler import assemble, deploying, returning
+from tests.runners.evm.engines import in_both
 from tests.runners.scene import KEY, SENDER, Scene, recipient
 from tests.spies import spy
 
@@ -33,7 +35,7 @@ def never() -> bool:
 
 def estimate(stage: Scene, to: Recipient | None = CONTRACT, **fields: Any) -> Gas:
     wanted = CallMessage(SENDER, to, Gas(0), frame_key=KEY)._replace(**fields)
-    return estimate_gas(stage.journal, wanted, stage.block, CAP, never)
+    return estimate_gas(stage.journal, wanted, [stage.block], CAP, never)
 
 
 def scene(program: str) -> Scene:
@@ -91,8 +93,10 @@ def test_an_estimate_for_several_blocks_is_that_of_the_dearest(times) -> None:
     stage = scene("1 TIMESTAMP SUB 0 SSTORE STOP")  # only the later time fills a new slot
     wanted = CallMessage(SENDER, CONTRACT, Gas(0), frame_key=KEY)
     blocks = [stage.block._replace(timestamp=each) for each in times]
-    cheap, dear = sorted(estimate_gas(stage.journal, wanted, each, CAP, never) for each in blocks)
-    assert estimate_in_all(stage.journal, wanted, blocks, CAP, never) == dear > cheap + 15_000
+    cheap, dear = sorted(
+        estimate_gas(stage.journal, wanted, [each], CAP, never) for each in blocks
+    )
+    assert estimate_gas(stage.journal, wanted, blocks, CAP, never) == dear > cheap + 15_000
 
 
 @pytest.mark.parametrize(("left", "runs"), [(3_500, 6), (300_000, 13)])
@@ -100,7 +104,7 @@ def test_a_call_that_needs_a_little_more_than_the_guess_takes_few_runs(
     monkeypatch: pytest.MonkeyPatch, left: int, runs: int
 ) -> None:
     program = f"7 0 SSTORE {left} GAS LT 60 JUMPI STOP"
-    made = spy(monkeypatch, estimating, "call")
+    made = spy(monkeypatch, estimating, "call_with_effects")
     gas = estimate(scene(program))
     assert len(made) <= runs
     assert scene(program).execute(CONTRACT, gas_limit=gas).status == 1
@@ -110,7 +114,7 @@ def test_a_call_that_needs_a_little_more_than_the_guess_takes_few_runs(
 def test_a_call_with_a_reentrancy_guard_takes_three_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     """Like a swap, it gets a refund, and its last write costs less than the gas that must be left for it."""
     writes = " ".join(f"7 {slot} SSTORE" for slot in range(3, 9))
-    made = spy(monkeypatch, estimating, "call")
+    made = spy(monkeypatch, estimating, "call_with_effects")
     estimate(scene(f"2 1 SSTORE {writes} 1 1 SSTORE STOP"))
     assert len(made) == 3
 
@@ -124,3 +128,100 @@ def test_an_estimate_is_enough_for_an_inner_call_whose_failure_is_ignored(words:
         return made
 
     assert ignoring().execute(CONTRACT, gas_limit=estimate(ignoring())).logs
+
+
+WRITES = " ".join(f"9 {slot} SSTORE" for slot in range(10, 30))
+WORKER = recipient(3)
+
+
+def calling(to: bytes, value: int = 0) -> str:
+    return f"0 0 0 0 {value} 0x{to.hex()} GAS CALL"
+
+
+def lua(body: str) -> bytes:
+    return PREFIX + f'contract {{"receive()"}} function receive() {body} end'.encode()
+
+
+def only_if(condition: str, program: str) -> str:
+    start = len(assemble(f"{condition} 1 JUMPI STOP"))
+    return f"{condition} {start} JUMPI STOP JUMPDEST {program}"
+
+
+BURNS = "400000 MLOAD"
+"""Uses 340,000 gas, and has no effect."""
+CATCHERS = {
+    "writes": (calling(WORKER), WRITES),
+    "a log": (calling(WORKER), f"{BURNS} 0 0 LOG0"),
+    "a payment": (calling(WORKER, 1), BURNS),
+    "a delegated call": (f"0 0 0 0 0x{WORKER.hex()} GAS DELEGATECALL", WRITES),
+    "half of the gas": (f"0 0 0 0 0 0x{WORKER.hex()} GAS 1 SHR CALL", WRITES),
+    "a creation": (f"0x{assemble('2000 0 RETURN').hex()} 0 MSTORE 6 26 0 CREATE", ""),
+    "a precompile": ("0 0 100000 0 3 GAS STATICCALL 0 0 LOG1", ""),
+    "a callee in Lua": (calling(WORKER), lua("for i = 1, 20 do put(i, 9) end")),
+    "a credit in Lua": (calling(WORKER), lua("for i = 1, 20 do credit(i * 4096, 1, 9) end")),
+    "a catcher in Lua": (lua(f'try(0x{WORKER.hex()}, "work()")'), WRITES),
+    "work if gas is left": (only_if("900000 GAS GT", WRITES), ""),
+    "another value for the same gas": ("900000 GAS GT 5 ADD 0 SSTORE", ""),
+}
+"""A contract that succeeds with too little gas, but does something else then; and the one that it calls."""
+
+
+def behind_proxies(count: int, catcher: str | bytes, worker: str | bytes = "") -> Scene:
+    """CONTRACT is the first of them. Every second one ignores a failure, too."""
+    made, places = Scene(), [CONTRACT, *(recipient(10 + each) for each in range(count))]
+    codes = {WORKER: worker, places[-1]: catcher}
+    for depth in range(count):
+        codes[places[depth]] = calling(places[depth + 1]) + " ISZERO 99 JUMPI" * (1 - depth % 2)
+    for to, code in codes.items():
+        made.contract(to, code if isinstance(code, bytes) else assemble(code), balance=5)
+    return made
+
+
+def outcome(stage: Scene, gas_limit: int) -> object:
+    done = stage.execute(CONTRACT, gas_limit=gas_limit)
+    return done.status, done.logs, done.row_credits, stage.working.changes()
+
+
+@in_both
+@pytest.mark.parametrize("proxies", [1, 6])
+@pytest.mark.parametrize("codes", CATCHERS.values(), ids=CATCHERS)
+def test_with_the_estimate_a_transaction_does_what_it_does_with_plenty(
+    codes, proxies, engine
+) -> None:
+    with engine():
+        gas = estimate(behind_proxies(proxies, *codes), max_fee_per_gas=Wei(100))
+        plenty, estimated, less = (
+            outcome(behind_proxies(proxies, *codes), limit)
+            for limit in (CAP, gas, int(gas * (1 - TOLERANCE)) - 1)
+        )
+    assert estimated == plenty != less
+
+
+@pytest.mark.parametrize(
+    "record", ["GAS 0 SSTORE", "GAS 0 0 LOG1", f"GAS {returning(1)}", "ORIGIN BALANCE 0 SSTORE"]
+)
+@pytest.mark.parametrize("proxies", [0, 6])
+def test_a_contract_that_records_its_gas_gets_what_its_work_needs(record, proxies) -> None:
+    stage = behind_proxies(proxies, f"{calling(WORKER)} {record}", WRITES)
+    gas = estimate(stage, max_fee_per_gas=Wei(100))
+    assert gas < 1.15 * stage.execute(CONTRACT, gas_limit=gas).gas_used
+    assert stage.slot(WORKER, 29) == 9
+
+
+def test_a_threshold_just_below_the_senders_limit_is_no_record_of_gas() -> None:
+    stage = behind_proxies(0, *CATCHERS["another value for the same gas"])
+    stage.execute(CONTRACT, gas_limit=estimate(stage, gas_limit=Gas(925_000)))
+    assert stage.slot(CONTRACT, 0) == 6
+
+
+def test_a_contract_that_burns_whatever_it_gets_has_an_estimate() -> None:
+    stage = behind_proxies(1, calling(WORKER), "99 JUMP")
+    assert stage.execute(CONTRACT, gas_limit=estimate(stage)).status == 1
+
+
+def test_a_caught_call_that_only_another_block_makes_is_covered() -> None:
+    stage = behind_proxies(1, calling(WORKER), only_if("TIMESTAMP", WRITES))
+    wanted = CallMessage(SENDER, CONTRACT, Gas(0), frame_key=KEY)
+    blocks = [stage.block._replace(timestamp=0), stage.block]
+    stage.execute(CONTRACT, gas_limit=estimate_gas(stage.journal, wanted, blocks, CAP, never))
+    assert stage.slot(WORKER, 29) == 9
