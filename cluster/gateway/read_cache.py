@@ -1,7 +1,8 @@
 """Read cache and request coalescing for the most frequent reads: balances, nonces and calls.
 
-An answer is kept under the hash of the latest block, and serves only that block. The user of a development chain
-changes accounts without a block, so there nothing is kept or shared.
+An answer is kept with the hash of a block, and serves only while that block is the latest. For a balance and a nonce,
+that is the block of the shard that has answered. For the output of a call, which can read any shard, it is the root
+block. The user of a development chain changes accounts without a block, so there nothing is kept or shared.
 
 What isn't known travels to the shards: at once if the gateway is idle, and otherwise in batches. Nearly all accounts
 live at home, so that is asked first. Calls of different clients never share a batch, because clients take turns.
@@ -13,12 +14,13 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from itertools import repeat
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from cluster.gateway.coalescing import Coalescer
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.router import Router
 from cluster.limits import KNOWN_RESPONSES_MAX
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.node import CallOutcome
 from quarkparsec.limits import SMALL_INPUT_BYTES_MAX, SMALL_OUTPUT_BYTES_MAX
@@ -39,26 +41,6 @@ CallRoute = tuple[ShardAt, str, bool]
 """Where calls run, their client, and whether they are members of a JSON-RPC batch."""
 
 
-Question = TypeVar("Question")
-Answer = TypeVar("Answer")
-
-
-class _LatestAnswers(Generic[Question, Answer]):
-    """The answers about the latest block."""
-
-    def __init__(self, router: Router) -> None:
-        self._router: Final = router
-        self._block_hash = b""
-        self._answers: Cache[Question, Answer] = Cache(0)
-
-    def after(self, epoch: Epoch) -> Cache[Question, Answer]:
-        """The cache of a block. That of an earlier one is empty, and isn't kept."""
-        head = self._router.root.head()
-        if self._block_hash != head.hash:
-            self._block_hash, self._answers = head.hash, Cache(KNOWN_RESPONSES_MAX)
-        return self._answers if epoch == head.number else Cache(0)
-
-
 class AccountCache:
     """The balances and nonces that one gateway reads."""
 
@@ -68,15 +50,21 @@ class AccountCache:
         """`read` finds any account, and waits for shards that move."""
         self._router: Final = router
         self._read: Final = read
-        self._known: Final = _LatestAnswers[Recipient, AccountInfo](router)
+        self._known: Final[Cache[Recipient, tuple[AccountInfo, ShardId, object]]] = Cache(
+            KNOWN_RESPONSES_MAX
+        )
+        """Each with the shard that has answered, and the version of its state."""
+        self._versions: _Versions | None = None
         self._batches: Final[Coalescer[ShardAt, Recipient, AccountInfo]] = Coalescer(self._ask)
 
     async def account_info(self, recipient: Recipient, epoch: Epoch) -> AccountInfo:
         """The balance and the nonce of an account after an epoch. Raises Unavailable, PrunedHistory."""
-        if self._can_share(epoch) and recipient != HISTORY_ADDRESS:
-            if (known := self._known.after(epoch).get(recipient)) is not None:
-                return known
-            count = self._router.root.head().shard_count
+        versions = self._latest(epoch)
+        if versions is not None and recipient != HISTORY_ADDRESS:
+            known = self._known.get(recipient)
+            if known is not None and epoch == versions.epoch and known[2] == versions[known[1]]:
+                return known[0]
+            count = versions.shard_count
             with suppress(Elsewhere):
                 if (found := await self._home_or_away(recipient, count, epoch)) is not None:
                     return found
@@ -98,11 +86,15 @@ class AccountCache:
         self, recipients: Sequence[Recipient], epoch: Epoch
     ) -> Sequence[AccountInfo | None]:
         """The balance and the nonce of each account; None if it has to be read alone. Raises Unavailable."""
-        if not self._can_share(epoch):
+        versions = self._latest(epoch)
+        if versions is None:
             return [None] * len(recipients)
-        found = self._known.after(epoch).get_all(recipients)
+        known = self._known.get_all(recipients if epoch == versions.epoch else ()).items()
+        found = {
+            each: info for each, (info, shard, version) in known if version == versions[shard]
+        }
         if missing := [each for each in recipients if each not in found]:
-            count = self._router.root.head().shard_count
+            count = versions.shard_count
             found |= await self._batches.request(
                 [((shard_of(home_key(each), count), count, epoch), each) for each in missing]
             )
@@ -112,10 +104,14 @@ class AccountCache:
         found.pop(HISTORY_ADDRESS, None)  # no shard stores its nonce
         return list(map(found.get, recipients))
 
-    def _can_share(self, epoch: Epoch) -> bool:
-        """Whether the state after an epoch is final, and homes know where its accounts are."""
-        genesis = self._router.genesis
-        return not genesis.development and epoch >= genesis.first_block
+    def _latest(self, epoch: Epoch) -> _Versions | None:
+        """The versions of the shards. None if homes may not know where accounts were after this epoch."""
+        genesis, head = self._router.genesis, self._router.root.head()
+        if genesis.development or epoch < genesis.first_block:
+            return None
+        if self._versions is None or self._versions.block is not head:
+            self._versions = _Versions(head)
+        return self._versions
 
     async def _away(
         self, recipients: Sequence[Recipient], count: int, epoch: Epoch
@@ -129,15 +125,32 @@ class AccountCache:
         )
 
     async def _ask(self, route: ShardAt, recipients: list[Recipient]) -> list[AccountInfo | None]:
-        shard_id, count, epoch = route
-        known = self._known.after(epoch)
+        (shard_id, count, epoch), versions = route, self._versions
         query = ReadAccountInfos(shard_id, epoch, recipients)
         asked = QueryRequest(shard_id, count, encode_query(query))
         answer = await self._router.slaves.request_replica(shard_id, asked, Response)
         infos = read_response(query, answer.value)
-        pairs = zip(recipients, infos, strict=True)
-        known.put_all({each: info for each, info in pairs if info is not None})
+        if versions is not None and versions.epoch == epoch:
+            version = versions[shard_id]
+            for recipient, info in zip(recipients, infos, strict=True):
+                if info is not None:
+                    self._known.put(recipient, (info, shard_id, version))
         return infos
+
+
+class _Versions(dict[ShardId, object]):
+    """The hash of each shard's latest block, as of a root block. Only wanted headers are decoded."""
+
+    def __init__(self, block: RootBlock) -> None:
+        self.block: Final = block
+        self.epoch: Final = block.number
+        self.shard_count: Final = block.shard_count
+
+    def __missing__(self, shard_id: ShardId) -> object:
+        # A split takes accounts from a shard before its next block.
+        summaries = self.block.summaries
+        latest = summaries[shard_id % len(summaries)].shard_header().hash
+        return self.setdefault(shard_id, (self.shard_count, latest))
 
 
 class CallCache:
@@ -146,7 +159,9 @@ class CallCache:
     def __init__(self, router: Router, remote: RemoteCalls) -> None:
         self._router: Final = router
         self._remote: Final = remote
-        self._outputs: Final = _LatestAnswers[SimpleCall, bytes](router)
+        self._head_hash = b""
+        self._outputs: Cache[SimpleCall, bytes] = Cache(KNOWN_RESPONSES_MAX)
+        """What calls have returned after the root block with that hash."""
         self._postponed: Final[Cache[SimpleCall, bool]] = Cache(KNOWN_RESPONSES_MAX)
         """Calls that a batch has just postponed. They don't join another."""
         self._running = 0
@@ -159,7 +174,7 @@ class CallCache:
         simple = None if is_next or self._router.genesis.development else _simple(request)
         if simple is None:
             return await self._remote.call(request, epoch, is_next=is_next)
-        outputs = self._outputs.after(epoch)
+        outputs = self._outputs_after(epoch)
         outcome: CallOutcome | None = outputs.get(simple)
         self._running += 1
         try:
@@ -184,7 +199,7 @@ class CallCache:
         """The output or the error of each call; None if it has to run alone. Raises Unavailable."""
         if self._router.genesis.development:
             return [None] * len(requests)
-        outputs, simples = self._outputs.after(epoch), list(map(_simple, requests))
+        outputs, simples = self._outputs_after(epoch), list(map(_simple, requests))
         found: dict[SimpleCall, CallOutcome] = {**outputs.get_all(filter(None, simples))}
         pairs = zip(simples, requests, strict=True)
         if missing := {each: request for each, request in pairs if each and each not in found}:
@@ -199,6 +214,13 @@ class CallCache:
             self._postponed.put_all(dict.fromkeys(missing.keys() - fresh, True))
             found |= fresh
         return [found.get(each) if each else None for each in simples]
+
+    def _outputs_after(self, epoch: Epoch) -> Cache[SimpleCall, bytes]:
+        """The known outputs. Only those after the latest block are kept."""
+        head = self._router.root.head()
+        if self._head_hash != head.hash:
+            self._head_hash, self._outputs = head.hash, Cache(KNOWN_RESPONSES_MAX)
+        return self._outputs if epoch == head.number else Cache(0)
 
     async def _share(
         self, client: str, calls: dict[SimpleCall, CallMessage], epoch: Epoch, *, are_members: bool

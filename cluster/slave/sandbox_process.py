@@ -44,8 +44,8 @@ from quarkparsec.calls.messages import (
     wait_ms_of,
 )
 from quarkparsec.calls.remote_reader import reader_of
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.scouting import StartTimer, answer_in_sandbox
-from quarkparsec.calls.state_cache import StateCache
 from quarkparsec.errors import QuarkparsecError, Unavailable, answer_of
 from quarkparsec.limits import (
     FRAME_BYTES_MAX,
@@ -79,7 +79,7 @@ class SandboxProcess:
         """Answer tasks until the slave is gone or the memory runs out."""
         with contextlib.suppress(ConnectionError, MemoryError):
             chain = answer_of("the slave", self._receive(), ChainParameters)
-            cache = StateCache(chain.first_block)
+            cache = RowCache(chain.first_block)
             self._send(SandboxReady(os.getpid()))
             while isinstance(task := self._receive(), SandboxTask):
                 began_s = time.process_time()
@@ -87,7 +87,7 @@ class SandboxProcess:
                 self._send(SandboxDone(response, (time.process_time() - began_s) * 1000))
 
     def _handle(
-        self, chain: ChainParameters, cache: StateCache, task: SandboxTask
+        self, chain: ChainParameters, cache: RowCache, task: SandboxTask
     ) -> SandboxResponse:
         try:
             timers = _timers(wait_ms_of(task.query, chain.limits))

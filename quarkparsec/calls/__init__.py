@@ -20,7 +20,7 @@ storage_range  lists a contract's storage before a transaction
 hash_order     the order of that list
 cluster_state  the accounts of all shards as one state
 state_reader   the rows of any shard, for every call and trace; fetches ahead
-state_cache    what a process keeps of those rows from block to block
+row_cache      what a process keeps of those rows from block to block
 transfer_parties, referred_accounts   what a tracer shows of other shards' accounts
 coinbase, tips   what a tracer shows of the coinbase
 past_epoch     the blocks and the states of an epoch that runs again

@@ -20,7 +20,7 @@ from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Address, Recipient, ShardKey, home_key
 from quarkparsec.wire.amounts import from_amount
-from quarkparsec.wire.overrides import AccountOverride, BlockOverrides, Overrides
+from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride, BlockOverrides, Overrides
 
 BALANCE_MAX: Final = 2**240
 """The highest balance of an override. Tools like to assume 2^256 - 1 wei, but then the next payment to this account
@@ -34,7 +34,8 @@ def override(
 
     `named`: accounts that the call names together with shard keys. Raises Rejected.
     """
-    block = _override_block(block, overrides.block)
+    if overrides.block != NO_OVERRIDES.block:
+        block = _override_block(block, overrides.block)
     if not overrides.accounts:
         return block
     keys = dict(named)

@@ -23,7 +23,7 @@ from quarkparsec.calls.messages import (
     Scanned,
     Value,
 )
-from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.errors import InvariantBroken, PrunedHistory, answer_of
 from quarkparsec.limits import (
@@ -48,7 +48,7 @@ AskSlave = Callable[[SandboxRead], object]
 """Sends a query to the process that has the database, and returns its answer."""
 
 
-def reader_of(task: SandboxTask, cache: StateCache, ask: AskSlave) -> StateReader:
+def reader_of(task: SandboxTask, cache: RowCache, ask: AskSlave) -> StateReader:
     """The state that a sandbox's task is about. Raises Elsewhere, PrunedHistory."""
     remote, count, epoch = (
         RemoteReader(task, ask),

@@ -16,7 +16,7 @@ from quarkparsec.calls.execution import Scene
 from quarkparsec.calls.gas_budget import OverBudget, on_budget
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.remote_reader import request_for
-from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.limits import SMALL_INPUT_BYTES_MAX
@@ -55,7 +55,7 @@ class SmallCalls:
 
     def __init__(self, chain: ChainParameters) -> None:
         self._chain: Final = chain
-        self._cache: Final = StateCache(chain.first_block)
+        self._cache: Final = RowCache(chain.first_block)
         self._skips: Final[Cache[tuple[str, bytes, bytes], int]] = Cache(FUNCTIONS_MAX)
 
     def answer(

@@ -1,6 +1,6 @@
 """The reader through which every call and trace gets accounts, words and codes, from any shard.
 
-It looks into the cache (`state_cache`). Otherwise it reads the database of the query's *own* shard, or asks another.
+It looks into the cache (`row_cache`). Otherwise it reads the database of the query's *own* shard, or asks another.
 
 It fetches ahead in one way. In a *trial* (`scouting`, `batch`), a row that isn't at hand gets an empty *stand-in*,
 and is noted as missing. Then each shard is asked for all its missing rows at once. Rows in use that a new block has
@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, Final, Protocol
 
-from quarkparsec.calls.state_cache import Row, StateCache
+from quarkparsec.calls.row_cache import Row, RowCache
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
 from quarkparsec.errors import Elsewhere, InvalidInput, QuarkparsecError
 from quarkparsec.interfaces.store import Reader
@@ -29,7 +29,6 @@ from quarkparsec.queries.accounts import (
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.state.account import Account
 from quarkparsec.state.copies import account_of
-from quarkparsec.state.place import Place
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from quarkparsec.state.view import StateView
 from quarkparsec.types import (
@@ -43,7 +42,6 @@ from quarkparsec.types import (
     Slot,
     Wei,
     home_key,
-    shard_of,
 )
 from quarkparsec.wire.borrowing import EntryCopy
 
@@ -63,7 +61,7 @@ class StateReader:
         self,
         snapshot: Reader,
         ask: AskAny,
-        cache: StateCache,
+        cache: RowCache,
         shard_count: int,
         epoch: int,
         *,
@@ -71,10 +69,11 @@ class StateReader:
     ) -> None:
         """`snapshot`: of the own shard's database. Fetching ahead only pays if that is in another process."""
         self.view: Final = StateView(snapshot, Epoch(epoch))
-        self.place: Final[Place] = self.view.place
+        self.place: Final = self.view.place
         if self.place.shard_count != shard_count:
             raise Elsewhere(f"shard {self.place.shard_id} was split")
         cache.use_shards(shard_count)
+        self._shard_count: Final[Any] = shard_count
         self.snapshot: Final = snapshot
         self.ask: Final = ask
         self.cache: Final = cache
@@ -94,13 +93,12 @@ class StateReader:
 
     def before(self) -> StateReader:
         """A reader of the state before this epoch."""
-        count = self.place.shard_count
-        return StateReader(self.snapshot, self.ask, self.cache, count, self.epoch - 1)
+        return StateReader(self.snapshot, self.ask, self.cache, self._shard_count, self.epoch - 1)
 
     def entry(self, recipient: Recipient, key: ShardKey) -> Account | None:
         """What the shard of a key has of an account. Another shard hides users under its other keys."""
-        row = shard_of(key, self.place.shard_count), ACCOUNT + recipient
-        if not self._has(row, key):
+        row = key % self._shard_count, ACCOUNT + recipient
+        if row not in self.rows and not self._has(row, key):
             if self._is_put_off(row, key):
                 return Account(Nonce(0), Wei(0), EMPTY_TRIE_ROOT, EMPTY_HASH, key)
             if row[0] == self.place.shard_id:
@@ -123,8 +121,8 @@ class StateReader:
 
     def word(self, recipient: Recipient, key: ShardKey, slot: Slot) -> int:
         """A word of an account that lives under a key."""
-        row = shard_of(key, self.place.shard_count), STORAGE + recipient + slot
-        if not self._has(row, key):
+        row = key % self._shard_count, STORAGE + recipient + slot
+        if row not in self.rows and not self._has(row, key):
             if self._is_put_off(row, key):
                 return 0
             self.single_words += 1
@@ -144,7 +142,7 @@ class StateReader:
                 code = self.view.code(code_hash)
             else:
                 recipient, shard_id, key = owner
-                if shard_of(key, self.place.shard_count) != shard_id:  # it was a reference
+                if key % self._shard_count != shard_id:  # it was a reference
                     key = ShardKey(shard_id)
                 copy = self.ask(Lend(recipient, key, self.epoch, with_code=True))
                 code, code_hash = copy.code, keccak(copy.code)
@@ -217,6 +215,8 @@ class StateReader:
         in_use = self.cache.drop(shard_id, changed, self.epoch)
         if self.fetches_ahead:
             self._fetch(in_use, with_code=False)
+            for row in in_use:  # the cache has to see which of them are still wanted
+                self.rows.pop(row, None)
 
     def _is_put_off(self, row: Row, key: ShardKey) -> bool:
         if self._stands_in is None or not self._stands_in(row[0]):

@@ -11,8 +11,8 @@ from typing import Any, Final
 
 from quarkparsec.calls.dispatch import ExecutingQuery, run_query, time_ms_of
 from quarkparsec.calls.messages import parameters_of
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.scouting import StartTimer
-from quarkparsec.calls.state_cache import StateCache
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.development.amendments import flat_rows, read_amendments
 from quarkparsec.development.chain import DevChain
@@ -71,7 +71,7 @@ class Reading:
 
         # Amendments and reverts are changes that no shard names. So a row serves only its block, in this query.
         snapshot, epoch = self._reader(shard_id, pending), message.environment.epoch
-        reader = StateReader(snapshot, ask, StateCache(epoch + 1), message.shard_count, epoch)
+        reader = StateReader(snapshot, ask, RowCache(epoch + 1), message.shard_count, epoch)
         timer = self._start_timer(time_ms_of(message, chain.limits))
         return run_query(self._parameters, reader, message, timer, self._console)
 

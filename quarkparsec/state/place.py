@@ -8,6 +8,7 @@ each split, so a database in the wrong folder is noticed.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import NamedTuple
 
 from quarkparsec.codec import rlp
@@ -48,6 +49,7 @@ class Place(NamedTuple):
         )
 
     @classmethod
+    @lru_cache(maxsize=1_024)  # every query reads its shard's record
     def decode(cls, encoded: bytes) -> Place:
         """The inverse of `encode`. Raises Corrupt."""
         try:

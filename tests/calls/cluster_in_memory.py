@@ -13,8 +13,8 @@ from quarkparsec.calls.cluster_state import ClusterState
 from quarkparsec.calls.dispatch import CallQuery
 from quarkparsec.calls.messages import Get, SandboxResponse, Scan, Value, parameters_of
 from quarkparsec.calls.remote_reader import reader_of, request_for
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.scouting import StartTimer, answer_in_sandbox
-from quarkparsec.calls.state_cache import StateCache
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.interfaces.store import MemoryStore, Store
@@ -72,7 +72,7 @@ class ClusterInMemory:
         self._genesis: Final = genesis
         self.stores: Final = stores
         self._epoch: Final = Epoch(epoch)
-        self.cache = StateCache()
+        self.cache = RowCache()
         self.asked = 0
         """How many queries calls have sent to other shards."""
         self.start_timer: StartTimer = lambda _: lambda: False

@@ -12,15 +12,15 @@ from cluster.gateway import read_cache
 from cluster.gateway.remote_calls import environment_of
 from quarkparsec.calls import (
     execution,
+    row_cache,
     scouting,
     simulation,
     small_calls,
-    state_cache,
     state_reader,
 )
 from quarkparsec.calls.dispatch import run_query
 from quarkparsec.calls.messages import parameters_of
-from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.chain.creation import create2_address
 from quarkparsec.development.chain import DevChain
@@ -71,8 +71,8 @@ STEPS = (
     "revert",
 )
 LIMITS = {
-    (state_cache, "KNOWN_ROWS_MAX"): (2, 16),
-    (state_cache, "CODE_CACHE_MAX"): (2,),
+    (row_cache, "KNOWN_ROWS_MAX"): (2, 16),
+    (row_cache, "CODE_CACHE_MAX"): (2,),
     (state_reader, "LENT_AT_ONCE_MAX"): (1, 3),
     (state_reader, "SCOUTED_CODE_BYTES_MAX"): (1,),
     (scouting, "SCOUTED_ENTRIES_MAX"): (5,),
@@ -347,7 +347,7 @@ class ReadChain(ClusterInMemory):
         self.compared[way] += 1
 
     def _start_slave(self):
-        self.cache, self.small = StateCache(), small_calls.SmallCalls(self.parameters)
+        self.cache, self.small = RowCache(), small_calls.SmallCalls(self.parameters)
         self.replicas = {}
         """Copies of all databases, by the last block that they have."""
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from cluster.gateway.read_cache import _LatestAnswers
+from cluster.gateway.read_cache import CallCache, _Versions
 from quarkparsec.calls import batch
-from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.development import reading
 from quarkparsec.state.account import Spread
@@ -46,13 +46,13 @@ def the_home_vouches_for_a_word_of_an_absent_account(patch):
 
 
 def an_old_value_is_put_into_the_cache(patch):
-    patch.setattr(StateCache, "put", lambda cache, row, *cached: cache._rows.put(row, cached))
+    patch.setattr(RowCache, "put", lambda cache, row, *cached: cache._rows.put(row, cached))
 
 
 def a_new_value_serves_an_old_block(patch):
-    get = StateCache.get
+    get = RowCache.get
     patch.setattr(
-        StateCache, "get", lambda cache, row, *rest: get(cache, row, *rest) or cache._rows.get(row)
+        RowCache, "get", lambda cache, row, *rest: get(cache, row, *rest) or cache._rows.get(row)
     )
 
 
@@ -76,22 +76,26 @@ def a_stand_in_is_cached_as_a_word(patch):
 
 
 def a_shard_that_names_no_changes_has_none(patch):
-    drop = StateCache.drop
+    drop = RowCache.drop
     patch.setattr(
-        StateCache,
+        RowCache,
         "drop",
         lambda cache, shard, changed, until: drop(cache, shard, changed or (), until),
     )
 
 
 def a_development_chain_keeps_its_cache(patch):
-    kept = StateCache()
-    patch.setattr(reading, "StateCache", lambda _: kept)
+    kept = RowCache()
+    patch.setattr(reading, "RowCache", lambda _: kept)
 
 
-def a_gateway_keeps_answers_by_the_number_of_their_block(patch):
+def a_gateway_keeps_outputs_by_the_number_of_their_block(patch):
     kept = {}
-    patch.setattr(_LatestAnswers, "after", lambda *name: kept.setdefault(name, Cache(99)))
+    patch.setattr(CallCache, "_outputs_after", lambda *name: kept.setdefault(name, Cache(99)))
+
+
+def a_gateway_keeps_balances_over_a_block(patch):
+    patch.setattr(_Versions, "__missing__", lambda *_: 0)
 
 
 WRONG_CALL = Symptom("^a (batch|small call|sandbox's .*|block's trace|gateway's output) differs")
@@ -103,7 +107,8 @@ PLANTS = {
     a_stand_in_is_cached_as_a_word: WRONG_CALL,
     a_shard_that_names_no_changes_has_none: WRONG_CALL,
     a_development_chain_keeps_its_cache: Symptom("a development chain differs"),
-    a_gateway_keeps_answers_by_the_number_of_their_block: Symptom("a gateway's balances differ"),
+    a_gateway_keeps_outputs_by_the_number_of_their_block: Symptom("a gateway's output differs"),
+    a_gateway_keeps_balances_over_a_block: Symptom("a gateway's balances differ"),
 }
 
 

@@ -5,7 +5,7 @@ from typing import NamedTuple
 import orjson
 
 from quarkparsec.calls.messages import ChainParameters
-from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.calls.tips import unpaid_tips
 from quarkparsec.calls.tracing import trace_again
@@ -55,7 +55,7 @@ class TracedChain:
             address.recipient: Holding(entry.nonce, entry.balance, entry.code)
             for address, entry in entries.items()
         }
-        self._cache = StateCache()
+        self._cache = RowCache()
         self.shard_counts = {}
         """By block number."""
 

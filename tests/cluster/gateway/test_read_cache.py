@@ -188,7 +188,7 @@ def runs(monkeypatch) -> tuple[list[object], list[object]]:
     return spy(monkeypatch, evm_call, "run_outermost"), spy(monkeypatch, Calls, "_run")
 
 
-def test_an_answer_serves_only_its_own_block(tmp_path) -> None:
+def test_a_block_keeps_the_accounts_of_unchanged_shards_known_but_no_outputs(tmp_path) -> None:
     async def scene(node, _router, admission) -> None:
         first = node.head()
         some = [USERS[0], *[b"\x55" * 19 + bytes([each]) for each in range(first.shard_count)]]
@@ -201,7 +201,7 @@ def test_an_answer_serves_only_its_own_block(tmp_path) -> None:
         epoch = node.head().number
         after = [await node.account_info(each, epoch) for each in some]
         assert (before[0].nonce, after[0].nonce) == (0, 1)
-        assert not any(old is new for old, new in zip(before, after, strict=True))
+        assert any(old is new for old, new in zip(before, after, strict=True))
         assert await node.account_info(USERS[0], first.number) == before[0]
         assert await node.call(CALL, epoch) > output
 

@@ -7,7 +7,7 @@ import orjson
 import pytest
 
 from quarkparsec.calls.messages import parameters_of
-from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.calls.state_reader import StateReader
 from quarkparsec.calls.tracing import trace_again
 from quarkparsec.chain.creation import create_address
@@ -171,7 +171,7 @@ def test_a_first_payment_within_the_shard_of_its_key_can_be_traced():
     block = PastBlock(root.number, root.hash, 4, 0, participants=root.participants)
     query = TraceTransactions(0, 4, block, 0, TraceOptions(), "")
     chain, disk = parameters_of(scene.genesis), follower.disks[0].snapshot()
-    reader = StateReader(disk, None, StateCache(), query.shard_count, query.environment.epoch)
+    reader = StateReader(disk, None, RowCache(), query.shard_count, query.environment.epoch)
     (trace,) = trace_again(chain, reader, query, lambda: False).traces
     assert orjson.loads(trace.json)["gas"] == 21_000
 

@@ -11,7 +11,7 @@ from quarkparsec.calls.dispatch import CallQuery
 from quarkparsec.calls.messages import (
     Scan,
 )
-from quarkparsec.calls.state_cache import StateCache
+from quarkparsec.calls.row_cache import RowCache
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.limits import CHANGED_BLOCKS_MAX, SINGLE_QUERIES_MAX
 from quarkparsec.queries.accounts import Lend, LendMany, ReadAccounts, ReadChangedKeys
@@ -109,7 +109,7 @@ def test_an_old_block_is_read_once_and_leaves_the_latest_one_cached(shard_id) ->
 
 
 def test_a_row_from_before_a_migration_serves_only_its_own_block() -> None:
-    cache, row = StateCache(first_block=5), (0, account_key(NOBODY))
+    cache, row = RowCache(first_block=5), (0, account_key(NOBODY))
     assert cache.get(row, 0, 3, None) is None
     cache.put(row, 3, None)
     assert [cache.get(row, 0, epoch, None) for epoch in (3, 4, 6)] == [(3, None), None, None]
@@ -196,7 +196,7 @@ def test_a_code_that_the_cache_has_lost_is_fetched_from_its_shard() -> None:
 
 
 def test_nothing_is_kept_over_a_split() -> None:
-    cache, row = StateCache(), (1, account_key(NOBODY))
+    cache, row = RowCache(), (1, account_key(NOBODY))
     for shard_count in 2, 4:
         cache.use_shards(shard_count)
         assert cache.get(row, 3, 0, None) is None

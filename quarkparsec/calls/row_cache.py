@@ -35,7 +35,7 @@ class _Checked:
     """The rows that calls have wanted since it last did so, with the keys under which to ask for them."""
 
 
-class StateCache:
+class RowCache:
     """The rows and codes that one process has read."""
 
     def __init__(self, first_block: int = 0) -> None:
