@@ -107,8 +107,7 @@ def _fetch_words(reader: StateReader, keys: list[bytes]) -> None:
         for recipient, some in slots.items():
             account = ClusterState(reader).account(recipient)
             if account is not None and account.storage_root != EMPTY_TRIE_ROOT:
-                for slot in some:
-                    reader.word(recipient, account.shard_key, slot)
+                reader.expect_words(recipient, account.shard_key, some)
 
 
 def _unpredictable(_: Called) -> list[bytes]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from quarkparsec.calls.batch import run_calls
-from quarkparsec.calls.execution import Scene, estimate
+from quarkparsec.calls.execution import Scene, block_of, estimate
 from quarkparsec.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.calls.simulation import simulate
 from quarkparsec.calls.state_reader import StateReader
@@ -45,7 +45,8 @@ def run_query(
     Runs share nothing but what `reader` has read. Only a plain call prints on the `console`.
     """
     if isinstance(query, ReadOnlyCall):
-        return run_calls(Scene(chain, reader, query, console), query, out_of_time)
+        block = block_of(chain, reader.snapshot, query.environment)._replace(console=console)
+        return run_calls(Scene(chain, reader, query, block), query, out_of_time)
     if isinstance(query, EstimateGas | ListAccesses):
         return estimate(chain, Scene(chain, reader, query), query, out_of_time)
     if isinstance(query, Simulate):

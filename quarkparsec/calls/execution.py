@@ -44,12 +44,12 @@ class Scene:
         chain: ChainParameters,
         reader: StateReader,
         query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses | TraceCall,
-        console: Callable[[bytes], None] | None = None,
+        block: BlockContext | None = None,
     ) -> None:
-        """Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+        """`block` takes the place of the query's. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
         call = decode_call(query.call)
         named = () if query.call.key is None else call.unsigned().named
-        block = block_of(chain, reader.snapshot, query.environment, console)
+        block = block or block_of(chain, reader.snapshot, query.environment)
         self.reader: Final = reader
         self.limits: Final = chain.limits
         self.state: Final = state_of(reader, query.environment, named)
@@ -62,7 +62,9 @@ class Scene:
         self.call: Final = call.with_fee_cap(self.block.base_fee)
         """The query's first call, as it runs in this block."""
         self.rules = rules_in(self.block)
-        self._free_block: Final = self.block._replace(base_fee=Wei(0))
+        self._free_block: Final = (
+            self.block._replace(base_fee=Wei(0)) if self.block.base_fee else self.block
+        )
         """What calls without fees see. With one block, they share the interpreter's cache, too."""
 
     def run(
@@ -126,10 +128,7 @@ def state_of(
 
 
 def block_of(
-    chain: ChainParameters,
-    reader: Reader,
-    environment: queries.BlockEnvironment,
-    console: Callable[[bytes], None] | None = None,
+    chain: ChainParameters, reader: Reader, environment: queries.BlockEnvironment
 ) -> BlockContext:
     """The block that a call sees.
 
@@ -157,7 +156,6 @@ def block_of(
         # Block 0 names no rules, and a call there must foresee a new chain's first mint.
         direct_mints=rules.direct_mints or not environment.rules,
         is_development=chain.is_development,
-        console=console,
     )
 
 

@@ -8,11 +8,11 @@ as that shows, and the client's next calls of that function aren't tried.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, Final, cast
 
 from quarkparsec.calls.batch import run_calls
-from quarkparsec.calls.execution import Scene
+from quarkparsec.calls.execution import Scene, block_of
 from quarkparsec.calls.gas_budget import OverBudget, on_budget
 from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.remote_reader import request_for
@@ -24,14 +24,25 @@ from quarkparsec.queries.accounts import ReadChangedKeys
 from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.shard import few_changed_lists
 from quarkparsec.queries.table import read_response
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.shard.blocks.rows import ROOT
 from quarkparsec.structures.cache import Cache
-from quarkparsec.types import SELECTOR_BYTES, Recipient, ShardKey, shard_of
+from quarkparsec.types import SELECTOR_BYTES, Recipient, ShardKey, Wei, shard_of
 from quarkparsec.wire.overrides import NO_OVERRIDES
-from quarkparsec.wire.queries import CallResponse, CallResponses, QueryRequest, ReadOnlyCall
+from quarkparsec.wire.queries import (
+    BlockEnvironment,
+    CallResponse,
+    CallResponses,
+    QueryRequest,
+    ReadOnlyCall,
+)
 
 CALLS_MAX: Final = 4
 """Calls in a message. More of them share the cost of a sandbox, and use another core there."""
+
+BLOCKS_MAX: Final = 4
+"""Blocks whose numbers and rules stay decoded, for calls with and without fees."""
 
 SKIPPED_CALLS: Final = 32
 """A client's calls of a function that aren't tried after one that wasn't small."""
@@ -56,6 +67,8 @@ class SmallCalls:
     def __init__(self, chain: ChainParameters) -> None:
         self._chain: Final = chain
         self._cache: Final = RowCache(chain.first_block)
+        self._source: Final = _Source()
+        self._block_and_rules: Final = lru_cache(BLOCKS_MAX)(self._prepare)
         self._skips: Final[Cache[tuple[str, bytes, bytes], int]] = Cache(FUNCTIONS_MAX)
 
     def answer(
@@ -71,21 +84,35 @@ class SmallCalls:
         if skips := self._skips.get(function):
             self._skips.put(function, skips - 1)
             return None
-        source = _Source(snapshot, query, lent, out_of_time)
+        source, environment = self._source, query.environment
+        source.snapshot, source.call, source.lent, source.out_of_time = (
+            snapshot,
+            query,
+            lent,
+            out_of_time,
+        )
+        pays = bool(query.call.max_fee_per_gas or query.call.max_priority_fee_per_gas)
+        block, rules = self._block_and_rules(environment, pays)
         try:
-            epoch = query.environment.epoch
-            reader = StateReader(source, source.ask, self._cache, query.shard_count, epoch)
-            scene = Scene(self._chain, reader, query)
-            scene.rules = on_budget(scene.block)
+            reader = StateReader(
+                source, source.ask, self._cache, query.shard_count, environment.epoch
+            )
+            scene = Scene(self._chain, reader, query, block)
+            scene.rules = rules
             return _request_for_parties(scene, query) or run_calls(scene, query, source.check_time)
         except OverBudget:
             self._skips.put(function, SKIPPED_CALLS)
             return None
+        finally:
+            del source.snapshot  # the database may be closed before the next call
+
+    def _prepare(self, environment: BlockEnvironment, pays: bool) -> tuple[BlockContext, Rules]:
+        block = block_of(self._chain, self._source, environment)
+        return block if pays else block._replace(base_fee=Wei(0)), on_budget(block)
 
 
-@dataclass(slots=True)
 class _Source:
-    """What a small call can read without waiting: its shard's snapshot, and what other shards have lent for it."""
+    """What the present call can read without waiting: its shard's snapshot, and what others have lent for it."""
 
     snapshot: Reader
     call: ReadOnlyCall

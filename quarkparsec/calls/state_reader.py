@@ -133,6 +133,13 @@ class StateReader:
         word: int = self.rows[row]
         return word
 
+    def expect_words(self, recipient: Recipient, key: ShardKey, slots: Sequence[Slot]) -> None:
+        """In a trial, note those words of an account as missing that aren't at hand."""
+        shard_id, prefix = key % self._shard_count, STORAGE + recipient
+        for slot in slots:
+            if not self._has(row := (shard_id, prefix + slot), key):
+                self.missing[row] = key
+
     def code(self, code_hash: Hash32) -> bytes:
         """The code of an entry that has been read, or one of the own shard. Raises Corrupt if that lacks it."""
         code = self._codes.get(code_hash) or self.cache.codes.get(code_hash)

@@ -33,7 +33,7 @@ class Slave(ClusterInMemory):
             to: {"code": "0x" + assemble(program).hex(), "storage": {"0x0": "0x7"}}
             for to, program in ((OUTER, outer), (INNER, inner))
         }
-        genesis = genesis_with(alloc | {SENDER: {"balance": "0x9"}}, 2)
+        genesis = genesis_with(alloc | {SENDER: {"balance": hex(10**9)}}, 2)
         super().__init__(genesis, first_stores(genesis))
         self.calls = SmallCalls(parameters_of(genesis))
 
@@ -131,3 +131,11 @@ def test_a_new_block_costs_one_query_for_all_senders_of_a_shard() -> None:
             sender = bytes([number]) + SENDER[1:]
             assert slave.small(replace(query, call=replace(query.call, sender=sender)))
         assert slave.asked == asked
+
+
+def test_only_a_call_with_a_fee_sees_the_base_fee() -> None:
+    slave = Slave(f"BASEFEE {ONE}")
+    for fee, seen in ("", 0), ("max_fee_per_gas", 3), ("max_priority_fee_per_gas", 3), ("", 0):
+        query = query_at(**{fee: b"\x05"} if fee else {})
+        query = replace(query, environment=replace(query.environment, base_fee=b"\x03"))
+        assert slave.small(query).output[-1] == seen
