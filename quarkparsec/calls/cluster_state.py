@@ -31,7 +31,8 @@ class ClusterState:
         """The keys of the accounts that were found."""
 
     def account(self, recipient: Recipient) -> Account | None:
-        home, asked = home_key(recipient), list[ShardKey]()
+        home = home_key(recipient)
+        asked: list[ShardKey] = []
         found, key = self._look(recipient, ShardKey(self._shards.place.shard_id), home, home)
         while key is not None and key not in asked:
             asked.append(key)

@@ -99,12 +99,18 @@ class SmallCalls:
             )
             scene = Scene(self._chain, reader, query, block)
             scene.rules = rules
-            return _request_for_parties(scene, query) or run_calls(scene, query, source.check_time)
+            if request := _request_for_parties(scene, query):
+                return request
+            answer = run_calls(scene, query, source.check_time)
         except OverBudget:
-            self._skips.put(function, SKIPPED_CALLS)
+            # One late call may only have waited for a core.
+            self._skips.put(function, 0 if skips is None and out_of_time() else SKIPPED_CALLS)
             return None
         finally:
             del source.snapshot  # the database may be closed before the next call
+        if skips is not None:
+            self._skips.pop(function)
+        return answer
 
     def _prepare(self, environment: BlockEnvironment, pays: bool) -> tuple[BlockContext, Rules]:
         block = block_of(self._chain, self._source, environment)

@@ -97,6 +97,14 @@ def test_a_call_that_is_out_of_time_gets_no_error() -> None:
     assert Slave("STOP").small(query_at(), lambda: True) is None
 
 
+def test_a_function_rests_only_after_two_late_calls_in_a_row() -> None:
+    slave = Slave("STOP")
+    for late_calls in 1, 1, 2:
+        for _ in range(late_calls):
+            slave.small(query_at(), lambda: True)
+        assert (slave.small(query_at()) is None) == (late_calls == 2)
+
+
 def test_a_function_that_was_not_small_rests_for_that_client(monkeypatch) -> None:
     slave, runs = Slave(COSTLY), spy(monkeypatch, call, "run_outermost")
     for _ in range(1 + SKIPPED_CALLS):
