@@ -32,7 +32,7 @@ class _Checked:
     since: Epoch
     until: Epoch
     used: dict[Row, ShardKey] = field(default_factory=dict)
-    """The rows that calls have wanted since it last did so, with the keys under which to ask for them."""
+    """Rows that calls have wanted since their last change, with the keys under which to ask for them."""
 
 
 class RowCache:
@@ -80,12 +80,14 @@ class RowCache:
     ) -> dict[Row, ShardKey]:
         """Drop the rows that a shard has changed up to a block; all if None. Returns those that were in use."""
         checked = self._checked[shard_id]
-        used, checked.used, checked.until = checked.used, {}, until
+        used, checked.until = checked.used, until
+        if changed is None or len(used) >= LENT_AT_ONCE_MAX:
+            checked.used = {}
         if changed is None:
             checked.since = until
             return used
         rows = [(shard_id, key) for key in changed]
-        return {row: used[row] for row in rows if self._rows.pop(row) and row in used}
+        return {row: used.pop(row) for row in rows if self._rows.pop(row) and row in used}
 
     def _begin(self, shard_id: ShardId, epoch: Epoch) -> _Checked:
         first = max(epoch, self._first_block)

@@ -220,3 +220,12 @@ def test_a_busy_own_shard_is_asked_at_once_which_accounts_it_lacks() -> None:
     chain.commit(*[word(100 + slot, 1) for slot in range(2_000)])
     chain.words(1)
     assert Counter(chain.queries) == {ReadChangedKeys: 3, LendMany: 1, ReadAccounts: 1}
+
+
+def test_a_changed_word_is_fetched_ahead_although_the_last_call_has_not_used_it() -> None:
+    chain = Chain(f"NUMBER 1 AND SLOAD {returning(1)}")
+    for slot in 99, 0:
+        chain.words()
+        chain.commit(word(slot, 7))
+    assert chain.words() == [7]
+    assert Lend not in chain.queries
