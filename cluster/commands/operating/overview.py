@@ -109,7 +109,8 @@ def _processes(view: View, now_s: float) -> Table:
     for each in view["processes"]:
         if each.get("release"):  # a gateway of release 0.1.0 tells none
             releases.setdefault(each["release"], []).append(each["name"])
-    for release, runners in sorted(releases.items()):
+    # By length first, so that 0.9.0 comes before 0.10.0.
+    for release, runners in sorted(releases.items(), key=lambda it: (len(it[0]), it)):
         if len(releases) == 1:
             table.add_row("release", Text(release))
         else:
