@@ -103,10 +103,7 @@ def is_about_the_past(call):
     return bool(PAST.match(call["method"])) and is_of_a_block
 
 
-QUICK = {"b273210": pytest.mark.quick(promise="data of releases opens")}
-
-
-@pytest.mark.parametrize("name", [pytest.param(name, marks=QUICK.get(name, ())) for name in NAMES])
+@pytest.mark.parametrize("name", NAMES)
 def test_a_chain_of_a_release_goes_on(name, tmp_path):
     data_dir = unpack(name, tmp_path)
     then = recorded(data_dir)
