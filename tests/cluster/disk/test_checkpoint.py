@@ -60,6 +60,23 @@ def test_a_copy_during_compactions_is_complete(tmp_path: Path) -> None:
     assert contents(store.path) == rows
 
 
+@pytest.mark.quick
+def test_a_copy_has_the_rows_of_every_log_that_is_no_table_yet(tmp_path: Path) -> None:
+    """LevelDB has two logs only for a moment, so this test divides one."""
+    store = LevelDBStore(tmp_path / "db")
+    (log,) = logs_of(store.path)
+    store.write({b"first": b"1", b"both": b"1"}, sync=False)
+    end = log.stat().st_size
+    store.write({b"second": b"2", b"both": b"2"}, sync=False)
+    store.close()
+    held = log.read_bytes()
+    log.unlink()  # and with it the attribute that says how much was synced
+    log.write_bytes(held[:end])
+    log.with_stem(f"{int(log.stem) + 1:06}").write_bytes(held[end:])
+    copy_database(store.path, tmp_path / "copy")
+    assert contents(tmp_path / "copy") == {b"first": b"1", b"second": b"2", b"both": b"2"}
+
+
 def test_later_writes_to_one_database_are_not_in_the_other(tmp_path: Path) -> None:
     chance, rows = random.Random(2), Rows()
     store = LevelDBStore(tmp_path / "db")
@@ -192,6 +209,7 @@ def test_a_half_is_made_once_and_gets_its_place_when_it_is_opened(tmp_path: Path
     store.close()
 
 
+@pytest.mark.quick
 def test_a_half_gets_its_place_again_if_a_power_cut_undid_its_first_start(tmp_path: Path) -> None:
     store = a_shard(tmp_path / "db")
     split_database(store.path, tmp_path / "half", Epoch(7))
