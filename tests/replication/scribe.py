@@ -67,9 +67,9 @@ class Scribe:
         return self._effects.take()
 
 
-def sealed_batch(epoch: int, number: int) -> WriteBatch:
+def sealed_batch(epoch: int, number: int, term: int = 1) -> WriteBatch:
     """A record that has only its round. The number stands for the attempt."""
-    sealed_round = rlp.encode_sequence([rlp.encode_scalar(each) for each in (epoch, 1, number)])
+    sealed_round = rlp.encode_sequence([rlp.encode_scalar(each) for each in (epoch, term, number)])
     return {rows.SEALED: rlp.encode_sequence([sealed_round])}
 
 

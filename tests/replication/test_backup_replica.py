@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 import pytest
 
 from quarkparsec.interfaces.effects import Persist, Persisted, Send
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.backup_replica import BackupReplica
+from quarkparsec.replication.stream import WRITE_PART_BYTES, WriteStream
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import PLACE_KEY
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.replication import Attached, SplitWrite, StreamId, Write, pack_batch
+from quarkparsec.wire.replication import (
+    Attached,
+    Reached,
+    SplitWrite,
+    StreamId,
+    StreamReport,
+    Write,
+    pack_batch,
+)
 from tests.replication.scribe import commit_batch, sealed, sealed_batch
 
 SHARD, CHILD = ShardId(0), ShardId(1)
@@ -22,9 +33,7 @@ STREAM = StreamId(1, 1)
 
 def test_a_write_that_waits_for_a_division_is_not_confirmed_with_it() -> None:
     store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
-    backup = BackupReplica(SHARD, store, 1)
-    backup.start(0)
-    backup.step(0, Attached(SHARD, STREAM, 0, read_applied_position(store)))
+    backup = attached(store)
     backup.step(0, SplitWrite(SHARD, STREAM, 0, CHILD, Epoch(1)))
     packed = pack_batch({b"key": b"value"})
     (waiting,) = backup.step(
@@ -51,9 +60,7 @@ def test_a_sealed_block_gives_way_only_to_a_later_round_or_once_it_is_applied(
     """The leader has come back with an older disk, and its first write has the record that it finds there."""
     store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
     store.write(sealed_batch(1, 2) | (commit_batch(1, 2) if applied else {}), sync=True)
-    backup = BackupReplica(SHARD, store, 1)
-    backup.start(0)
-    backup.step(0, Attached(SHARD, STREAM, 0, read_applied_position(store)))
+    backup = attached(store)
     packed = pack_batch(sealed_batch(*offered) if offered else {SEALED: None})
     (write,) = backup.step(
         0, Write(SHARD, STREAM, 0, part=0, is_last=True, packed=packed, sync=True)
@@ -61,6 +68,42 @@ def test_a_sealed_block_gives_way_only_to_a_later_round_or_once_it_is_applied(
     store.write(write.batch, sync=True)
     assert sealed(store) == kept
     assert confirmed(backup.step(0, Persisted(write.token))) == 1
+
+
+def test_the_rounds_of_sealed_blocks_are_ordered_by_epoch_then_term_then_attempt() -> None:
+    in_order = [
+        sealed_batch(epoch, attempt, term) for epoch, term, attempt in product((1, 2), repeat=3)
+    ]
+    for held, offered in product(in_order, repeat=2):
+        store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode(), **held})
+        (write,) = attached(store).step(
+            0, Write(SHARD, STREAM, 0, part=0, is_last=True, packed=pack_batch(offered), sync=True)
+        )
+        store.write(write.batch, sync=True)
+        assert store.get(SEALED) == max(held, offered, key=in_order.index)[SEALED]
+
+
+@pytest.mark.parametrize("sync", [False, True])
+@pytest.mark.parametrize("parts", [1, 2, 3])
+def test_a_write_of_any_size_is_synced_if_the_leader_syncs_it(parts, sync) -> None:
+    store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
+    backup, position = attached(store), read_applied_position(store)
+    stream = WriteStream(SHARD, STREAM, position)
+    stream.hear(0, "bob", StreamReport(SHARD, Reached(STREAM, 0), position))
+    value = bytes((parts - 1) * WRITE_PART_BYTES + 1)
+    stream.write(0, {b"key": value}, sync=sync)
+    *earlier, (write,) = [backup.step(0, each.message) for each in stream.take()]
+    assert earlier == [[]] * (parts - 1)
+    assert write.sync == sync
+    assert write.batch[b"key"] == value
+
+
+def attached(store: MemoryStore) -> BackupReplica:
+    """A backup replica that waits for the first write of the stream."""
+    backup = BackupReplica(SHARD, store, 1)
+    backup.start(0)
+    backup.step(0, Attached(SHARD, STREAM, 0, read_applied_position(store)))
+    return backup
 
 
 def confirmed(effects: list[Send[object]]) -> int:
