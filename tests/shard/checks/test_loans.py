@@ -11,13 +11,15 @@ import pytest
 from msgspec import structs
 
 from quarkparsec.chain.block import ShardBlock
-from quarkparsec.chain.legs import ExecutionLeg, TicketLeg, WriteSet
+from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg, WriteSet
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.shard.blocks.replay import replay
 from quarkparsec.shard.checks.loans import Loans
 from quarkparsec.state.account import Account
 from quarkparsec.types import ShardId, Slot, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.runners.assembler import assemble
+from tests.runners.scene import Scene
 from tests.shard.neighbours import PEOPLE, SHARD_COUNT, Neighbours, contract_at, sign
 from tests.shard.programs import COUNTER, creating, storing, word_of
 
@@ -136,3 +138,36 @@ def test_a_wrong_write_set_is_found(change: Callable[[EntryCopy], EntryCopy | No
     wrong, ticket = _with_copy(WriteSet, change)
     found = [reasons for shard_id in blocks() for reasons in noted(loans_of(wrong), shard_id)]
     assert found == [f"the call under ticket {ticket} returned something else than was taken back"]
+
+
+@pytest.mark.parametrize(
+    ("words", "deleted", "is_lie"),
+    [
+        ("none", "the part", False),
+        ("new", "nothing", False),
+        ("new", "another", False),
+        ("new", "the part", True),
+        ("old", "nothing", True),
+        ("old", "the part", True),
+    ],
+)
+def test_a_copy_may_lack_only_new_words_and_only_if_its_leg_keeps_the_account(
+    words: str, deleted: str, is_lie: bool
+) -> None:
+    stage, part = Scene(shard_id=LENDER, shard_count=SHARD_COUNT), contract_at(LENDER, 2)
+    stage.state.put(part, storage={1: 1} if words == "old" else {}, shard_key=LENDER)
+    empty = EntryCopy(part, Account(0, 0, EMPTY_TRIE_ROOT, EMPTY_HASH, LENDER).encode())
+    if words == "new":
+        stage.working.take_back(another_word(empty))
+    returned = {
+        "nothing": another_word(empty),
+        "another": EntryCopy(FAR, b""),
+        "the part": EntryCopy(part, b""),
+    }[deleted]
+    legs = {
+        BORROWER: Legs((ExecutionLeg(1, 7, (empty,)),)),
+        LENDER: Legs((WriteSet(1, 7, (returned,)),)),
+    }
+    reasons = list[str]()
+    Loans(legs, SHARD_COUNT).of_shard(LENDER, reasons.append).watch(stage.working, None)
+    assert reasons == [f"ticket 7 borrowed account {part.hex()} as it never was here"] * is_lie
