@@ -105,6 +105,26 @@ def test_an_invalid_authorization_is_skipped(skipped: Authorization) -> None:
     assert not is_delegated(stage)
 
 
+@pytest.mark.parametrize(
+    ("given", "access_gas"),
+    [
+        (authorization(), 100),
+        (authorization(nonce=1), 100),
+        (authorization(nonce=2**64 - 2), 100),
+        (authorization(nonce=2**64 - 1), 2_600),
+        (authorization(chain_id=CHAIN_ID + 1), 2_600),
+        (authorization()._replace(r=0), 2_600),
+    ],
+    ids=["valid", "nonce", "second highest nonce", "highest nonce", "chain", "r"],
+)
+def test_an_authority_is_warm_unless_it_is_skipped_before_its_recovery(
+    given: Authorization, access_gas: int
+) -> None:
+    stage = scene()
+    reader = stage.contract(recipient(4), assemble(f"0x{AUTHORITY.hex()} BALANCE"), shard_key=HOME)
+    assert authorize(stage, given, to=reader).gas_used == 21_000 + 25_000 + 3 + access_gas
+
+
 def test_an_authorization_for_any_chain_is_valid() -> None:
     stage = scene()
     authorize(stage, authorization(chain_id=0))
