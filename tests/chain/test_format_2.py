@@ -29,6 +29,20 @@ def test_an_old_genesis_file_always_gives_the_same_chain(old):
     assert {f"0x{each.hex()}" for each in with_storage} == {ENTRY_POINT, PERMIT2}
 
 
+@pytest.mark.parametrize(
+    ("written", "gas_limit", "hash_in_0_9"),
+    [
+        (8_000_000, 8_000_000, "2d59bf7e3dc4da8c"),
+        (60_000_000, 60_000_000, "226c3076f400fc25"),
+        (500_000_000, 100_000_000, "7ef94e2552456a51"),
+    ],
+)
+def test_an_old_file_with_any_gas_limit_keeps_its_hash(old, written, gas_limit, hash_in_0_9):
+    genesis = parse_genesis(changed(old / "genesis.json", gas_limit=hex(written)))
+    assert genesis.transaction_gas_limit == genesis.gas_limit == gas_limit
+    assert genesis.hash.hex()[:16] == hash_in_0_9
+
+
 def test_a_file_of_today_is_not_touched(old):
     text = current_genesis((old / "genesis.json").read_bytes())
     assert current_genesis(text) is text
