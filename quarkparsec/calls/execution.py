@@ -59,7 +59,7 @@ class Scene:
             own = PastShards(reader, query.environment.shard_count or query.shard_count).own
             check_target(block.working_state(own, own.place), call.unsigned(), block.fork)
         self.block: Final = override(self.journal, block, query.overrides, named)
-        self.call: Final = call.with_fee_cap(self.block.base_fee)
+        self.call = call.with_fee_cap(self.block.base_fee)
         """The query's first call, as it runs in this block."""
         self.rules = rules_in(self.block)
         self._free_block: Final = (

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from functools import lru_cache
-from typing import Any, Final, cast
+from typing import Any, Final, NamedTuple, cast
 
 from quarkparsec.calls.batch import run_calls
 from quarkparsec.calls.execution import Scene, block_of
@@ -25,10 +25,12 @@ from quarkparsec.queries.query import Query, Result
 from quarkparsec.queries.shard import few_changed_lists
 from quarkparsec.queries.table import read_response
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.call_message import decode_call
 from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.shard.blocks.rows import ROOT
+from quarkparsec.state.tables import HEAD_KEY, OLDEST_KEY, PLACE_KEY
 from quarkparsec.structures.cache import Cache
-from quarkparsec.types import SELECTOR_BYTES, Recipient, ShardKey, Wei, shard_of
+from quarkparsec.types import SELECTOR_BYTES, Recipient, ShardKey, shard_of
 from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import (
     BlockEnvironment,
@@ -42,7 +44,13 @@ CALLS_MAX: Final = 4
 """Calls in a message. More of them share the cost of a sandbox, and use another core there."""
 
 BLOCKS_MAX: Final = 4
-"""Blocks whose numbers and rules stay decoded, for calls with and without fees."""
+"""Blocks whose numbers and rules stay decoded."""
+
+SERIES_LENGTH_MAX: Final = 64
+"""Messages that share a scene. Making one takes a third of a small call's time, and it grows with each."""
+
+_VIEW_KEYS: Final = HEAD_KEY, PLACE_KEY, OLDEST_KEY
+"""The rows by which a reader has decided how to read its database."""
 
 SKIPPED_CALLS: Final = 32
 """A client's calls of a function that aren't tried after one that wasn't small."""
@@ -61,6 +69,14 @@ class _Lacking(OverBudget):
         self.request: Final = request
 
 
+class _Series(NamedTuple):
+    """Messages in a row about one block and one database. They share a scene, as the calls of a batch do."""
+
+    about: object
+    scene: Scene
+    length: int
+
+
 class SmallCalls:
     """The small calls of one slave."""
 
@@ -69,6 +85,7 @@ class SmallCalls:
         self._cache: Final = RowCache(chain.first_block)
         self._source: Final = _Source()
         self._block_and_rules: Final = lru_cache(BLOCKS_MAX)(self._prepare)
+        self._series: _Series | None = None
         self._skips: Final[Cache[tuple[str, bytes, bytes], int]] = Cache(FUNCTIONS_MAX)
 
     def answer(
@@ -84,21 +101,12 @@ class SmallCalls:
         if skips := self._skips.get(function):
             self._skips.put(function, skips - 1)
             return None
-        source, environment = self._source, query.environment
-        source.snapshot, source.call, source.lent, source.out_of_time = (
-            snapshot,
-            query,
-            lent,
-            out_of_time,
-        )
-        pays = bool(query.call.max_fee_per_gas or query.call.max_priority_fee_per_gas)
-        block, rules = self._block_and_rules(environment, pays)
+        source = self._source
+        source.snapshot, source.call = snapshot, query
+        source.lent, source.out_of_time = lent, out_of_time
         try:
-            reader = StateReader(
-                source, source.ask, self._cache, query.shard_count, environment.epoch
-            )
-            scene = Scene(self._chain, reader, query, block)
-            scene.rules = rules
+            series = self._series_of(snapshot, query)
+            scene = series.scene
             if request := _request_for_parties(scene, query):
                 return request
             answer = run_calls(scene, query, source.check_time)
@@ -110,11 +118,33 @@ class SmallCalls:
             del source.snapshot  # the database may be closed before the next call
         if skips is not None:
             self._skips.pop(function)
+        is_cut_short = isinstance(answer, CallResponses) and None in answer.outcomes
+        if not is_cut_short and series.length < SERIES_LENGTH_MAX:
+            self._series = series
         return answer
 
-    def _prepare(self, environment: BlockEnvironment, pays: bool) -> tuple[BlockContext, Rules]:
+    def _series_of(self, snapshot: Reader, query: ReadOnlyCall) -> _Series:
+        """The last series if this message continues it, or a new one. Only a message that ends in order keeps it."""
+        about = (
+            query.environment,
+            query.shard_id,
+            query.shard_count,
+            *map(snapshot.get, _VIEW_KEYS),
+        )
+        last, self._series = self._series, None
+        if last is not None and last.about == about:
+            last.scene.call = decode_call(query.call).with_fee_cap(last.scene.block.base_fee)
+            return _Series(about, last.scene, last.length + 1)
+        source, epoch = self._source, query.environment.epoch
+        reader = StateReader(source, source.ask, self._cache, query.shard_count, epoch)
+        block, rules = self._block_and_rules(query.environment)
+        scene = Scene(self._chain, reader, query, block)
+        scene.rules = rules
+        return _Series(about, scene, 1)
+
+    def _prepare(self, environment: BlockEnvironment) -> tuple[BlockContext, Rules]:
         block = block_of(self._chain, self._source, environment)
-        return block if pays else block._replace(base_fee=Wei(0)), on_budget(block)
+        return block, on_budget(block)
 
 
 class _Source:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from quarkparsec.calls import small_calls
 from quarkparsec.calls.messages import parameters_of
 from quarkparsec.calls.small_calls import SKIPPED_CALLS, SmallCalls
 from quarkparsec.errors import Elsewhere, PrunedHistory
@@ -147,3 +148,12 @@ def test_only_a_call_with_a_fee_sees_the_base_fee() -> None:
         query = query_at(**{fee: b"\x05"} if fee else {})
         query = replace(query, environment=replace(query.environment, base_fee=b"\x03"))
         assert slave.small(query).output[-1] == seen
+
+
+def test_calls_in_a_row_share_a_scene_but_neither_their_input_nor_their_writes(monkeypatch):
+    slave = Slave(f"0 SLOAD CALLDATASIZE ADD DUP1 0 SSTORE {ONE}")
+    slave.small(query_at())
+    scenes = spy(monkeypatch, small_calls, "Scene")
+    for size in range(small_calls.SERIES_LENGTH_MAX):
+        assert int.from_bytes(slave.small(query_at(data=bytes(size))).output) == 7 + size
+    assert len(scenes) == 1
