@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -88,7 +89,10 @@ def continue_chain(
     earlier = _earlier_versions(wanted) if is_included(path) else []
     if wanted.digest != held.digest:
         older = dict.fromkeys((read(as_before_0_7=True), read(as_before_0_4=True)))
-        earlier += [parse_genesis(each, track=track) for each in older if each != text]
+        older.pop(text, None)
+        for each in older:
+            with suppress(InvalidInput):  # then no release has made a chain of it
+                earlier.append(parse_genesis(each, track=track))
     if all(each.digest != held.digest for each in (wanted, *earlier)):
         nearest = min((_differences(held, each) for each in (wanted, *earlier[:1])), key=len)
         raise InvalidInput(
@@ -98,12 +102,18 @@ def continue_chain(
     settings = {name: getattr(wanted, name) for name in _SETTINGS}
     changes = {name: value for name, value in settings.items() if value != getattr(held, name)}
     # An update of the node must not undo the operator's settings.
-    if not changes or is_included(path):
+    if is_included(path):
         return None, []
     notes = [
         f"{name} is now {str(value).lower()}, as {path} says" for name, value in changes.items()
     ]
-    return with_fields(current_genesis(held_text), changes), notes
+    if wanted.digest != held.digest and (ignored := _differences(held, wanted)):
+        # An older release has made the chain, or the file was edited where that release didn't look.
+        notes.append(
+            f"the chain keeps its own rules and accounts, whatever {path} says: {ignored}. "
+            "Use quarkparsec change-rules to change its rules"
+        )
+    return with_fields(current_genesis(held_text), changes) if changes else None, notes
 
 
 def for_development(text: bytes, now_s: int) -> bytes:

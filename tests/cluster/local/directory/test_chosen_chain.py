@@ -83,4 +83,35 @@ def test_the_file_of_a_subnet_opens_the_chain_that_any_release_made_of_it(tmp_pa
     held = parse_genesis(text)
     save_genesis(tmp_path / "genesis.json", text, held)
     assert held.min_base_fee == (0 if as_before_0_7 else 7)
-    assert continue_chain(tmp_path / "genesis.json", held, path, None, untracked) == (None, [])
+    changed, notes = continue_chain(tmp_path / "genesis.json", held, path, None, untracked)
+    assert changed is None
+    assert ["its min_base_fee is 0, not 7" in each for each in notes] == [True] * as_before_0_7
+
+
+def after_an_edit(tmp_path, before, after):
+    def file(config):
+        return saved(tmp_path, QUORUM | {"config": {"chainId": 10} | config})
+
+    text, stored = import_file(file(before)).text, tmp_path / "genesis.json"
+    save_genesis(stored, text, held := parse_genesis(text))
+    return continue_chain(stored, held, file(after), None, untracked)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "words"),
+    [
+        ({}, {"txAllowListConfig": {"blockTimestamp": 0, "adminAddresses": [OPERATOR]}}, "sender"),
+        ({"maxCodeSize": 64}, {"maxCodeSize": 32}, "its code_size_limit is 65536, not 32768"),
+    ],
+)
+def test_an_edit_that_older_releases_overlooked_is_named_as_without_effect(
+    tmp_path, before, after, words
+):
+    _, (note,) = after_an_edit(tmp_path, before, after)
+    assert "keeps its own rules" in note
+    assert words in note
+
+
+def test_an_edited_fee_is_refused_for_what_differs(tmp_path):
+    with pytest.raises(InvalidInput, match="its min_base_fee is 7, not 9"):
+        after_an_edit(tmp_path, *({"feeConfig": {"minBaseFee": each}} for each in (7, 9)))
