@@ -1,5 +1,6 @@
-"""Translates what Avalanche's subnet-evm adds to geth's genesis file: its prices, and through `subnet_roles` its
-allow-lists and its minter. All functions raise InvalidInput.
+"""Translates the prices in a genesis file of Avalanche's subnet-evm, and its roles through `subnet_roles`.
+
+All functions raise InvalidInput.
 """
 
 from __future__ import annotations
