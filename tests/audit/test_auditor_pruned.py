@@ -24,6 +24,8 @@ from tests.audit.restored_books import BOOKS, restore
 from tests.chain.genesis_text import fields
 from tests.root.idle_chain import prune
 
+pytestmark = pytest.mark.slow
+
 SHARES = [0.2, 0.5, 0.8, 0.95, 1]
 
 
@@ -38,7 +40,6 @@ def pruned(name, share):
     return made, first
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", BOOKS)
 @pytest.mark.parametrize("share", SHARES)
 def test_what_is_kept_passes_the_audit_and_nothing_else_is_left(name, share):
@@ -68,7 +69,6 @@ def test_what_is_kept_passes_the_audit_and_nothing_else_is_left(name, share):
         made.audit(first - 1, first - 1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", BOOKS)
 def test_the_directory_and_the_births_of_shards_are_still_known(name):
     def known(made):
@@ -94,7 +94,6 @@ def test_a_shard_that_claims_to_have_pruned_more_is_found():
     assert "but the root chain keeps more" in made.findings()[0].reason
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", BOOKS)
 @pytest.mark.parametrize("share", SHARES)
 def test_a_shard_is_repaired_from_its_oldest_state(name, share):

@@ -20,6 +20,8 @@ from tests.audit.books import Books, alter, books_of, put, rows
 from tests.audit.split_books import _run, books, books_before_the_split
 from tests.simulation.split_work import SHARD_COUNT
 
+pytestmark = pytest.mark.slow
+
 HALF = ShardId(SHARD_COUNT)
 """The first shard that was split off."""
 
@@ -31,7 +33,6 @@ def split_of(made: Books) -> RootBlock:
     return next(block for block in blocks if block and block.shard_count > SHARD_COUNT)
 
 
-@pytest.mark.slow
 def test_correct_databases_pass_at_every_epoch_of_a_split_and_its_sweep() -> None:
     for after_power_cut in (False, True):
         made = books_of(_run(), after_power_cut=after_power_cut)
@@ -166,7 +167,6 @@ TAMPERINGS = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "tampering", TAMPERINGS, ids=lambda each: f"{each.change.__name__}: {each.words}"
 )

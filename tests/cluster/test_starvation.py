@@ -20,6 +20,8 @@ from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, running, transfer
 from tests.cluster.steady_loop import run_steadily
 
+pytestmark = pytest.mark.slow
+
 
 def test_health_status_and_metrics_tell_of_a_starving_transaction_until_it_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

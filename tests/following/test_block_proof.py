@@ -19,6 +19,8 @@ from tests.simulation.clusters.cluster import Cluster
 from tests.simulation.clusters.consortium import Consortium, members_named
 from tests.simulation.clusters.node import address_of, key_of
 
+pytestmark = pytest.mark.slow
+
 
 @cache
 def history():
@@ -62,7 +64,6 @@ def signed_again(encoded, *names, **changes):
     return Certificate(statement, tuple(sign_text(text, key_of(each)) for each in names)).encode()
 
 
-@pytest.mark.slow
 def test_every_finalized_block_is_proved():
     run = history()
     vouchers = set()

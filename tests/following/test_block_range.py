@@ -20,6 +20,8 @@ from tests.root.idle_chain import IdleChain
 from tests.simulation.clusters.forger import honest, honest_block, signed
 from tests.simulation.clusters.node import address_of, key_of
 
+pytestmark = pytest.mark.slow
+
 
 def range_of(*numbers):
     return BlockRange.of([honest_block(number) for number in numbers], with_bodies=len(numbers))
@@ -29,7 +31,6 @@ def after_block_1(block_range):
     return authenticate(honest().genesis, None, honest_block(1).root, block_range)
 
 
-@pytest.mark.slow
 def test_a_packed_range_gives_its_blocks_with_a_signature_on_the_last_one():
     first, last = after_block_1(BlockRange.unpack(range_of(2, 3).pack()))
     assert first == honest_block(2)._replace(signature=None)

@@ -9,6 +9,8 @@ from quarkparsec.following.signed_chain import SignedChain
 from tests.simulation.clusters.appointments import Appointments
 from tests.simulation.clusters.forger import honest_block, signed
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def unsigned():
@@ -21,7 +23,6 @@ def unsigned():
     return stage.genesis, stage.clusters["C"].master
 
 
-@pytest.mark.slow
 def test_each_source_is_asked_for_it_but_not_again_at_once(unsigned):
     genesis, master = unsigned
     missing, last = MissingSignatures(genesis, master.disk), master.machine.role.tenures.own
@@ -29,7 +30,6 @@ def test_each_source_is_asked_for_it_but_not_again_at_once(unsigned):
     assert [missing.to_ask(*each, last.appointment) for each in asked] == [[3], [], [3], [3]]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("number", "signer"), [(3, "B"), (2, "A"), (4, "A")])
 def test_another_signer_or_another_block_is_refused(unsigned, number, signer):
     genesis, master = unsigned

@@ -9,6 +9,8 @@ from quarkparsec.queries.state_pages import state_page
 from quarkparsec.sync.block_replayer import BlockReplayer
 from tests.simulation.clusters.forger import honest
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def store():

@@ -49,6 +49,8 @@ from tests.state.words import (
     SHARD_ID,
 )
 
+pytestmark = pytest.mark.slow
+
 
 def is_at_home(recipient: Recipient) -> bool:
     return shard_of(home_key(recipient), SHARD_COUNT) == SHARD_ID

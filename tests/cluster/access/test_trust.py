@@ -24,6 +24,8 @@ from tests.cluster.access.keys import PEM, private_pem
 from tests.cluster.steady_loop import run_steadily
 from tests.system.followers.sources import serving
 
+pytestmark = pytest.mark.slow
+
 HOST = "127.0.0.1"
 
 

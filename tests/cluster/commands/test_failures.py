@@ -29,6 +29,8 @@ from tests.system.processes.failover import leader
 from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import RunningCluster
 
+pytestmark = pytest.mark.slow
+
 BOB = "0x70997970C51812dc3A010C7d01b50e0d17dc79C8"
 NEW_GENESIS = f"new-genesis --chain-id 5000 --faucet --fund {BOB}=1"
 NEW_CLUSTER = "new-cluster --genesis devnet --data-dir new/data 127.0.0.1 127.0.0.2 127.0.0.3"
@@ -236,7 +238,6 @@ def test_every_command_that_writes_is_tried():
     assert {line.split()[0] for line in REFUSALS} == set(SUBCOMMANDS) - READERS
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("line", "words"), REFUSALS.items(), ids=list(REFUSALS))
 def test_a_refusal_changes_nothing(line, words, stopped, invoke):
     before, result = contents(stopped), invoke(line)
@@ -244,7 +245,6 @@ def test_a_refusal_changes_nothing(line, words, stopped, invoke):
     assert contents(stopped) == before
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("line", WRITERS)
 def test_a_disk_that_fills_up_at_any_file_changes_nothing(line, stopped, invoke, monkeypatch):
     before, open_file = contents(stopped), os.open
@@ -267,7 +267,6 @@ def test_a_disk_that_fills_up_at_any_file_changes_nothing(line, stopped, invoke,
     assert contents(stopped) != before
 
 
-@pytest.mark.slow
 def test_a_cluster_that_does_not_come_up_gets_its_settings_back(stopped, invoke, monkeypatch):
     async def run(*_, **__):
         assert load_config(stopped / "data" / "cluster.json").retention
@@ -293,7 +292,6 @@ def test_a_repair_that_cannot_finish_puts_the_damaged_database_back(stopped, inv
     assert contents(stopped) == before
 
 
-@pytest.mark.slow
 def test_a_repair_takes_a_free_number_for_the_damaged_database(stopped, invoke):
     (damaged,) = (stopped / "data").glob("*/shard-0000")
     shutil.copytree(damaged, f"{damaged}.damaged-2")

@@ -17,6 +17,8 @@ from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 from tests.system.faults.damage import flip
 
+pytestmark = pytest.mark.slow
+
 ROWS = {b"x%06d" % number: bytes(100) for number in range(3 * SCRUB_ROWS)}
 
 

@@ -17,6 +17,8 @@ from quarkparsec.types import Hash32, ShardId
 from tests.cluster.steady_loop import run_steadily
 from tests.simulation.scenery import genesis_of
 
+pytestmark = pytest.mark.slow
+
 GENESIS = genesis_of(1, 0, 0)
 
 
@@ -37,7 +39,6 @@ def test_a_correct_database_passes(tmp_path: Path) -> None:
     run_steadily(verify(tmp_path / "copy", root))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("table", [ACCOUNT, ACCOUNT_NODE])
 def test_a_missing_row_is_found(tmp_path: Path, table: bytes) -> None:
     root = make(tmp_path / "copy")

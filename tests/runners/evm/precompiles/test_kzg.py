@@ -9,6 +9,8 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.runners.evm.precompiles import kzg
 from tests.runners.evm.precompiles.kzg_inputs import ceremony, encode, opened, setup
 
+pytestmark = pytest.mark.slow
+
 G1_POINTS = 4096
 INFINITY = b"\xc0" + bytes(47)
 FIELDS = {"z": 32, "y": 64, "commitment": 96, "proof": 144}
@@ -38,7 +40,6 @@ def test_our_point_equals_the_one_in_the_setup_file() -> None:
     assert bytes.fromhex(words[2 + G1_POINTS + 1]) == kzg.SECRET_ON_G2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("value", [0, 7])
 def test_a_valid_opening_returns_two_constants(value: int) -> None:
     assert library_says(opened(value))
@@ -49,7 +50,6 @@ def test_a_valid_opening_returns_two_constants(value: int) -> None:
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("field", FIELDS)
 def test_a_changed_byte_makes_an_opening_invalid_as_in_the_library(field: str) -> None:
     true = opened(7)
