@@ -57,8 +57,8 @@ class _Run(NamedTuple):
     effects: Effects
 
     def has_course_of(self, other: _Run) -> bool:
-        """Whether both spend the same and change the same things, perhaps to other values."""
-        return self.spent == other.spent and self.effects.keys() == other.effects.keys()
+        """Whether both spend the same and change as many things."""
+        return self.spent == other.spent and len(self.effects) == len(other.effects)
 
 
 class _Estimator:
@@ -111,14 +111,14 @@ class _Estimator:
         return run.has_course_of(plenty) and self._only_records_gas(run, plenty)
 
     def _only_records_gas(self, run: _Run, plenty: _Run) -> bool:
-        """Whether two runs differ only in values that no two limits have in common, such as a logged `gasleft()`."""
+        """Whether two runs differ only in effects that no two limits have in common, such as a logged `gasleft()`, or
+        a slot that is derived from it."""
         third = self.run(self._highest - self._highest // 64)
         if not (isinstance(third, _Run) and third.has_course_of(plenty)):
             return False
         return all(
-            value == plenty.effects[name]
-            or third.effects[name] not in (value, plenty.effects[name])
-            for name, value in run.effects.items()
+            (value == run.effects.get(name)) == (value == plenty.effects.get(name))
+            for name, value in third.effects.items()
         )
 
     def _with_plenty(self) -> _Run:
@@ -149,7 +149,9 @@ def estimate_gas(
         # Mostly the call takes the same course there, which takes one run to see.
         run = other.run(gas)
         is_alike = (
-            isinstance(run, _Run) and isinstance(expected, _Run) and run.has_course_of(expected)
+            isinstance(run, _Run)
+            and isinstance(expected, _Run)
+            and (run.spent, run.effects.keys()) == (expected.spent, expected.effects.keys())
         )
         if not (is_alike or other.suffices(gas)):
             gas = max(gas, other.estimate())

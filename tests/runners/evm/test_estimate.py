@@ -162,6 +162,7 @@ CATCHERS = {
     "a catcher in Lua": (lua(f'try(0x{WORKER.hex()}, "work()")'), WRITES),
     "work if gas is left": (only_if("900000 GAS GT", WRITES), ""),
     "another value for the same gas": ("900000 GAS GT 5 ADD 0 SSTORE", ""),
+    "another slot for the same gas": ("5 900000 GAS GT SSTORE", ""),
 }
 """A contract that succeeds with too little gas, but does something else then; and the one that it calls."""
 
@@ -198,7 +199,15 @@ def test_with_the_estimate_a_transaction_does_what_it_does_with_plenty(
 
 
 @pytest.mark.parametrize(
-    "record", ["GAS 0 SSTORE", "GAS 0 0 LOG1", f"GAS {returning(1)}", "ORIGIN BALANCE 0 SSTORE"]
+    "record",
+    [
+        "GAS 0 SSTORE",
+        "GAS 0 0 LOG1",
+        f"GAS {returning(1)}",
+        "ORIGIN BALANCE 0 SSTORE",
+        "1 GAS SSTORE",
+        "GAS 0 0 0 CREATE2",
+    ],
 )
 @pytest.mark.parametrize("proxies", [0, 6])
 def test_a_contract_that_records_its_gas_gets_what_its_work_needs(record, proxies) -> None:
@@ -206,6 +215,12 @@ def test_a_contract_that_records_its_gas_gets_what_its_work_needs(record, proxie
     gas = estimate(stage, max_fee_per_gas=Wei(100))
     assert gas < 1.15 * stage.execute(CONTRACT, gas_limit=gas).gas_used
     assert stage.slot(WORKER, 29) == 9
+
+
+def test_a_contract_that_records_its_gas_above_a_threshold_gets_that_threshold() -> None:
+    assert (
+        900_000 < estimate(behind_proxies(0, only_if("900000 GAS GT", "GAS 0 SSTORE"))) < 950_000
+    )
 
 
 def test_a_threshold_just_below_the_senders_limit_is_no_record_of_gas() -> None:
