@@ -23,15 +23,11 @@ class Burden(NamedTuple):
 async def look(admin: RpcClient, leaving: str | None = None) -> Burden:
     """Read the load of all slaves. Raises Rejected if one is not connected: no shard could move there.
 
-    A slave that is `leaving` may be away. If other slaves have its replicas, they are copied from there.
+    While a slave is `leaving`, any may be away, as all those of a lost host are. The master then chooses the moves.
     """
     status, loads = await admin.call("admin_status"), await admin.call("admin_getLoad")
-    away = [
-        slave["name"]
-        for slave in status["slaves"]
-        if not slave["connected"] and slave["name"] != leaving
-    ]
-    if away:
+    away = [slave["name"] for slave in status["slaves"] if not slave["connected"]]
+    if away and leaving is None:
         raise Rejected(f"cannot move shards while {' and '.join(away)} is not connected")
     return Burden(
         topology_of(status),

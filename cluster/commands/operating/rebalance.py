@@ -18,7 +18,7 @@ from cluster.commands.operating.moving import do_moves, drain
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
 from quarkparsec.errors import Rejected
-from quarkparsec.moving.plan import carried, led_from, level, next_to_separate
+from quarkparsec.moving.plan import carried, led_from, level
 from quarkparsec.root.topology import Move, Topology
 
 MEBIBYTE = 2**20
@@ -51,10 +51,10 @@ async def _rebalance(
     async with admin_client(data_dir) as admin:
         topology, transactions, sizes = await look(admin, leaving)
         console.print(_table(topology, transactions, sizes))
+        _warn_of_few_hosts(topology, leaving, console)
         if leaving is not None:
             if topology.slave(leaving) is None:
                 raise Rejected(f"there is no slave {leaving}")
-            _warn_of_fewer_hosts(topology, leaving, console)
             if not dry_run:
                 query = f"Move all shards off {leaving} and remove it from the cluster?"
                 _confirm(query, is_sure=is_sure)
@@ -72,12 +72,15 @@ async def _rebalance(
             await do_moves(admin, moves, console)
 
 
-def _warn_of_fewer_hosts(topology: Topology, leaving: str, console: Console) -> None:
+def _warn_of_few_hosts(topology: Topology, leaving: str | None, console: Console) -> None:
+    """On a single machine, nobody expects to survive its loss."""
     hosts, replicas = topology.hosts(), max(len(group.replicas) for group in topology.groups)
-    if (leaving,) in hosts and len(hosts) <= replicas < len(topology.slaves):
+    left = len(hosts) - ((leaving,) in hosts)
+    if len(hosts) > 1 and left < replicas:
+        without = f" without {leaving}" if left < len(hosts) else ""
         console.print(
-            f"Warning: {leaving} is the last slave of its host. Without it, replicas of a shard must share a host, "
-            f"whose loss can lose receipts. Add a slave on another host first"
+            f"Warning: too few hosts{without} for {replicas} replicas. Some must share a host, "
+            f"whose loss can lose receipts, until a further host has a slave"
         )
 
 
@@ -88,7 +91,7 @@ def _table(topology: Topology, transactions: Sequence[int], sizes: Sequence[int]
     for slave in topology.slaves:
         shards = topology.shards_of(slave.name)
         total = sum(transactions[each] for each in shards), sum(sizes[each] for each in shards)
-        table.add_row(slave.name, f"{len(shards)}", *_numbers(*total), style="bold")
+        table.add_row(slave.name, f"{len(shards)} in all", *_numbers(*total), style="bold")
         for shard_id in shards:
             table.add_row("", f"{shard_id}", *_numbers(transactions[shard_id], sizes[shard_id]))
     return table
@@ -103,9 +106,12 @@ def _propose(
 ) -> None:
     after = topology
     for move in moves:
-        why = ", as its replicas share a host" if next_to_separate(after, move.shard_id) else ""
-        console.print(f"shard {move.shard_id}: {after.holder(move.shard_id)} → {move.slave}{why}")
-        after = led_from(after, move)
+        before, after = after.groups[move.shard_id], led_from(after, move)
+        dropped = set(before.replicas) - {before.leader, *after.groups[move.shard_id].replicas}
+        why = "".join(
+            f"; {each} drops its replica, to keep them on different hosts" for each in dropped
+        )
+        console.print(f"shard {move.shard_id}: {before.leader} → {move.slave}{why}")
     then = carried(after, transactions)
     parts = (f"{name} {len(after.shards_of(name))} ({load:,})" for name, load in then.items())
     console.print(f"Shards per slave afterwards (recent transactions): {', '.join(parts)}")

@@ -66,7 +66,7 @@ def test_rebalance_separates_the_replicas_of_one_host_and_a_move_keeps_them_apar
             assert {"b", "c"} < set(group)
             assert "share a host" not in operator.run_script("status")[1]
             assert (
-                "last slave of its host"
+                "too few hosts without b"
                 in operator.run_script("rebalance", "--remove", "b", "--dry-run")[1]
             )
 

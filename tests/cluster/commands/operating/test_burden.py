@@ -1,0 +1,30 @@
+"""`rebalance` needs all slaves to level the load, but not to remove those of a lost host."""
+
+import asyncio
+from unittest.mock import AsyncMock
+
+import pytest
+
+from cluster.commands.operating.burden import look
+from quarkparsec.errors import Rejected
+
+STATUS = {
+    "slaves": [{"name": name, "connected": name == "a"} for name in ("a", "b0", "b1")],
+    "hosts": [{"slaves": ["a"]}, {"slaves": ["b0", "b1"]}],
+    "shards": [{"slave": "a", "replicas": [{"name": "a"}, {"name": "b0"}]}],
+}
+
+
+def looked(leaving=None):
+    admin = AsyncMock()
+    admin.call.side_effect = STATUS, [{"transactions": "0x0", "bytes": "0x0"}]
+    return asyncio.run(look(admin, leaving))
+
+
+def test_a_slave_can_leave_while_another_one_of_its_host_is_away():
+    assert looked("b0").topology.hosts() == (("a",), ("b0", "b1"))
+
+
+def test_the_load_is_not_levelled_while_a_slave_is_away():
+    with pytest.raises(Rejected, match="b0 and b1"):
+        looked()
