@@ -387,3 +387,10 @@ def test_a_move_fails_if_the_leader_keeps_changing() -> None:
         topology = topology.led(SHARD, (B, A)[number % 2])
         scene.write(topology)
     assert scene.mover.statuses[-1].reason == "the shard's leader keeps changing"
+
+
+def test_a_move_to_a_host_with_a_replica_replaces_that_one_and_not_the_leaders() -> None:
+    scene = Scene(REPLICATED.readdressed(SlavePlace(A, "elsewhere", 0)))
+    scene.bring_to(AwaitingArrival)
+    (write,) = scene.hear(C, Arrived(SHARD, ID))
+    assert scene.topology.moved(write.move).groups[SHARD].replicas == (C, A)

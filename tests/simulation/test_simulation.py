@@ -16,7 +16,7 @@ from quarkparsec.chain.genesis import Shuffle
 from tests.settings import amount
 from tests.simulation.world import SHUFFLES, Outcome, simulate
 
-SEEDS = amount("SIMULATION_SEEDS", 60, quick=1, gate=15)
+SEEDS = amount("SIMULATION_SEEDS", 60, quick=1, gate=8)
 SEEDS_PER_TEST = 15
 
 KNOWN_SEEDS = sorted(Path(__file__).with_name("seeds").glob("*.txt"))

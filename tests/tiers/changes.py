@@ -15,7 +15,7 @@ from tests.tiers import ROOT, TESTS, all_files
 from tests.tiers.costs import cost_of
 from tests.tiers.gate import has_all_tests
 
-BUDGET_CPU_S = amount("CHANGES_CPU_S", 360)
+BUDGET_CPU_S = amount("CHANGES_CPU_S", 240)
 LOWEST_CPU_S = 300
 """What the quick tier takes on the oldest versions."""
 IMPORTERS_MAX = 8

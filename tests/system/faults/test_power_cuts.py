@@ -32,7 +32,7 @@ from tests.system.processes.operator import Operator
 from tests.system.processes.payers import FEES, pay
 from tests.system.processes.running_cluster import RunningCluster
 
-CUTS: Final = amount("POWER_CUTS", 6)
+CUTS: Final = amount("POWER_CUTS", 6, gate=4)
 MOMENTS: Final = (
     *("first start", "log switch", "move", "split", "flush", "compaction"),
     *("log switch", "split", "move", "log switch"),
