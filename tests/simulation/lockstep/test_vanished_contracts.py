@@ -10,7 +10,7 @@ from itertools import count, product
 import pytest
 
 from quarkparsec.chain.creation import create_address
-from quarkparsec.chain.rules import CHECKED_PLACES, ChainRules
+from quarkparsec.chain.rules import LATEST_REVISION, ChainRules
 from quarkparsec.gateway.placement import Placement
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
@@ -91,7 +91,7 @@ def pay_every_way(chain, address, named):
         chain.send(chain.payment(address, key, gas))
     assert chain.balance(address, named) == 2 * MONEY
     assert chain.balance(address, home_key(address)) == 2 * MONEY
-    chain.check_follower(CHECKED_PLACES)
+    chain.check_follower(LATEST_REVISION)
 
 
 @pytest.mark.parametrize("calls", ["any_key", "same_key"])
@@ -103,7 +103,7 @@ def test_money_arrives_under_the_named_key_wherever_creator_and_home_are(calls, 
 
 
 @pytest.mark.parametrize("splits", [False, True])
-def test_an_address_of_revision_3_is_paid_under_revision_4(splits):
+def test_an_address_of_revision_3_is_paid_under_the_latest_revision(splits):
     with revision_3():
         chain = Chain()
         addresses = [chain.vanish(home) for home in (0, 3)]
@@ -113,7 +113,7 @@ def test_an_address_of_revision_3_is_paid_under_revision_4(splits):
     for address in addresses:
         chain.send(*[chain.payment(address, OWN_KEY, gas) for gas in (GAS, 21_000, GAS)])
         assert chain.balance(address, OWN_KEY) == 3 * MONEY
-    chain.check_follower(CHECKED_PLACES)
+    chain.check_follower(LATEST_REVISION)
 
 
 def damaged(ending="destroyed"):
@@ -137,7 +137,7 @@ def test_lost_money_is_hidden_from_revision_4_whoever_has_restarted(restarted, e
     pay_every_way(chain, address, OWN_KEY)
 
 
-def test_a_replica_that_replays_the_loss_goes_on_under_revision_4():
+def test_a_replica_that_replays_the_loss_goes_on_under_the_latest_revision():
     chain, address = damaged()
     chain.producer = Cluster(chain.genesis, chain.producer.disks)
     pay_every_way(chain, address, OWN_KEY)
