@@ -24,7 +24,7 @@ jobs:
         flag: >-
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '["--gate"]' ||
           '["--part=modules", "--part=simulation", "--part=processes", "--part=faults", "--part=networks",
-          "--part=clients", "--part=releases", "--part=scripts", "--lowest"]') }}
+          "--part=clients", "--part=releases", "--part=platforms", "--part=scripts", "--lowest"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:

@@ -15,14 +15,14 @@ from xml.etree import ElementTree
 
 from tests.tiers import ROOT, all_files
 from tests.tiers.gate import has_all_tests
-from tests.tiers.release import PARTS, part_of
+from tests.tiers.release import PART_CPU_S, PARTS, part_of
 
 RECORD = Path(__file__).with_name("costs.txt")
 REPORTS = ROOT / "build" / "test-reports"
 """Has a folder for each tier and part, with the JUnit files of its last run."""
 
-FILE_CPU_S = 400
-"""The budget of a file."""
+FILE_CPU_S = PART_CPU_S // 2
+"""The budget of a file, which may have only one of the two cores."""
 USUAL_S, USUAL_WITH_PROCESSES_S = 1, 40
 """What a file without a record counts as."""
 

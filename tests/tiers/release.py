@@ -6,13 +6,14 @@ PARTS = {
     "faults": ("system/faults/", "system/attacks/", "system/sequences/"),
     "networks": ("system/hosts/", "system/followers/"),
     "clients": ("system/clients/", "conformance/"),
-    "releases": ("releases/", "system/platforms/"),
+    "releases": ("releases/",),
+    "platforms": ("system/platforms/",),
     "scripts": ("scripts/",),
     "modules": ("",),
 }
 """The folders of each part. A file belongs to the first part that has it, so the last one has all the rest."""
 
-PART_CPU_S = 1_800
+PART_CPU_S = 2_400
 """The budget of a part. It has two cores, but its clusters also wait, and CI installs first."""
 
 
