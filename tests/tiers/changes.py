@@ -88,6 +88,7 @@ def _tests_of(path, texts):
         uses = f"from {package}.{path.stem} import", f"from {package} import {path.stem}"
     else:
         yield []
-        uses = f'"{path.name}"', f"/{path.name}"
+        # A name without a suffix, such as that of scripts/test, is also an ordinary word.
+        uses = (f'"{path.name}"', f"/{path.name}") if path.suffix else (f'"{path}"',)
     users = [name for name, text in texts.items() if any(each in text for each in uses)]
     yield users if len(users) <= IMPORTERS_MAX else []

@@ -33,6 +33,10 @@ def test_what_the_gate_has_anyway_and_what_was_deleted_adds_nothing():
     assert nearest_tests([["tests/trie/test_update.py", "tests/system/test_gone.py"]]) == []
 
 
+def test_a_script_is_not_found_by_the_word_that_is_its_name():
+    assert "system/platforms/test_markers.py" not in nearest_tests([["scripts/test"]])
+
+
 def test_a_file_beyond_the_budget_is_left_out_and_a_cheaper_one_still_runs(monkeypatch):
     monkeypatch.setattr(changes, "cost_of", len)
     assert within(5, ["aaa", "bbb", "cc", "d"]) == (["aaa", "cc"], ["bbb", "d"])
