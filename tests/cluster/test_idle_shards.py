@@ -16,6 +16,8 @@ from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 IDLE = 3
 AT_IDLE = b"\x77" * 19 + bytes([IDLE])
 
@@ -96,7 +98,6 @@ def test_a_receipt_is_looked_for_in_the_senders_shard_only(tmp_path, monkeypatch
     assert searched == {2}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("count", [1, 2], ids=["alone", "in a batch"])
 def test_a_client_that_waits_for_a_receipt_ends_the_lingering(tmp_path, monkeypatch, count):
     for name in ("BUSY_EPOCH_MS", "LINGER_FACTOR"):

@@ -8,6 +8,8 @@ from quarkparsec.following.producers import Producers
 from tests.simulation.clusters.forger import honest, honest_block, signed
 from tests.simulation.clusters.node import address_of
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_root_block_counts_only_with_its_producers_signature():
     producers, root = Producers(honest().genesis), honest_block(2).root

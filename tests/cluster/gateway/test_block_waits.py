@@ -23,6 +23,8 @@ from tests.cluster.one_loop import make_identity, running
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_request_waits_until_the_block_of_its_transaction_is_the_head(tmp_path: Path) -> None:
     async def scene(node: ClusterNode) -> None:

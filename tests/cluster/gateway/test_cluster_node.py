@@ -61,6 +61,8 @@ from tests.cluster.steady_loop import run_steadily
 from tests.runners.assembler import assemble
 from tests.system.attacks.forging import typed
 
+pytestmark = pytest.mark.slow
+
 WHO = recipient_of(ALICE)
 HOME = home_key(WHO)
 AWAY = ShardKey(HOME ^ 4)
@@ -249,7 +251,6 @@ def test_shards_whose_leaders_have_no_link_are_not_healthy(tmp_path):
     ask(tmp_path, scene)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "count_of"),
     [

@@ -34,6 +34,8 @@ from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 from tests.system.attacks.forging import typed
 
+pytestmark = pytest.mark.slow
+
 RETURNS_A_BYTE = bytes.fromhex("60015ff3")
 
 

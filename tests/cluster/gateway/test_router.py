@@ -42,6 +42,8 @@ from tests.cluster.one_loop import (
 from tests.cluster.steady_loop import run_steadily
 from tests.system.attacks.forging import typed
 
+pytestmark = pytest.mark.slow
+
 IDENTITY_PRECOMPILE = Recipient(bytes(19) + b"\x04")
 NOBODY = Recipient(b"\x77" * 20)
 PLACEMENT = {PLACED: contract(b"\x00")}

@@ -35,6 +35,8 @@ from tests.cluster.bus.peers import Recorder
 from tests.cluster.one_loop import ALICE, CAROL, make_identity, settled, transfer, until_connected
 from tests.cluster.steady_loop import run_steadily
 
+pytestmark = pytest.mark.slow
+
 Found = TypeVar("Found")
 
 CALL = decode_transaction(transfer(ALICE, CAROL))

@@ -22,6 +22,8 @@ from tests.cluster.one_loop import make_identity
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_gateway_hears_who_is_there_and_what_the_replicas_do(tmp_path: Path) -> None:
     async def scene() -> None:

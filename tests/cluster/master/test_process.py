@@ -33,6 +33,8 @@ from tests.cluster.one_loop import ALICE, CAROL, admit, make_identity, transfer
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
+pytestmark = pytest.mark.slow
+
 UNKNOWN_SLAVE = "slave-7"
 QUERIES: Final[tuple[Message, ...]] = (
     Reshard(8),

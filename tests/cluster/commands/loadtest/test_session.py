@@ -21,6 +21,8 @@ from quarkparsec.types import Recipient
 from tests.cluster.commands.loadtest.small_node import SmallNode
 from tests.cluster.steady_loop import run_steadily
 
+pytestmark = pytest.mark.slow
+
 TRANSFERS = Transfers()
 FUNDED = [Wallet(key) for key in derive_keys(TEST_MNEMONIC, 10)]
 
@@ -58,7 +60,6 @@ def _load(
     return run_steadily(run())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shard_count", [1, 4])
 @pytest.mark.parametrize("batch", [1, 25])
 def test_every_transaction_is_committed_and_checked(shard_count: int, batch: int) -> None:
@@ -75,7 +76,6 @@ def test_every_transaction_is_committed_and_checked(shard_count: int, batch: int
     assert node.crossed == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Transfers, TokenTransfers])
 @pytest.mark.parametrize(("percent", "crossing"), [(0, 0), (10, 12), (50, 60), (100, 120)])
 def test_the_share_of_transactions_between_shards_is_exact(
