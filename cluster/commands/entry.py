@@ -30,6 +30,7 @@ SUBCOMMANDS: Final = {
     "confirm-clock": "cluster.commands.operating.confirm_clock:main",
     "handover": "cluster.commands.following.handover:main",
     "add-key": "cluster.commands.members.add_key:main",
+    "pause": "cluster.commands.following.pause:main",
     "rewind": "cluster.commands.following.rewind:main",
     "verify": "cluster.commands.following.verify:main",
     "new-token": "cluster.commands.access.new_token:main",

@@ -72,7 +72,7 @@ class Attesting:
         self._files: Final = EvidenceFiles(identity.folder)
         self._accused: set[Recipient] = set()
         self._round: asyncio.Task[None] | None = None
-        self._is_signing = False
+        self.is_signing = False
         """Whether a round has begun, and its pause hasn't ended."""
         self._changed = asyncio.Event()
 
@@ -101,10 +101,10 @@ class Attesting:
             return
         self._changed.set()
         self._changed = asyncio.Event()
-        if self._attester.keys and not self._is_signing:
-            wanted = self._attester.wanted(produces=not self._machine.role.follows)
+        if self._attester.keys and not self.is_signing:
+            wanted = self._machine.role.to_attest()
             if wanted:
-                self._is_signing = True
+                self.is_signing = True
                 # This may be called in the middle of a step.
                 asyncio.get_running_loop().call_soon(self._request, self._attester.reserve, wanted)
 
@@ -160,7 +160,7 @@ class Attesting:
         with contextlib.suppress(QuarkparsecError):
             self._count(filter(None, signed), is_for_sources=True)
         await asyncio.sleep(ATTEST_MS / 1000)
-        self._is_signing = False
+        self.is_signing = False
         self.go_on()
 
     async def _attest(

@@ -31,10 +31,15 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
 from quarkparsec.types import Hash32
 from quarkparsec.wire.members import Certification
-from quarkparsec.wire.network import NetworkStatus
+from quarkparsec.wire.network import NetworkStatus, PauseStatus
 
 INLINE_RANGE_BYTES_MAX: Final = 2**14
 """A larger block range is authenticated in a thread."""
+
+PAUSE_WAIT_MS: Final = 2_000
+"""How long the answer to a pause waits for the last imports and signatures. The request mustn't time out."""
+
+_PAUSE_POLL_S: Final = 0.02
 
 log = logging.getLogger("network")
 
@@ -113,6 +118,25 @@ class SourcePoller:
         """The machine has found a block invalid."""
         if (evidence := self._follower.refuted(now_ms(), effect)) is not None:
             self._accuse(evidence)
+
+    async def pause(self, is_paused: bool) -> PauseStatus:
+        """Pause the follower, or let it go on. Raises Rejected."""
+        machine, role = self._machine, self._machine.role
+
+        def is_settled() -> bool:
+            is_signing = is_paused and self.attesting.is_signing
+            return role.is_paused == is_paused and role.is_pause_settled and not is_signing
+
+        self._driver.run(lambda: machine.request(now_ms(), role.pause, is_paused))
+        self.tick()
+        end_ms = now_ms() + PAUSE_WAIT_MS
+        while now_ms() < end_ms:
+            if is_settled():
+                break
+            await asyncio.sleep(_PAUSE_POLL_S)
+        last = role.attester.last_signed()
+        signed = [(bytes(key), int(it.number), bytes(it.block_hash)) for key, it in last.items()]
+        return PauseStatus(is_settled(), machine.head.number, machine.head.hash, signed)
 
     def close(self) -> None:
         """Ask nobody any more."""

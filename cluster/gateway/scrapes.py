@@ -120,6 +120,7 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
     yield Metric.NETWORK_TROUBLE.at(bool(status.trouble))
     yield Metric.FOLLOWER_LAG_BLOCKS.at(max(0, status.highest - head))
     yield Metric.FOLLOWER_SYNCING.at(status.is_syncing)
+    yield Metric.FOLLOWER_PAUSED.at(status.is_paused)
     yield Metric.SOURCES_USABLE.at(sum(not each.trouble for each in status.sources))
     yield Metric.PRODUCER_LIED.at(status.has_evidence)
     yield Metric.LOST_BLOCKS.at(max(0, head + 1 - status.lost_from) if status.lost_from else 0)

@@ -80,6 +80,7 @@ from quarkparsec.wire.moves import MoveReport
 from quarkparsec.wire.network import (
     HandOverTo,
     NetworkOrder,
+    PauseFollowing,
     ProducerOrder,
     ShowSuccession,
     SigningQuery,
@@ -309,6 +310,8 @@ class Master:
             self._poller.attesting.begin(Recipient(message.address), self._poller.status)
             self._poller.tick()
             return Nothing()
+        if isinstance(message, PauseFollowing):
+            return await self._poller.pause(message.is_paused)
         if isinstance(message, ProducerOrder):
             done = await self._signing.obey(message, lambda: self._poller.status)
             self._poller.tick()

@@ -121,6 +121,7 @@ groups:
         expr: >-
           max without (instance) (avg_over_time(quarkparsec_network_trouble[1m])) > 0.5
           and max without (instance) (quarkparsec_following) == 1
+          unless max without (instance) (max_over_time(quarkparsec_follower_paused[1m])) == 1
           unless max without (instance) (max_over_time(quarkparsec_producer_lied[1m])) == 1
           unless max without (instance) (max_over_time(quarkparsec_lost_blocks[1m])) > 0
         for: 30s
@@ -131,10 +132,20 @@ groups:
             Its answers grow old, and it can't forward transactions. `quarkparsec status` says what is wrong with
             each source, or with a clock. Mend that, or add another source with --follow.
 
+      - alert: FollowerPaused
+        expr: max without (instance) (quarkparsec_follower_paused) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The follower is paused"
+          description: >-
+            Its answers grow old, and its member signs nothing. `quarkparsec pause --resume` lets it go on.
+
       - alert: FollowerLags
         expr: >-
           max without (instance) (quarkparsec_follower_lag_blocks)
           and max without (instance) (quarkparsec_follower_syncing) == 1
+          unless max without (instance) (max_over_time(quarkparsec_follower_paused[1m])) == 1
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -54,6 +54,7 @@ class Metric(Enum):
     FOLLOWERS = "gauge", "process", "Clusters that have lately asked this gateway for blocks."
     FOLLOWER_LAG_BLOCKS = "gauge", "", "Blocks that a follower lacks, according to its source."
     FOLLOWER_SYNCING = "gauge", "", "1 if a follower has been behind for a few seconds."
+    FOLLOWER_PAUSED = "gauge", "", "1 while its operator has paused a follower."
     SOURCES_USABLE = "gauge", "", "A follower's sources that answer, and not with rubbish."
     LOST_BLOCKS = (
         "gauge",

@@ -29,6 +29,8 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.network import NetworkStatus, TenureStatus
 
+PAUSED: Final = "its operator has paused it; `quarkparsec pause --resume` lets it go on"
+
 
 class Follower:
     """The sources of one leading master.
@@ -169,7 +171,7 @@ class Follower:
         if lacks_handover or (tenures.ahead and answer.tenure != self.tenure):
             answer = answer._replace(hops=None)
         self._sources.answered(now_ms, url, request, answer)
-        if not blocks or self.accusation or not self._role.follows:
+        if not blocks or self.accusation or self._role.is_paused or not self._role.follows:
             return []
         return machine.queue_blocks(now_ms, blocks, answer.head)
 
@@ -229,6 +231,7 @@ class Follower:
             bool(self.accusation),
             tenure=tenure,
             lost_from=self._lost_from,
+            is_paused=role.is_paused,
         )
 
     @property
@@ -266,6 +269,8 @@ class Follower:
         machine, statuses = self._machine, self._sources.statuses()
         if self._importer.failure:
             return self._importer.failure
+        if self._role.is_paused:
+            return PAUSED
         if self._importer.early is not None:
             return FOLLOWER_WAITS
         is_producer = rules_after(self._genesis, machine.head).producer in self._role.keys
@@ -288,4 +293,5 @@ class Follower:
 
     @property
     def _has_room(self) -> bool:
-        return self._follows and self._importer.range_count < QUEUED_RANGES_MAX
+        imports = self._follows and not self._role.is_paused
+        return imports and self._importer.range_count < QUEUED_RANGES_MAX

@@ -198,7 +198,7 @@ class RootMachine:
         if isinstance(event, Persisted):
             self._tickets.written(event.token)
             self._rule_changes.written(event.token)
-            self.role.attester.written(event.token)
+            self.role.written(event.token)
             self._rearrangement.written(now_ms, event.token)
         transition = TRANSITIONS[type(event)].get(type(self._state))
         before, head = self._state, self._head
@@ -435,6 +435,8 @@ class RootMachine:
         else:
             plan = self.importer.next_plan(head, members, self._schedule.next_round(head))
             self._rearrangement.splits = plan is not None and plan.splits(head)
+            if self.role.is_paused and self.importer.early:  # it may wait for years
+                self.importer.clear()
         if plan is None:
             return between
         return self._go_on(self._open(AwaitingLane(plan, Lane.IN_SHARD, {}), plan.participants))

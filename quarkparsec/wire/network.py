@@ -62,6 +62,7 @@ class NetworkStatus(BusMessage, frozen=True):
     """This block of the cluster and all later ones contradict that tenure or a certificate; 0 if none does."""
     certification: Certification | None = None
     """None on a chain without members."""
+    is_paused: bool = False
 
 
 # --- from gateways to the master, for other clusters
@@ -156,15 +157,33 @@ class Appoint(BusMessage, frozen=True):
     """An encoded change with other members and their threshold, if the appointment is to name them."""
 
 
+class PauseFollowing(BusMessage, frozen=True):
+    """Pause a follower's imports and its members' signing, or let them go on: PauseStatus."""
+
+    is_paused: bool
+
+
+class PauseStatus(BusMessage, frozen=True):
+    """Where a follower is after PauseFollowing."""
+
+    is_settled: bool
+    """Whether the order is durable, and what was under way at a pause has ended."""
+    head: int
+    head_hash: bytes
+    signed: list[tuple[bytes, int, bytes]]
+    """Each member's address, with the number and the hash of the last block that it has signed here."""
+
+
 SigningQuery = ReadSignedRoots | ReadSuccessions | ReadLandmarks | Witness | ReadTenure
 ProducerOrder = HandOverTo | Resume | Appoint
 NetworkQuery = SigningQuery | MemberQuery
-NetworkOrder = ProducerOrder | BeginAttesting
+NetworkOrder = ProducerOrder | BeginAttesting | PauseFollowing
 NetworkMessage = (
     NetworkQuery
     | NetworkOrder
     | ShowSuccession
     | NetworkStatus
+    | PauseStatus
     | SignedRoots
     | Successions
     | TenureProof

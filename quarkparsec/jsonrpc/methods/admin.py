@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
-from quarkparsec.codec.quantities import quantity
+from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.errors import answer_of
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.network import parse_number
@@ -34,7 +34,7 @@ from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Epoch, Recipient, ShardId
 from quarkparsec.wire.members import BeginAttesting
-from quarkparsec.wire.network import Appoint, HandOverTo, Resume
+from quarkparsec.wire.network import Appoint, HandOverTo, PauseFollowing, PauseStatus, Resume
 from quarkparsec.wire.operations import (
     AddSlave,
     ConfirmClock,
@@ -106,6 +106,21 @@ async def begin_attesting(operator: Operator, address: Recipient) -> bool:
     """Let a member's key sign: this cluster's chain has every block that it has signed before."""
     await operator.change_producer(BeginAttesting(address))
     return True
+
+
+async def pause(operator: Operator, is_paused: bool) -> dict[str, Any]:
+    """Pause a follower's imports and its members' signing; with false, let them go on. Repeat it until `settled`."""
+    done = answer_of(
+        "the master", await operator.change_producer(PauseFollowing(is_paused)), PauseStatus
+    )
+    return {
+        "settled": done.is_settled,
+        "head": {"number": quantity(done.head), "hash": data(done.head_hash)},
+        "signed": [
+            {"address": data(address), "number": quantity(number), "hash": data(block_hash)}
+            for address, number, block_hash in done.signed
+        ],
+    }
 
 
 async def get_clock(operator: Operator) -> dict[str, Any]:
@@ -226,6 +241,7 @@ _METHODS: Final = (
         (Argument("address", parse_recipient),),
         Cost.MEMORY,
     ),
+    Method("admin_pause", pause, (Argument("paused", parse_bool, True),), Cost.MEMORY),
     Method("admin_getClock", get_clock, (), Cost.MEMORY),
     Method("admin_confirmClock", confirm_clock, (Argument("time", parse_number, 0),), Cost.MEMORY),
     Method(

@@ -112,6 +112,7 @@ _NETWORK: Final = record(
         "followers": QUANTITY,
         "lag": QUANTITY,
         "syncing": BOOLEAN,
+        "paused": BOOLEAN,
         "trouble": or_null(TEXT),
         "evidence": BOOLEAN,
         "tenure": or_null(

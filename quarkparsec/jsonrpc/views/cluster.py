@@ -195,6 +195,7 @@ def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules)
         "followers": quantity(cluster.follower_count),
         "lag": quantity(max(0, status.highest - head.number)),
         "syncing": status.is_syncing,
+        "paused": status.is_paused,
         "trouble": status.trouble or None,
         "evidence": status.has_evidence,
         "tenure": status.tenure and _tenure_view(status.tenure),

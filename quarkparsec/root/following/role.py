@@ -24,7 +24,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.members.attestations import Attestation
+from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.signed import (
@@ -82,6 +82,8 @@ class StoredRole(msgspec.Struct, frozen=True):
     """Why the cluster signs nothing; "" if it may sign."""
     left: tuple[str, ...] = ()
     """The configured sources when it last took over. An operator who names another one wants it to follow."""
+    is_paused: bool = False
+    """Whether the operator has paused the follower."""
 
     def is_follower(self, settings: NetworkSettings) -> bool:
         """Whether a master that starts with these settings follows."""
@@ -144,6 +146,8 @@ class Role:
         self._effects: Final = effects
         self._stored = StoredRole.read(reader)
         self._has_resumed = False
+        self._pause_write: int | None = None
+        """The write of the last `pause`, until it is durable."""
         self._witnessed = 0
         """The highest block on which a follower has shown the signature of this chain's producer."""
         if self._stored.follows is False and self._stored.is_follower(settings):
@@ -164,6 +168,37 @@ class Role:
     def signing_refusal(self) -> str:
         """Why this cluster signs nothing; "" if it may."""
         return self._stored.signing_refusal
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether this follower takes no further block range, and its members sign nothing."""
+        return self._stored.is_paused and self.follows
+
+    @property
+    def is_pause_settled(self) -> bool:
+        """Whether the last `pause` is durable, and a paused follower has imported its last block."""
+        return self._pause_write is None and not (self.is_paused and self._importer.range_count)
+
+    def pause(self, is_paused: bool) -> None:
+        """Pause this follower, or let it go on. Raises Rejected.
+
+        The ranges that wait are still imported, because only their last blocks have the producer's signature.
+        """
+        if is_paused and not self.follows:
+            raise Rejected("this cluster produces the chain; only a follower can be paused")
+        if is_paused != self._stored.is_paused:
+            self._stored = replace(self._stored, is_paused=is_paused)
+            self._pause_write = self._effects.persist(self._stored.batch(), sync=True)
+
+    def to_attest(self) -> list[tuple[Recipient, Statement]]:
+        """What the keys of this cluster's members should sign now."""
+        return [] if self.is_paused else self.attester.wanted(produces=not self.follows)
+
+    def written(self, token: int) -> None:
+        """A write batch is durable."""
+        self.attester.written(token)
+        if token == self._pause_write:
+            self._pause_write = None
 
     def check_produces(self) -> None:
         """Raise Rejected if only another cluster can change the chain."""
@@ -194,6 +229,8 @@ class Role:
             self._stored = replace(old, follows=True, since_s=max(1, block.header.timestamp))
         if (followed and not self.follows) or is_appointed(block):
             self._stored = replace(self._stored, left=self._configured)
+        if old.is_paused and not self.follows:
+            self._stored = replace(self._stored, is_paused=False)
         if is_succession(block):
             self._witnessed = 0
         return rows if self._stored == old else rows | self._stored.batch()
@@ -289,7 +326,7 @@ class Role:
         if not (self.follows or self.signing_refusal):
             raise Rejected("this cluster produces and signs already")
         self._check_is_idle()
-        self._store(follows=False, signing_refusal="", left=self._configured)
+        self._store(follows=False, signing_refusal="", left=self._configured, is_paused=False)
         self._has_resumed = True
 
     def appointment(self, head: RootBlock, quorum: Quorum | None = None) -> str:

@@ -55,6 +55,10 @@ class Attester:
         """Whether this cluster has ever been let sign with a key."""
         return address in self._signed
 
+    def last_signed(self) -> dict[Recipient, Statement]:
+        """For each key that has signed here, the highest block."""
+        return {address: last for address, last in self._signed.items() if last is not None}
+
     def obstacle(self, address: Recipient) -> str:
         """Why a key signs nothing; "" if it may."""
         if address not in self.keys:

@@ -107,6 +107,7 @@ REFUSALS = {
     "add-key producer --file keyed.producer.key": "must be a private key",
     f"add-key producer --external-signer.url {{nobody}} --external-signer.address {BOB}": "gives no signature",
     "confirm-clock": "cannot connect",
+    "pause": "cannot connect",
     "reshard --shards 16": "cannot connect",
     "rebalance --yes --remove slave-1": "cannot connect",
     f"{RUN} --rpc-http-authentication-jwt-public-key-file broken.json": "no public key",

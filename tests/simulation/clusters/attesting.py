@@ -22,7 +22,7 @@ class Attesting:
         """Sign and ask what is due."""
         now_ms, role = self._stage.now_ms, self._machine.role
         role.attester.keys = tuple(self._node.member_keys)
-        wanted = role.attester.wanted(produces=not role.follows)
+        wanted = role.to_attest()
         if wanted and now_ms >= self._signs_at_ms:
             self._signs_at_ms = now_ms + ATTEST_MS
             self._do(lambda it: it.request(now_ms, role.attester.reserve, wanted))

@@ -1,0 +1,51 @@
+"""The command line of `quarkparsec pause`."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from cluster.command_line.command import Command
+from cluster.command_line.options import data_dir_option
+from cluster.local.directory.admin_port import ask_admin
+from quarkparsec.errors import Unavailable
+
+SETTLE_WAIT_S: Final = 120
+"""How long the command waits for the block ranges that are being imported. They may need a shard that is away."""
+
+
+@click.command(cls=Command)
+@click.option("--resume", is_flag=True, help="Follow and sign again.")
+@data_dir_option
+def main(resume: bool, data_dir: Path) -> None:
+    """Pause a running follower, so that it imports no blocks and its member signs none.
+
+    It first finishes the blocks that it has fetched. The command then prints its last block, and the last one that
+    its member has signed. The follower still answers reads, and stays paused after a restart.
+    """
+    done = set_paused(data_dir, not resume)
+    if resume:
+        click.echo("This cluster isn't paused any more.")
+        return
+    click.echo(f"Paused at {_block(done['head'])}")
+    for each in done["signed"]:
+        click.echo(f"{each['address']} has last signed {_block(each)}")
+    click.echo("Nothing more is imported or signed until `quarkparsec pause --resume`.")
+
+
+def set_paused(data_dir: Path, is_paused: bool) -> Any:
+    """The answer of `admin_pause`, once it has taken effect. Raises Rejected, Unavailable."""
+    deadline_s = time.monotonic() + SETTLE_WAIT_S
+    while not (done := ask_admin(data_dir, "admin_pause", is_paused))["settled"]:
+        if time.monotonic() > deadline_s:
+            raise Unavailable(
+                "this cluster hasn't finished what was under way; see `quarkparsec status`, and repeat the command"
+            )
+    return done
+
+
+def _block(block: dict[str, str]) -> str:
+    return f"block {int(block['number'], 16):,}, {block['hash']}"
