@@ -371,8 +371,10 @@ def _check_senders_have_ether(genesis: Genesis) -> None:
         return
     entries, permissions = genesis.alloc.entries, genesis.permissions
     senders = permissions.senders - permissions.denied_senders
+    if senders or permissions.sender_roles:
+        senders |= permissions.role_admins
     if permissions.sender_roles:
-        senders |= permissions.role_admins | with_sender_role(genesis)
+        senders |= with_sender_role(genesis)
     if senders and not any(each in entries and entries[each].balance for each in senders):
         raise InvalidInput(
             "no allowed sender would have ether for gas; --fund one of them, or add --free-gas"

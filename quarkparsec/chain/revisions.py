@@ -29,6 +29,12 @@ MEMBERS_AND_ROLES: Final = 4
 DIRECT_MINTS: Final = 5
 """The revision from which a chain can have a minter that runs no code of its recipients. A new chain has."""
 
+RESERVE_REFILLS: Final = 5
+"""The revision from which the rules can let the minter's reserve be refilled."""
+
+ADMINS_SEND: Final = 5
+"""The revision from which `role_admins` may send beside a list of senders, even if no sender needs a role."""
+
 SUMMARIES: Final = 5
 """The revision from which a member may sign the summary of a long proposal in its place."""
 

@@ -25,8 +25,8 @@ from quarkparsec.chain.permissions import NOBODY
 from quarkparsec.chain.permissions import USUAL_PERMISSIONS as USUAL_PERMISSIONS
 from quarkparsec.chain.permissions import AllowList as AllowList
 from quarkparsec.chain.permissions import Permissions as Permissions
+from quarkparsec.chain.revisions import ADMINS_SEND, DIRECT_MINTS, RESERVE_REFILLS
 from quarkparsec.chain.revisions import CHECKED_PLACES as CHECKED_PLACES
-from quarkparsec.chain.revisions import DIRECT_MINTS
 from quarkparsec.chain.revisions import FEE_RULES as FEE_RULES
 from quarkparsec.chain.revisions import LATEST_REVISION as LATEST_REVISION
 from quarkparsec.chain.revisions import MEMBERS_AND_ROLES as MEMBERS_AND_ROLES
@@ -78,6 +78,7 @@ _LATER_RULES: Final = {
     "role_admins": MEMBERS_AND_ROLES,
     "members": MEMBERS_AND_ROLES,
     "threshold": MEMBERS_AND_ROLES,
+    "reserve_refills": RESERVE_REFILLS,
     "direct_mints": DIRECT_MINTS,
 }
 """The fields without a position, in the order of their encoding, and the revision that has brought each."""
@@ -149,6 +150,9 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     threshold: int = 0
     """How many of the members must sign."""
+
+    reserve_refills: int = 0
+    """The number of the last refill of the minter's reserve that is allowed (`runners.permits`)."""
 
     direct_mints: bool = False
     """Whether the minter only adds to a balance. Otherwise its payment is an ordinary call, which runs code."""
@@ -348,6 +352,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
     role_admins: frozenset[Recipient] | None = None
     members: Members | None = None
     threshold: int | None = None
+    reserve_refills: int | None = None
     direct_mints: bool | None = None
 
     next_revision: int | None = None
@@ -549,15 +554,18 @@ def _fault_of_governance(rules: ChainRules, change: RuleChange) -> str:
 def _permissions_of(rules: ChainRules) -> Permissions:
     """Cached, because every call needs them."""
     further = {name: getattr(rules, name) for name in Permissions.named_only}
-    return Permissions(rules.code_size_limit, rules.senders, rules.deployers, **further)
+    adds_admins = rules.senders and rules.revision >= ADMINS_SEND
+    senders = rules.senders | rules.role_admins if adds_admins else rules.senders
+    return Permissions(rules.code_size_limit, senders, rules.deployers, **further)
 
 
 @lru_cache(maxsize=UPCOMING_CHANGES_MAX)
 def _encode_rules(rules: ChainRules) -> bytes:
     """Cached, because allow-lists can be long."""
     keys = encode_keys(rules.producer, rules.owner)
-    is_usual = not keys and rules.permissions[:] == USUAL_PERMISSIONS[:]
-    rest = b"" if is_usual else encode_permissions(*rules.permissions)
+    listed = rules.code_size_limit, rules.senders, rules.deployers
+    is_usual = not keys and listed == USUAL_PERMISSIONS[:]
+    rest = b"" if is_usual else encode_permissions(*listed)
     if keys:
         rest += keys + rlp.encode_bytes(rules.appointment)
     if rules.shares_gas:

@@ -139,6 +139,7 @@ def test_the_number_of_upcoming_changes_is_limited():
         ("min_base_fee", 3, 25 * 10**9, 0),
         ("fixed_base_fee", 3, 2**63 - 1, 0),
         ("denied_senders", 3, frozenset({OTHER, bytes(20)}), frozenset()),
+        ("reserve_refills", 5, 1, 0),
         ("direct_mints", 5, True, False),
     ],
 )

@@ -38,6 +38,7 @@ VALUES = {
     "role_admins": frozenset({SOMEBODY}),
     "members": (ChainMember(SOMEBODY, "somebody"),),
     "threshold": 1,
+    "reserve_refills": 2,
     "direct_mints": True,
     "next_revision": 4,
 }
@@ -52,9 +53,9 @@ PAGES = ("docs/reference/admin.md", "docs/reference/json-rpc.md")
 NUMBERS = [
     name
     for name in ChainRules.named_only
-    if isinstance(VALUES.get(name), int) and name != "direct_mints"
+    if isinstance(VALUES.get(name), int) and name not in ("direct_mints", "reserve_refills")
 ]
-"""The later rules that a genesis file has as a number or a flag. Every new chain has direct mints."""
+"""The later rules that a genesis file has as a number or a flag. Every new chain has direct mints, and no refill."""
 
 
 def test_each_rule_has_a_value_here():

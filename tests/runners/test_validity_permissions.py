@@ -102,3 +102,12 @@ def test_a_denied_sender_gets_into_no_block_even_if_it_is_allowed():
     outcome = allowing(senders=[SENDER, OTHER], denied_senders=[SENDER]).outcome(OTHER)
     assert "among the senders that this chain denies" in outcome.reason
     assert allowing(denied_senders=[OTHER]).execute(OTHER).status == 1
+
+
+@pytest.mark.parametrize("revision", [4, 5])
+def test_an_admin_of_roles_sends_beside_a_list_of_senders_from_revision_5_on(revision):
+    lists = {"senders": frozenset({OTHER}), "role_admins": frozenset({SENDER})}
+    rules = ChainRules(1, "osaka", 10**6, 10**6, COINBASE, revision=revision, **lists)
+    outcome = Scene(permissions=rules.permissions).outcome(OTHER)
+    assert isinstance(outcome, Failed) == (revision == 4)
+    assert decode_rules(rules.encode()).senders == {OTHER}

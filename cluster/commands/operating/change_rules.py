@@ -66,6 +66,7 @@ _NAMES: Final = {
     "roleAdmins": "admins of roles",
     "members": "members",
     "threshold": "threshold",
+    "reserveRefills": "refills of the reserve",
     "directMints": "a mint",
     "revision": "revision",
 }
@@ -74,6 +75,7 @@ _LATER: Final = {
     "senderRoles": "sender_roles",
     "deployerRoles": "deployer_roles",
     "roleAdmins": "role_admins",
+    "reserveRefills": "reserve_refills",
     "directMints": "direct_mints",
     "revision": "revision",
 }
@@ -148,6 +150,12 @@ class _Number(ValueType[int]):
     "--role-admins",
     type=Accounts(NOBODY),
     help=f"All accounts that become admins of those contracts and of the minter by calling them, or `{NOBODY}`.",
+)
+@click.option(
+    "--reserve-refills",
+    type=click.IntRange(0, 2**63 - 1),
+    metavar="NUMBER",
+    help="Raise this by one to let the next mint by one of --role-admins refill the minter's reserve with new ether.",
 )
 @click.option(
     "--direct-mints/--no-direct-mints",
@@ -228,7 +236,7 @@ def main(
         raise click.UsageError(
             "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
             "--producer, --owner, --threshold, --revision or --spread-contracts, members to add or remove, "
-            "--sender-roles, --deployer-roles, --role-admins or --direct-mints, "
+            "--sender-roles, --deployer-roles, --role-admins, --reserve-refills or --direct-mints, "
             "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:

@@ -38,6 +38,7 @@ _VALUES: Final = (
     "roleAdmins",
     "members",
     "threshold",
+    "reserveRefills",
     "directMints",
     "revision",
 )
@@ -77,6 +78,7 @@ def parse_rule_change(value: object) -> WantedChange:
         role_admins=optional(members, "roleAdmins", _parse_allowed),
         members=optional(members, "members", parse_members),
         threshold=optional(members, "threshold", _parse_positive),
+        reserve_refills=optional(members, "reserveRefills", _parse_number),
         direct_mints=optional(members, "directMints", parse_bool),
         next_revision=optional(members, "revision", _parse_positive),
         signatures=optional(members, "signatures", parse_signatures) or None,

@@ -70,6 +70,7 @@ _VALUES: Final = {
     "roleAdmins": list_of(RECIPIENT),
     "members": list_of(record({"address": RECIPIENT, "label": TEXT})),
     "threshold": QUANTITY,
+    "reserveRefills": QUANTITY,
     "directMints": BOOLEAN,
 }
 

@@ -50,6 +50,7 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
         "roleAdmins": _allowed_view(rules.role_admins),
         "members": None if rules.members is None else list(map(member_view, rules.members)),
         "threshold": _number_view(rules.threshold),
+        "reserveRefills": _number_view(rules.reserve_refills),
         "directMints": rules.direct_mints,
         "revision": _number_view(rules.next_revision) if isinstance(rules, RuleChange) else None,
     }

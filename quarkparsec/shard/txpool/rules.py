@@ -14,6 +14,7 @@ from quarkparsec.chain.fees import intrinsic_and_floor_gas, lowest_base_fee
 from quarkparsec.chain.fork import FEATURES, Fork
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.permissions.roles import role_place
+from quarkparsec.chain.revisions import LATEST_REVISION
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, ChainRules, Permissions, rules_in_force
 from quarkparsec.chain.transaction import (
     NATIVE,
@@ -66,7 +67,8 @@ def rules_of(
         rules.gas_limit,
         rules.transaction_gas_limit,
         rules.coinbase,
-        rules.permissions,
+        # Block 0 names no revision, and a new chain's first transaction must get into the pool.
+        (named or rules._replace(revision=LATEST_REVISION)).permissions,
         named is not None,
         rules.spread_contracts,
         not genesis.base_fee,

@@ -31,6 +31,7 @@ VALUES = {
     "role_admins": frozenset({ACCOUNT}),
     "members": members_named("Bank A", "b.example"),
     "threshold": 2,
+    "reserve_refills": 2,
     "direct_mints": True,
     "next_revision": 4,
 }

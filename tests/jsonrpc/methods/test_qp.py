@@ -189,6 +189,7 @@ def test_each_block_has_its_rules_and_the_changes_to_come(door, cluster) -> None
         "deniedSenders": [],
         "senderRoles": False,
         "deployerRoles": False,
+        "reserveRefills": "0x0",
         "directMints": False,
         "roleAdmins": [],
         "members": [],
