@@ -1,7 +1,8 @@
 """A whole audit: which checks are made for a range of epochs.
 
 The root chain is always checked from genesis to the last of these epochs, because only then does its supply mean
-genesis supply − burned. In each epoch of the range, every shard block is compared with its header, and the state of
+genesis supply + minted − burned.
+In each epoch of the range, every shard block is compared with its header, and the state of
 every shard is either
 
 - rebuilt from the flat tables, back to the oldest epoch that all shards can still show, or

@@ -28,7 +28,7 @@ from quarkparsec.chain.genesis.system_contracts import (
     WITHDRAWAL_REQUESTS,
 )
 from quarkparsec.chain.genesis.values import COMMENT, read_address
-from quarkparsec.chain.permissions.roles import MINTER, ROLE_CONTRACTS
+from quarkparsec.chain.permissions.roles import MINTER, REFILL_SLOT, ROLE_CONTRACTS
 from quarkparsec.chain.rules import USUAL_PERMISSIONS, rules_in_force
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
@@ -118,7 +118,6 @@ class Export:
                 if is_part and not (account.balance or self._added[recipient]):
                     continue
                 entry = self._entry(recipient if is_main else None, account, code, storage)
-                self._has_minter |= recipient == MINTER and code == ROLE_CONTRACTS[MINTER]
                 fields = write_account(self._with_system_code(recipient, entry))
                 if account.spread is Spread.STORAGE and entry.code and not self._for_geth:
                     fields["spread"] = True
@@ -300,6 +299,9 @@ class Export:
         balance = account.balance + (0 if recipient is None else self._added.pop(recipient, 0))
         self.count += 1
         self._supply += balance
+        if recipient == MINTER and code == ROLE_CONTRACTS[MINTER]:
+            self._has_minter = True
+            storage.pop(REFILL_SLOT, None)  # the new chain counts its own refills
         if is_portable(code):
             self._in_lua += 1
         return GenesisEntry(account.shard_key, account.nonce, balance, code, storage)

@@ -28,7 +28,7 @@ class Money(NamedTuple):
     """The sum of all own entries of all shards."""
     fees_pending: Wei
     supply: Wei
-    """According to the root block: genesis supply − burned."""
+    """According to the root block: genesis supply + minted − burned."""
     genesis_supply: Wei
 
     @property

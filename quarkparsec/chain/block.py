@@ -243,7 +243,7 @@ class ShardSummary(NamedTuple):
     sweep: bytes = SWEPT
     """The first recipient that may still need sweeping after a split, or SWEPT."""
     minted: Wei = Wei(0)
-    """What the user of a development chain has given to accounts."""
+    """What a refill has added to the minter's reserve, or the user of a development chain to accounts."""
 
     outline: bytes = b""
     """Where its transactions belong in a true block (`block_order`)."""

@@ -2,7 +2,7 @@
 
 *Money.* `quarkparsec audit` and the tests check these equations against the shards' states:
 
-    supply        = parent's supply − what the participants burned + what they minted (development chains only)
+    supply        = parent's supply − what the participants burned + what they minted (refills, development chains)
     fees pending  = parent's fees pending + the participants' tips − what the coinbase was credited
     Σ balances of own entries over all shards + fees pending = supply
 

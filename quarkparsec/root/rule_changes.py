@@ -18,6 +18,7 @@ from typing import Any, Final, NamedTuple
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.proposals import Proposal, recorded
+from quarkparsec.chain.permissions.roles import refills_fault
 from quarkparsec.chain.rules import (
     LATEST_REVISION,
     ChainRules,
@@ -132,6 +133,8 @@ class RuleChanges:
             raise Rejected(
                 f"this cluster's processes know only revision {known}; upgrade them all first"
             )
+        if fault := refills_fault(self._genesis.supply, wanted.reserve_refills):
+            raise Rejected(fault)
         outlook = outlook_of(last, rules, wanted)
         if wanted.signatures:
             self._check_approval(last, wanted)

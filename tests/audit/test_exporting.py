@@ -7,7 +7,7 @@ import pytest
 from cluster.commands.export_genesis import export_text
 from quarkparsec.audit.exporting import Export
 from quarkparsec.chain.genesis import parse_genesis
-from quarkparsec.chain.permissions.roles import MINTER, ROLE_CONTRACTS
+from quarkparsec.chain.permissions.roles import MINTER, REFILL_SLOT, ROLE_CONTRACTS
 from quarkparsec.development.chain import DevChain
 from quarkparsec.interfaces.progress import untracked
 from quarkparsec.root.genesis import open_root_chain
@@ -86,3 +86,12 @@ def test_a_file_keeps_the_fee_rules_and_the_deny_list_or_names_their_loss():
 def test_a_note_says_that_a_mint_runs_code_in_another_node(for_geth):
     alloc = {MINTER.hex(): {"code": ROLE_CONTRACTS[MINTER].hex()}}
     assert ("a mint" in exported(for_geth=for_geth, alloc=alloc)[1]) == for_geth
+
+
+def test_a_new_chain_counts_the_refills_of_its_reserve_anew():
+    minter = {
+        "code": ROLE_CONTRACTS[MINTER].hex(),
+        "storage": {REFILL_SLOT.hex(): "03", "07": "02"},
+    }
+    (account,) = exported(for_geth=False, alloc={MINTER.hex(): minter})[0]["alloc"].values()
+    assert [int(slot, 16) for slot in account["storage"]] == [7]

@@ -141,7 +141,8 @@ def _summary(auditor: Auditor) -> Table:
     table.add_section()
     table.add_row(f"balances at epoch {money.epoch}, in wei", f"{money.balances:,}")
     table.add_row("fees not yet paid out", f"{money.fees_pending:,}")
-    table.add_row("burned since genesis", f"{money.genesis_supply - money.supply:,}")
+    less = ", less what was created" * (money.supply > money.genesis_supply)
+    table.add_row(f"burned since genesis{less}", f"{money.genesis_supply - money.supply:,}")
     total = money.balances + money.fees_pending + money.genesis_supply - money.supply
     table.add_row("sum", f"{total:,}")
     table.add_row("genesis supply", f"{money.genesis_supply:,}")

@@ -13,6 +13,7 @@ from enum import IntEnum
 from typing import Final
 
 from quarkparsec.chain.permissions.role_code import LIST_CODE, MINTER_CODE
+from quarkparsec.limits import SUPPLY_MAX
 from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST, part_of
@@ -32,6 +33,12 @@ RESERVE: Final = 10**48
 
 ADMIN_COUNT_SLOT: Final = Slot((1 << 8 * RECIPIENT_BYTES).to_bytes(SLOT_BYTES, "big"))
 """Where a contract counts its admins, so that the last one can't be removed."""
+
+REFILL_SLOT: Final = Slot((int.from_bytes(ADMIN_COUNT_SLOT) + 1).to_bytes(SLOT_BYTES))
+"""Where the minter has the number of its reserve's last refill. Its code can't write there."""
+
+MINT_SELECTOR: Final = bytes.fromhex("4f5aaaba")
+"""The selector of `mintNativeCoin(address,uint256)`."""
 
 
 class ListRole(IntEnum):
@@ -63,6 +70,14 @@ def roles_in(storage: Mapping[Slot, int]) -> dict[Recipient, ListRole]:
         for slot, word in storage.items()
         if slot < ADMIN_COUNT_SLOT
     }
+
+
+def refills_fault(genesis_supply: int, refills: int | None) -> str:
+    """Why a chain can't allow so many refills of the reserve; "" if it can. No balance may ever overflow."""
+    most = (SUPPLY_MAX - genesis_supply) // RESERVE
+    if (refills or 0) > most:
+        return f"reserve_refills must be at most {most} on this chain, or its supply could reach 2^256 wei"
+    return ""
 
 
 def first_entry(contract: Recipient, roles: Mapping[Recipient, ListRole]) -> GenesisEntry:

@@ -20,6 +20,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
 from quarkparsec.chain.load import record_of
 from quarkparsec.chain.members.proposals import approved_in, recorded
+from quarkparsec.chain.permissions.roles import RESERVE, refills_fault
 from quarkparsec.chain.rules import MEMBERS_AND_ROLES, ChainRules, check_change
 from quarkparsec.chain.signed import appointment_fault, is_appointed
 from quarkparsec.errors import InvalidInput, Rejected, ReportFinding
@@ -193,8 +194,12 @@ def _check_summary(
 def _check_money(
     block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
 ) -> None:
-    if not genesis.development and any(each.minted for each in block.summaries):
-        report("money was minted, as only a development chain may")
+    most = RESERVE if block.rules and block.rules.reserve_refills else 0
+    if not genesis.development and sum(each.minted for each in block.summaries) > most:
+        report("money was minted, as only a development chain or a refill of the reserve may")
+    for change in block.upcoming:
+        if fault := refills_fault(genesis.supply, change.reserve_refills):
+            report(fault)
     supply = parent.supply + sum(each.minted - each.burned for each in block.summaries)
     if block.supply != supply:
         report(f"the supply is {block.supply}, but {supply} is left after what was burned")
