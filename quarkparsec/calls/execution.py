@@ -153,6 +153,7 @@ def block_of(
         permissions=rules.permissions,
         spread_contracts=rules.spread_contracts,
         revision=rules.revision,
+        reserve_refills=rules.reserve_refills,
         # Block 0 names no rules, and a call there must foresee a new chain's first mint.
         direct_mints=rules.direct_mints or not environment.rules,
         is_development=chain.is_development,

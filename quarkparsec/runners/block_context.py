@@ -81,6 +81,9 @@ class BlockContext(NamedTuple):
     direct_mints: bool = True
     """Whether the minter's payments run no code (runners/permits.py)."""
 
+    reserve_refills: int = 0
+    """The number of the last refill of the minter's reserve that the rules allow."""
+
     @property
     def checks_places(self) -> bool:
         """Whether every place that can change a result follows from the state (shard/lanes/frame_keys.py)."""

@@ -10,7 +10,10 @@ from functools import partial
 from quarkparsec.chain.permissions import HasRole, Permissions
 from quarkparsec.chain.permissions.roles import (
     ADMIN_COUNT_SLOT,
+    MINT_SELECTOR,
     MINTER,
+    REFILL_SLOT,
+    RESERVE,
     ROLE_CONTRACTS,
     ListRole,
     role_place,
@@ -93,6 +96,20 @@ def make_admin(journal: Journal, contract: Recipient, account: Recipient) -> Non
         count = journal.storage(contract, ADMIN_COUNT_SLOT)
         journal.set_storage(contract, slot, int(ListRole.ADMIN))
         journal.set_storage(contract, ADMIN_COUNT_SLOT, count + 1)
+
+
+def refill_reserve(journal: Journal, block: BlockContext, to: Recipient, data: bytes) -> None:
+    """Before a mint by one of `role_admins`, fill the reserve up if the rules allow that. Raises KeysNeeded.
+
+    Other calls don't refill it, so that the admin can first take a thief's roles away.
+    """
+    is_mint = to == MINTER and data.startswith(MINT_SELECTOR)
+    if not (block.reserve_refills and is_mint and journal.code(MINTER) == ROLE_CONTRACTS[MINTER]):
+        return
+    journal.note_access(MINTER + REFILL_SLOT)
+    if journal.storage(MINTER, REFILL_SLOT) < block.reserve_refills:
+        journal.set_storage(MINTER, REFILL_SLOT, block.reserve_refills)
+        journal.mint(MINTER, max(0, RESERVE - journal.entry(MINTER).balance))
 
 
 def _has_role(journal: Journal, contract: Recipient, account: Recipient) -> bool:

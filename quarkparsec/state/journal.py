@@ -68,6 +68,8 @@ class Journal:
         """Accounts that this epoch may have changed."""
         self.burned = 0
         """Wei destroyed in this epoch, without base fees: contracts that self-destruct to themselves (EIP-6780)."""
+        self.minted = 0
+        """Wei created in this epoch by a refill of the minter's reserve."""
         self.faults: Final[list[Fault]] = []
         """The runs of this epoch that were undone because of an error, for the log."""
         self.version = object()
@@ -268,6 +270,11 @@ class Journal:
         """Record wei that a contract destroyed by naming itself as beneficiary."""
         if amount:
             self._set(self, "burned", self.burned + amount)
+
+    def mint(self, recipient: Recipient, amount: int) -> None:
+        """Credit an account with wei that add to the supply."""
+        self.add_balance(recipient, amount)
+        self._set(self, "minted", self.minted + amount)
 
     # --- code
 

@@ -4,7 +4,7 @@ import pytest
 import requests
 from eth_account import Account
 
-from quarkparsec.chain.permissions.roles import MINTER
+from quarkparsec.chain.permissions.roles import MINTER, RESERVE
 from quarkparsec.chain.rules import LATEST_REVISION
 from tests.patience import PATIENCE_S, wait_for
 from tests.releases.old_answers import check_receipts, differing, holds, pay, script
@@ -61,6 +61,17 @@ def check_that_the_members_bring_direct_mints(producer, member):
         member.rpc("eth_call", MINT, refused["blockNumber"])
 
 
+def check_that_the_members_refill_the_reserve(producer, member):
+    approve(producer, roleAdmins=[rich().address], reserveRefills="0x1")
+    whole = MINT | {"data": f"{MINT_FOR_PERMIT2[:-64]}{RESERVE:064x}"}
+    assert producer.rpc("eth_estimateGas", whole)
+    paid = mint(producer)
+    until_finalized(producer, member)
+    assert int(member.rpc("eth_getBalance", MINT["to"], "finalized"), 16) == RESERVE - 5
+    trace = member.rpc("debug_traceTransaction", paid["transactionHash"])
+    assert trace["gas"] == int(paid["gasUsed"], 16)
+
+
 @pytest.mark.parametrize("name", WITH_A_MEMBER)
 def test_a_producer_and_a_member_of_a_release_go_on(name, tmp_path):
     producer = RunningCluster(unpack(name, tmp_path))
@@ -76,5 +87,6 @@ def test_a_producer_and_a_member_of_a_release_go_on(name, tmp_path):
         signed = "--proposal", tmp_path / "proposal.txt", *then["signatures"]
         assert "Recorded" in script("change_rules", *signed, "--data-dir", producer.data_dir)
         check_that_the_members_bring_direct_mints(producer, member)
+        check_that_the_members_refill_the_reserve(producer, member)
     for cluster in (producer, member):
         assert "no errors found" in script("audit", "--data-dir", cluster.data_dir, "--all")

@@ -12,7 +12,7 @@ from quarkparsec.runners.evm.contract_rule import visible_code
 from quarkparsec.runners.evm.faults import VMError
 from quarkparsec.runners.evm.frame import Frame, Message
 from quarkparsec.runners.evm.world import World
-from quarkparsec.runners.permits import make_admin, may_delegate, names_admin
+from quarkparsec.runners.permits import make_admin, may_delegate, names_admin, refill_reserve
 from quarkparsec.runners.transfer import is_switch
 from quarkparsec.state.account import delegate_of
 from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON
@@ -53,6 +53,7 @@ def run_outermost(
         world.journal.spread_creations(world.origin, is_on=data == SWITCH_ON)
     if names_admin(world.block, world.origin, to, data):
         make_admin(world.journal, to, world.origin)
+        refill_reserve(world.journal, world.block, to, data)
     rules = world.rules
     precompile = rules.precompiles.get(to)
     code = b"" if precompile else visible_code(world, to)

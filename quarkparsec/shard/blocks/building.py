@@ -85,7 +85,7 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
         burned=Wei(draft.gas_used * context.base_fee + draft.journal.burned),
         created=sealed.created,
         sweep=sealed.sweep,
-        minted=Wei(draft.minted),
+        minted=Wei(draft.minted + draft.journal.minted),
         outline=draft.outline if opening.is_true else b"",
     )
     return BuiltBlock(

@@ -97,6 +97,7 @@ def _context(
         permissions=rules.permissions,
         spread_contracts=rules.spread_contracts,
         revision=rules.revision,
+        reserve_refills=rules.reserve_refills,
         direct_mints=rules.direct_mints,
         contract_keys=ContractKeys.of(genesis),
         is_development=genesis.development,

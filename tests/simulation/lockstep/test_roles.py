@@ -7,7 +7,12 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.genesis.accounts import sum_up
 from quarkparsec.chain.permissions import Permissions
 from quarkparsec.chain.permissions.roles import MINTER, RESERVE, ListRole, first_entry, role_place
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.errors import Rejected
+from quarkparsec.limits import SUPPLY_MAX
+from quarkparsec.root import rule_changes
+from quarkparsec.runners.evm import outermost
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.spreading import DEPLOYER_LIST, SENDER_LIST
 from quarkparsec.types import home_key
@@ -35,11 +40,13 @@ def calldata(signature, *arguments):
 class Chain:
     """A producer whose every block is followed at once."""
 
-    def __init__(self, shard_count=4, contracts=(SENDER_LIST, DEPLOYER_LIST, MINTER), **fields):
+    def __init__(
+        self, shard_count=4, contracts=(SENDER_LIST, DEPLOYER_LIST, MINTER), wei=0, **fields
+    ):
         first = genesis_with(shard_count)
         more = {each: first_entry(each, {ADMIN.recipient: ListRole.ADMIN}) for each in contracts}
         more[FACTORY] = GenesisEntry(
-            3, 1, 0, assemble("0 0 0 CREATE ISZERO 0 MSTORE 0 MLOAD 0 0 LOG1"), {}
+            3, 1, wei, assemble("0 0 0 CREATE ISZERO 0 MSTORE 0 MLOAD 0 0 LOG1"), {}
         )
         fields = {"permissions": Permissions(sender_roles=True, deployer_roles=True)} | fields
         genesis = replace(first, alloc=sum_up({**first.alloc.entries, **more}), **fields)
@@ -75,6 +82,27 @@ class Chain:
 
     def set(self, *arguments, **options):
         return self.run(self.setting(*arguments, **options))[0]
+
+    def record(self, **values):
+        """Let the producer record a change of rules."""
+        producer, number = self.producer, self.producer.chain.head_number()
+        master, change = producer.machines["master"], RuleChange(0, **values)
+        master.check_change(change)
+        producer._later("master", lambda: master.change_rules(producer.now_ms, change))
+        producer.run(lambda: producer.chain.head_number() > number and producer._is_at_rest())
+
+    def minting(self, by, amount, to=OTHER.recipient):
+        return self.clients.call(
+            by, MINTER, calldata("mintNativeCoin(address,uint256)", to, amount)
+        )
+
+    def mints(self, *arguments):
+        return bool(self.run(self.minting(*arguments))[0].status)
+
+    def refutation(self):
+        """Why the follower refuses the blocks that it lacks."""
+        numbers = range(1, self.producer.chain.head_number() + 1)
+        return str(self.follower.follow(list(map(self.producer.block, numbers))))
 
     def may_send(self, wallet):
         return self.run(self.clients.pay(wallet, ADMIN.recipient))[0] is not None
@@ -235,3 +263,104 @@ def test_the_lists_work_where_contracts_only_call_those_of_their_own_key():
     chain = Chain(contract_calls="same_key")
     assert chain.set(ListRole.ENABLED, CUSTOMER.recipient).status
     assert chain.may_send(CUSTOMER)
+
+
+def only(*wallets):
+    return frozenset(each.recipient for each in wallets)
+
+
+@pytest.mark.parametrize("sender_roles", [False, True])
+def test_the_lists_and_the_admins_of_the_rules_need_no_role_but_the_deny_list_bars_anybody(
+    sender_roles,
+):
+    rules = Permissions(senders=only(CUSTOMER), role_admins=only(OTHER), sender_roles=sender_roles)
+    chain, wallets = Chain(1, permissions=rules), (OTHER, CUSTOMER, ADMIN)
+    assert list(map(chain.may_send, wallets)) == [True, True, sender_roles]
+    chain.record(senders=only(CUSTOMER, user(3)), denied_senders=only(*wallets))
+    assert not any(map(chain.may_send, wallets))
+
+
+def test_a_running_chain_gets_roles_in_three_steps_and_can_switch_them_off():
+    chain = Chain(1, contracts=(), permissions=Permissions())
+
+    def contracts():
+        state = chain.producer.machines[0].shard_state
+        return [it for it in (SENDER_LIST, DEPLOYER_LIST, MINTER) if state.account(it)]
+
+    def may_deploy():
+        return all(chain.run(chain.clients.call(CUSTOMER, None, b"\0")))
+
+    chain.record(role_admins=only(ADMIN))
+    assert (chain.may_send(OTHER), contracts()) == (True, [])
+    chain.set(ListRole.ENABLED, CUSTOMER.recipient)
+    assert (chain.may_send(OTHER), contracts()) == (True, [SENDER_LIST])
+    chain.record(sender_roles=True, deployer_roles=True)
+    chain.record(role_admins=only())
+    assert list(map(chain.may_send, (ADMIN, CUSTOMER, OTHER))) == [True, True, False]
+    assert not may_deploy()
+    chain.record(sender_roles=False, deployer_roles=False)
+    assert (chain.may_send(OTHER), may_deploy()) == (True, True)
+
+
+def test_a_minter_that_comes_later_has_only_what_it_is_paid_until_a_refill():
+    chain = Chain(2, contracts=(), permissions=Permissions(role_admins=only(ADMIN)))
+    assert not chain.mints(ADMIN, 1)
+    assert chain.run(chain.clients.call(OTHER, MINTER, b"", value=7))[0].status
+    ((log,),) = (each.logs for each in chain.run(chain.minting(ADMIN, 7)))
+    event = keccak(b"NativeCoinMinted(address,address,uint256)")
+    assert tuple(log) == (
+        MINTER,
+        (event, words(ADMIN.recipient), words(OTHER.recipient)),
+        words(7),
+    )
+    assert not chain.mints(ADMIN, 1)
+    chain.record(reserve_refills=1)
+    assert chain.mints(ADMIN, RESERVE)
+
+
+@pytest.mark.parametrize("contract_calls", ["any_key", "same_key"])
+@pytest.mark.parametrize("heir", [CUSTOMER, user(3)], ids=["in the minter's shard", "in another"])
+def test_each_refill_restores_the_reserve_once_and_the_supply_adds_up(heir, contract_calls):
+    chain, thief = Chain(permissions=Permissions(), contract_calls=contract_calls), ADMIN
+    assert chain.mints(thief, RESERVE - 1, thief.recipient)
+    chain.record(role_admins=only(heir), reserve_refills=1)
+    assert not chain.mints(thief, 5), "an admin of the contract alone refills nothing"
+    chain.record(denied_senders=only(thief))
+    assert not chain.may_send(thief)
+    assert chain.set(ListRole.NONE, thief.recipient, by=heir, contract=MINTER).status
+    assert chain.balance(MINTER) == 1
+    chain.run(*(chain.minting(heir, 5, user(each, 1).recipient) for each in (2, 0, 1)))
+    assert chain.balance(MINTER) == RESERVE - 15
+    for number, reserve in ((0, RESERVE - 15), (1, RESERVE - 15), (2, RESERVE)):
+        chain.record(reserve_refills=number)
+        assert not chain.mints(heir, RESERVE + 1)
+        assert chain.balance(MINTER) == reserve
+    head, shards = chain.follower.chain.head(), map(chain.follower.machines.get, range(4))
+    assert sum(it.shard_state.own_supply() for it in shards) + head.fees_pending == head.supply
+    blocks = map(chain.follower.chain.require, range(head.number + 1))
+    assert [it.minted for each in blocks for it in each.summaries if it.minted] == [
+        RESERVE - 1,
+        15,
+    ]
+
+
+@pytest.mark.parametrize(("refills", "reason"), [(0, "money was minted"), (1, "state")])
+def test_a_follower_refuses_a_refill_that_the_rules_do_not_allow(refills, reason, monkeypatch):
+    chain = Chain(1, permissions=Permissions())
+    chain.record(role_admins=only(ADMIN), reserve_refills=refills)
+    assert chain.mints(ADMIN, 5)
+    with monkeypatch.context() as patch:
+        patch.setattr(outermost, "refill_reserve", lambda journal, *_: journal.mint(MINTER, 5))
+        chain.producer.send([chain.minting(ADMIN, 1)])
+    assert reason in chain.refutation()
+
+
+def test_no_refill_is_allowed_that_could_overflow_a_balance(monkeypatch):
+    chain = Chain(1, wei=SUPPLY_MAX - 3 * RESERVE)
+    chain.record(reserve_refills=1)
+    chain.follow()
+    with pytest.raises(Rejected, match="must be at most 1 "):
+        chain.record(reserve_refills=2)
+    monkeypatch.setattr(rule_changes, "refills_fault", lambda *_: "")
+    chain.record(reserve_refills=2)
+    assert "must be at most 1 " in chain.refutation()
