@@ -95,13 +95,15 @@ def make_token(
         "exp": now_s + lasts_s,
         "jti": secrets.token_urlsafe(9),
     }
-    return jwt.encode(claims, _load_own_key(folder / settings.key), _OWN_ALGORITHM)
+    return jwt.encode(claims, load_own_key(folder / settings.key), _OWN_ALGORITHM)
 
 
 def verify(token: str, issuers: Sequence[Issuer]) -> Grant:
     """What a token says, if one of the issuers has signed it. Raises InvalidInput, which never repeats it."""
     if len(token) > TOKEN_CHARACTERS_MAX or not token.isascii():
         raise InvalidInput(_MALFORMED_TOKEN)
+    if not issuers:
+        raise InvalidInput("all tokens were withdrawn")
     algorithms = " or ".join(sorted({each.algorithm for each in issuers}))
     reason = f"the token's algorithm must be {algorithms}"
     for issuer in issuers:
@@ -133,10 +135,19 @@ def _grant(token: str, payload: bytes) -> Grant:
 
 def load_issuers(folder: Path, settings: Authentication) -> list[Issuer]:
     """The keys that the cluster in a data directory trusts. Raises InvalidInput."""
-    own = Issuer(_load_own_key(folder / settings.key).public_key(), _OWN_ALGORITHM)
-    if settings.public_key is None:
-        return [own]
-    return [own, load_public_key(folder / settings.public_key, settings.algorithm)]
+    return own_issuers(folder, settings) + other_issuers(folder, settings)
+
+
+def own_issuers(folder: Path, settings: Authentication) -> list[Issuer]:
+    """The cluster's own key, unless it was deleted to withdraw its tokens. Raises InvalidInput."""
+    path = folder / settings.key
+    return [Issuer(load_own_key(path).public_key(), _OWN_ALGORITHM)] if path.exists() else []
+
+
+def other_issuers(folder: Path, settings: Authentication) -> list[Issuer]:
+    """Somebody else's key, if the cluster trusts one. Raises InvalidInput."""
+    name = settings.public_key
+    return [] if name is None else [load_public_key(folder / name, settings.algorithm)]
 
 
 def load_public_key(path: Path, algorithm: str) -> Issuer:
@@ -176,7 +187,8 @@ def load_withdrawals(path: Path) -> Withdrawals:
         raise InvalidInput(f"{path}: {error}") from error
 
 
-def _load_own_key(path: Path) -> ec.EllipticCurvePrivateKey:
+def load_own_key(path: Path) -> ec.EllipticCurvePrivateKey:
+    """The key with which a cluster signs tokens. Raises InvalidInput."""
     if not path.exists():
         raise InvalidInput(
             f"{path} is missing; copy it from another host, or create it with quarkparsec new-token"

@@ -33,12 +33,16 @@ class Users:
         """`folder` is the data directory. Raises InvalidInput."""
         from cluster.access import tokens  # a node without users doesn't load PyJWT
 
-        keys = [folder / each for each in (settings.key, settings.public_key) if each]
+        others = [folder / settings.public_key] if settings.public_key else []
         listed = folder / settings.withdrawn
         self._verify: Final = tokens.verify
-        self._read_issuers: Final = Watched(keys, partial(tokens.load_issuers, folder, settings))
+        # Each by itself, so that a mistake in the other file can't keep a deleted key in force.
+        self._own: Final = Watched(
+            [folder / settings.key], partial(tokens.own_issuers, folder, settings)
+        )
+        self._others: Final = Watched(others, partial(tokens.other_issuers, folder, settings))
         self._read_withdrawn: Final = Watched([listed], partial(tokens.load_withdrawals, listed))
-        self._issuers, self._withdrawn = self._read_issuers(), self._read_withdrawn()
+        self._issuers, self._withdrawn = self._own() + self._others(), self._read_withdrawn()
         self._read_s = -math.inf
         self._open_methods: Final = frozenset(settings.open_methods)
         self._verified: Cache[str, Grant] = Cache(VERIFIED_MAX)
@@ -62,5 +66,5 @@ class Users:
 
     def _read_files(self, now_s: float) -> None:
         self._read_s, self._withdrawn = now_s, self._read_withdrawn()
-        if (issuers := self._read_issuers()) is not self._issuers:
+        if (issuers := self._own() + self._others()) != self._issuers:
             self._issuers, self._verified = issuers, Cache(VERIFIED_MAX)

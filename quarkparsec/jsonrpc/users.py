@@ -28,6 +28,11 @@ USER_CHARACTERS_MAX: Final = 256
 ISSUED_AHEAD_S_MAX: Final = 5
 """How far an issuer's clock may be ahead. A token that is dated later would escape the withdrawal of its user."""
 
+_FOR_FOLLOWERS: Final = frozenset(
+    ("debug_getRawHeader", "debug_getRawBlock", "debug_getRawReceipts")
+)
+"""Snap sync and `verify` need these, but no traces. They only encode what `eth:*` and `qp:*` show anyway."""
+
 _REFUSED: Final = b'"error":{"code":%d,' % UNAUTHORIZED
 _REFUSED_BYTES: Final = 512
 """The end of an answer in which the error is looked for. It is shorter, and follows the id."""
@@ -53,6 +58,7 @@ class Grant(NamedTuple):
             EVERYTHING in held
             or f"{method.partition('_')[0]}:*" in held
             or permission_for(method) in held
+            or (method in _FOR_FOLLOWERS and held >= {"eth:*", "qp:*"})
         )
 
     def fault(self, now_s: float, withdrawn: Withdrawals) -> str:
@@ -62,7 +68,8 @@ class Grant(NamedTuple):
         if now_s < self.begins_s:
             return "the token isn't valid yet"
         until_s = withdrawn.users.get(self.user)
-        if self.token_id in withdrawn.tokens or (until_s is not None and self.issued_s <= until_s):
+        is_covered = until_s is not None and self.issued_s < until_s + 1  # iat may have a fraction
+        if self.token_id in withdrawn.tokens or is_covered:
             return "the token was withdrawn"
         # The cluster dates its own token just after the user's last withdrawal, even if that lies ahead.
         if self.issued_s > max(now_s + ISSUED_AHEAD_S_MAX, (until_s or 0) + 1):

@@ -1,7 +1,10 @@
 """Permissions are Besu's, and a token is valid only in its time and until it is withdrawn."""
 
+import re
+
 import pytest
 
+from cluster import ROOT
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.protocol import encode_batch, encode_error, encode_result
 from quarkparsec.jsonrpc.users import (
@@ -92,3 +95,28 @@ def test_only_the_error_alone_counts_as_unauthorized():
     assert is_unauthorized(refused)
     assert not is_unauthorized(encode_batch([refused]))
     assert not is_unauthorized(encode_result(1, refused.decode()))
+
+
+@pytest.mark.parametrize(
+    ("client", "files"),
+    [
+        ("a follower", "following/*.py"),
+        ("a follower", "local/joining/*.py"),
+        ("a follower", "commands/following/*.py"),
+        ("the live page", "gateway/page/static/**/*.js"),
+    ],
+)
+def test_the_permissions_in_the_manual_open_all_that_a_client_calls(client, files):
+    row = re.search(rf"^\| {client}.*", (ROOT / "docs/how-to/users.md").read_text(), re.MULTILINE)[
+        0
+    ]
+    grant = GRANT._replace(permissions=frozenset(re.findall(r"\w+:\*", row)))
+    source = "".join(path.read_text() for path in (ROOT / "cluster").glob(files))
+    called = re.findall(r'"((?:eth|qp|debug|net|web3|ots|page|trace|txpool|erigon)_\w+)"', source)
+    assert called
+    assert [each for each in called if not grant.permits(each)] == []
+
+
+def test_a_followers_permissions_open_no_traces_and_a_wallets_no_raw_blocks():
+    assert not GRANT._replace(permissions={"eth:*", "qp:*"}).permits("debug_traceTransaction")
+    assert not GRANT._replace(permissions={"eth:*", "net:*"}).permits("debug_getRawBlock")

@@ -6,6 +6,7 @@ import fcntl
 import os
 import sys
 import time
+from datetime import UTC, datetime
 from pathlib import Path
 
 import click
@@ -19,30 +20,46 @@ from cluster.local.directory.hosts import other_hosts
 from cluster.local.directory.layout import DataDirectory
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.users import check_user_name, token_withdrawal, user_withdrawal
+from quarkparsec.jsonrpc.users import (
+    ISSUED_AHEAD_S_MAX,
+    check_user_name,
+    token_withdrawal,
+    user_withdrawal,
+)
 
 
 @click.command(cls=Command)
 @click.argument("token", required=False)
 @click.option("--user", help="Withdraw all tokens that this user has been given so far.")
+@click.option(
+    "--until",
+    type=click.DateTime(),
+    metavar="DATE",
+    help="With --user: also those that a wrong clock has dated up to this time in UTC, such as 2030-01-31T12:00:00.",
+)
 @data_dir_option
-def main(token: str | None, user: str | None, data_dir: Path) -> None:
+def main(token: str | None, user: str | None, until: datetime | None, data_dir: Path) -> None:
     """Withdraw TOKEN, or all tokens of a user. With - as TOKEN, it is read from standard input.
 
     Within a second, the gateways of this host refuse it, and close its WebSockets. Run this on every host.
     """
     if (token is None) == (user is None):
         raise click.UsageError("name either a TOKEN or a --user")
+    if until and user is None:
+        raise click.UsageError("--until belongs to --user")
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     config = load_config(directory.config)
     settings = config.authentication or Authentication()
     listed = directory.path / settings.withdrawn
     withdrawn = load_withdrawals(listed)
+    # Another issuer's valid tokens may be dated a little ahead.
+    ahead_s = ISSUED_AHEAD_S_MAX if user and settings.public_key else 0
     if user is not None:
         check_user_name(user)
+        asked_s = int(until.replace(tzinfo=UTC).timestamp()) if until else 0
         # A token that follows a withdrawal at once is dated a second ahead.
-        until_s = max(int(time.time()), withdrawn.users.get(user, 0) + 1)
+        until_s = max(int(time.time()) + ahead_s, asked_s, withdrawn.users.get(user, 0) + 1)
         line, done = user_withdrawal(user, until_s), f"All tokens that {user} has so far are"
     else:
         text = plain_text(sys.stdin.buffer.read()).decode("latin-1") if token == "-" else token  # noqa: S105 - no secret
@@ -53,6 +70,7 @@ def main(token: str | None, user: str | None, data_dir: Path) -> None:
             raise InvalidInput(f"{error}; nothing was withdrawn") from error
         line, done = token_withdrawal(grant.token_id), f"This token of {grant.user} is"
     _add_line(listed, line)
+    time.sleep(ahead_s)  # so that a token which is issued after this command counts as a later one
     click.echo(f"{done} withdrawn.")
     if not config.authentication:
         click.echo("Warning: this cluster asks for no token, so everybody may use it", err=True)

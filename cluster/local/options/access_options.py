@@ -67,8 +67,11 @@ def give_token_key(folder: Path, config: ClusterConfig, rollback: Rollback) -> N
 
 
 def check_access(folder: Path, config: ClusterConfig) -> None:
-    """Raise InvalidInput for a file that the gateways would refuse again and again."""
+    """Raise InvalidInput for a file that the gateways would miss, or refuse again and again."""
     if config.authentication:
+        from cluster.access.tokens import load_own_key
+
+        load_own_key(folder / config.authentication.key)
         Users(folder, config.authentication)
     if config.tls:
         watch_certificate(folder, config.tls)

@@ -6,7 +6,14 @@ import hmac
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from cluster.access.tokens import create_key, load_issuers, load_public_key, make_token, verify
+from cluster.access.tokens import (
+    create_key,
+    load_issuers,
+    load_own_key,
+    load_public_key,
+    make_token,
+    verify,
+)
 from cluster.configuration.cluster_file import Authentication
 from quarkparsec.errors import InvalidInput
 from tests.cluster.access.keys import (
@@ -124,4 +131,4 @@ def test_the_clusters_key_must_be_there_private_and_whole(tmp_path):
     ]:
         change()
         with pytest.raises(InvalidInput, match=reason):
-            load_issuers(tmp_path, Authentication())
+            load_own_key(key)

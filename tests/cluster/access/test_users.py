@@ -45,3 +45,23 @@ def test_a_mistake_in_the_list_brings_no_token_back(folder, caplog):
         assert gateway.identify(token).fault == "the token was withdrawn"
     (warning,) = caplog.messages
     assert "withdrawn-tokens.txt: line 1" in warning
+
+
+@pytest.mark.parametrize("is_other_damaged", [False, True])
+def test_deleting_the_clusters_key_withdraws_only_its_own_tokens(folder, is_other_damaged):
+    gateway, token = Users(folder, SETTINGS), tokens.make_token(folder, SETTINGS, "ann", [], 600)
+    assert gateway.identify(token).grant
+    (folder / "token.key").unlink()
+    restarted = Users(folder, SETTINGS)
+    if is_other_damaged:
+        (folder / "public.pem").write_text("oops")
+    for each in (gateway, restarted):
+        assert not each.identify(token).grant
+        assert each.identify(foreign_token("ES256")).grant
+
+
+def test_another_issuers_token_needs_permissions_and_its_time_but_no_audience(folder):
+    identify = Users(folder, SETTINGS).identify
+    assert not identify(foreign_token("ES256", iss="x", aud="y")).refusal("eth_call")
+    assert identify(foreign_token("ES256", permissions=None)).refusal("eth_call")
+    assert identify(foreign_token("ES256", nbf=2**40)).fault == "the token isn't valid yet"

@@ -4,8 +4,13 @@ import time
 
 import pytest
 
+from cluster.access import users
 from cluster.access.users import Users
-from cluster.configuration.cluster_file import Authentication
+from cluster.configuration.cluster_file import Authentication, load_config
+from cluster.local.options.access_options import Access, check_access
+from quarkparsec.errors import InvalidInput
+from tests.cluster.access.keys import foreign_token, private_key, public_pem
+from tests.cluster.devnet import ORDINARY
 
 
 def identify(directory, token):
@@ -30,6 +35,7 @@ def test_a_token_has_what_was_asked_for(directory, command, monkeypatch):
         (("new-token", "ann", "--expires-in", "30"), "--expires-in must be a time"),
         (("new-token", "ann", "--expires-in", "0d"), "--expires-in must be a time"),
         (("withdraw-token",), "either a TOKEN or a --user"),
+        (("withdraw-token", "a.b.c", "--until", "2030-01-01"), "--until belongs to --user"),
         (("withdraw-token", "ann"), "the token is malformed; nothing was withdrawn"),
         (("withdraw-token", "--user", "a\ntoken"), "a user's name has"),
     ],
@@ -56,3 +62,48 @@ def test_a_withdrawal_hits_only_its_tokens_even_within_one_second(directory, com
     assert valid() == [False, True, False, True]
     command("withdraw-token", "--user", "bob")
     assert valid() == [False, True, False, False]
+
+
+def test_a_token_opens_everything_for_30_days_by_default(directory, command):
+    grant = identify(directory, command("new-token", "ann")).grant
+    assert (grant.permissions, grant.expires_s - grant.issued_s) == ({"*:*"}, 30 * 86_400)
+
+
+def test_deleting_a_line_undoes_a_withdrawal_and_deleting_the_key_withdraws_all(
+    directory, command, monkeypatch
+):
+    monkeypatch.setattr(users, "RECHECK_MS", 0)
+    gateway, token = Users(directory.path, Authentication()), command("new-token", "ann")
+    command("withdraw-token", token)
+    assert not gateway.identify(token).grant
+    (directory.path / "withdrawn-tokens.txt").write_text("")
+    assert gateway.identify(token).grant
+    (directory.path / "token.key").unlink()
+    assert gateway.identify(token).fault == "all tokens were withdrawn"
+    with pytest.raises(InvalidInput, match="is missing; copy it"):
+        check_access(directory.path, load_config(directory.config))
+    assert gateway.identify(command("new-token", "ann").split()[-1]).grant
+    assert not gateway.identify(token).grant
+
+
+@pytest.mark.parametrize(
+    ("issued_s", "options"),
+    [(1000.2, ()), (1005.5, ()), (3600, ("--until", "1970-01-01T01:00:00"))],
+)
+def test_a_withdrawn_token_from_the_future_never_becomes_valid(
+    directory, command, tmp_path, monkeypatch, issued_s, options
+):
+    issuer, passed_s = tmp_path / "issuer.pem", [1000.5]
+    issuer.write_bytes(public_pem(private_key("ES256")))
+    access = Access(public_key=issuer, algorithm="ES256")
+    config = directory.prepare(ORDINARY._replace(rpc_port=0, admin_port=0, access=access))
+    monkeypatch.setattr(time, "time", lambda: sum(passed_s))
+    monkeypatch.setattr(time, "sleep", passed_s.append)
+    command("withdraw-token", "--user", "ann", *options)
+    gateway = Users(directory.path, config.authentication)
+    assert gateway.identify(command("new-token", "ann")).grant
+    later = foreign_token("ES256", sub="ann", iat=time.time() + 1)
+    assert bool(gateway.identify(later).grant) == (not options)
+    passed_s.append(10_000)
+    token = foreign_token("ES256", sub="ann", iat=issued_s)
+    assert gateway.identify(token).fault == "the token was withdrawn"
