@@ -14,16 +14,19 @@ from typing import Final
 
 import msgspec
 
+from cluster.command_line.keystore import is_keystore
+from cluster.command_line.private_keys import (
+    exposure_of,
+    plain_key,
+)
 from cluster.disk.durable import write_file
 from cluster.disk.watched import version_of
 from cluster.following.remote_signer import RemoteKey, SignerSettings
-from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.json_text import read_typed_json
-from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.crypto.signatures import is_private_key
 from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.following.urls import check_url
 from quarkparsec.types import Recipient
@@ -47,23 +50,20 @@ def key_beside(genesis: Path) -> Path:
 def read_keys(path: Path) -> dict[Recipient, StoredKey]:
     """The keys in a file; none if it doesn't exist. Raises InvalidInput."""
     try:
-        lines = as_utf8(path.read_bytes()).decode(errors="replace").splitlines()
+        text = as_utf8(path.read_bytes())
     except FileNotFoundError:
         return {}
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
+    if is_keystore(text):
+        raise InvalidInput(
+            f"{path} is a keystore, but a cluster has no password; "
+            "move it away, and give it to `quarkparsec add-key`"
+        )
     keys: list[StoredKey] = []
-    for line in map(str.strip, lines):
+    for line in map(str.strip, text.decode(errors="replace").splitlines()):
         keys += [_remote_key(path, line)] if line.startswith("{") else _private_keys(path, line)
     return {address_of(key): key for key in keys}
-
-
-def read_one_key(path: Path) -> bytes:
-    """The only private key in a file. Raises InvalidInput."""
-    match list(read_keys(path).values()):
-        case [bytes(key)]:
-            return key
-    raise InvalidInput(f"{path} must exist, and have one private key")
 
 
 def address_of(key: StoredKey) -> Recipient:
@@ -84,11 +84,8 @@ def add_key(path: Path, key: StoredKey | None = None) -> Recipient:
 
 
 def _private_keys(path: Path, line: str) -> list[StoredKey]:
-    try:
-        keys = [parse_data(f"0x{each.removeprefix('0x')}", size=32) for each in line.split()]
-    except InvalidInput:  # its message would show the key
-        keys = [b""]
-    if not all(map(is_private_key, keys)):
+    keys = [plain_key(each) or b"" for each in line.split()]
+    if not all(keys):
         raise InvalidInput(f"each line of {path} must be a private key of 64 hexadecimal digits")
     return [*keys]
 
@@ -120,6 +117,8 @@ class KeyFile:
         except InvalidInput as error:
             log.warning("%s; the keys from before still count, so correct the file", error)
             return False
+        if warning := exposure_of(self._path):
+            log.warning("%s", warning)
         self.close()
         self.keys = keys
         return True
@@ -137,13 +136,3 @@ class KeyFile:
 
     def _remote(self) -> list[RemoteKey]:
         return [each for each in self.keys.values() if isinstance(each, RemoteKey)]
-
-
-def give_key(folder: Path, genesis: Genesis, source: Path | None = None) -> None:
-    """Give a new data directory the producer's key, if it is the devnet's or lies beside the file `source`."""
-    known = {
-        recipient_of(DEVNET_KEY): DEVNET_KEY,
-        **(read_keys(key_beside(source)) if source else {}),
-    }
-    if genesis.producer in known:
-        add_key(folder / KEY_FILE, known[genesis.producer])

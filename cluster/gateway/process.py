@@ -26,6 +26,9 @@ from msgspec.structs import replace
 from cluster.access.certificates import watch_certificate
 from cluster.access.users import Users
 from cluster.bus.identity import Identity
+from cluster.command_line.private_keys import (
+    exposure_of,
+)
 from cluster.configuration.cluster_file import GatewayConfig
 from cluster.configuration.genesis_file import DEVNET_CHAIN_ID
 from cluster.disk.open_files import allow_open_files
@@ -33,7 +36,7 @@ from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
 from cluster.gateway.in_process import LocalCluster
 from cluster.gateway.page.faucet import faucet_method
-from cluster.gateway.page.faucet_key import load_faucet_key
+from cluster.gateway.page.faucet_key import FAUCET_FILE, load_faucet_key
 from cluster.gateway.page.faucet_relay import FAUCET_PATH, for_relays, relayed
 from cluster.gateway.page.files import PageFiles
 from cluster.gateway.page.methods import SOURCES_FOLDER, SourceShelf, page_methods
@@ -203,6 +206,8 @@ def _faucet(
 ) -> Method | None:
     """The faucet's method, if the gateway has one. Raises InvalidInput."""
     key = load_faucet_key(identity, config)
+    if key and (warning := exposure_of(identity.folder / FAUCET_FILE)):
+        log.warning("%s", warning)
     if key is None:
         return None
     faucet = faucet_method(node, key)

@@ -36,6 +36,9 @@ from cluster.command_line.options import (
     log_options,
     start_timeout_option,
 )
+from cluster.command_line.private_keys import (
+    password_option,
+)
 from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
 from cluster.configuration.genesis_file import is_large, load_genesis
@@ -164,6 +167,7 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     "all keeps everything.",
     show_default="as before, or all",
 )
+@password_option
 @follow_options
 @click.option(
     "--sync",

@@ -26,4 +26,4 @@ def test_a_master_does_not_load_the_evm():
     "module", ["cluster.__main__", "cluster.local.launcher", "cluster.commands.operating.status"]
 )
 def test_what_only_starts_or_asks_a_cluster_loads_neither_its_machines_nor_its_methods(module):
-    assert loaded_by(module) & {EVM, SHARD, METHODS, AUDIT} == set()
+    assert loaded_by(module) & {EVM, SHARD, METHODS, AUDIT, "eth_keyfile"} == set()

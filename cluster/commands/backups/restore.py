@@ -37,9 +37,10 @@ from cluster.disk.data_lock import LOCK_FILE
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.workspace import ROOT_FOLDER, interruptible, put
-from cluster.following.keys import KEY_FILE, give_key
+from cluster.following.keys import KEY_FILE
 from cluster.gateway.page.faucet_key import FAUCET_FILE
 from cluster.local.directory.distribution import distribute
+from cluster.local.directory.first_keys import first_keys, give_keys
 from cluster.local.directory.hosts import names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
@@ -143,7 +144,7 @@ def restore(
             write_file(draft.genesis, backup.genesis_pieces())
             save_summary(draft.genesis, backup.summary or summary_of(backup.genesis, genesis))
             draft.create_secrets()
-            give_key(draft.path, genesis)
+            give_keys(draft.path, first_keys(genesis))
             save_config(draft.config, config)
 
 

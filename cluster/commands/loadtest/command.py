@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
+from collections.abc import Sequence
+from pathlib import Path
 from typing import Any, Final
 
 import click
@@ -13,6 +16,13 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster.command_line.command import Command
+from cluster.command_line.options import UserPath
+from cluster.command_line.private_keys import (
+    Password,
+    parse_key,
+    password_option,
+    read_key,
+)
 from cluster.commands.loadtest.options import (
     backlog_option,
     batch_option,
@@ -32,7 +42,6 @@ from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Workload
 from cluster.commands.url_options import url_options
 from cluster.runtime import exit_status
-from quarkparsec.codec.quantities import parse_data
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 
 MNEMONIC_ACCOUNTS: Final = 10
@@ -66,8 +75,24 @@ MNEMONIC_ACCOUNTS: Final = 10
     multiple=True,
     help="Let this account pay instead. Can be repeated.",
 )
+@click.option(
+    "--key-file",
+    "--keystore",
+    "key_files",
+    type=UserPath(),
+    multiple=True,
+    help="File with such an account's private key, or an encrypted keystore. Can be repeated.",
+)
+@password_option
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
-def main(mnemonic: str, private_keys: tuple[str, ...], as_json: bool, **given: Any) -> None:
+def main(
+    mnemonic: str,
+    private_keys: tuple[str, ...],
+    key_files: tuple[Path, ...],
+    password: Password,
+    as_json: bool,
+    **given: Any,
+) -> None:
     """Send signed transactions to an Ethereum node and measure how fast it commits them.
 
     The main result is committed/s, measured from the first transaction sent to the last receipt. Afterwards all
@@ -75,7 +100,9 @@ def main(mnemonic: str, private_keys: tuple[str, ...], as_json: bool, **given: A
 
     Exits with status 1 if a transaction is not committed or fails.
     """
-    report = run(_plan(**given), funded_wallets(mnemonic, private_keys), Console(stderr=True))
+    keys = [parse_key(os.fsencode(each), "--private-key", password) for each in private_keys]
+    keys += [read_key(each, password) for each in key_files]
+    report = run(_plan(**given), funded_wallets(mnemonic, keys), Console(stderr=True))
     if as_json:
         click.echo(orjson.dumps(report.as_json(), option=orjson.OPT_INDENT_2))
     else:
@@ -99,11 +126,8 @@ def run(plan: LoadPlan, funded: list[Wallet], console: Console) -> LoadReport:
         return runner.run(run_load_test(plan, funded, progress))
 
 
-def funded_wallets(
-    mnemonic: str = TEST_MNEMONIC, private_keys: tuple[str, ...] = ()
-) -> list[Wallet]:
+def funded_wallets(mnemonic: str = TEST_MNEMONIC, keys: Sequence[bytes] = ()) -> list[Wallet]:
     """The wallets that pay for a load test. Raises InvalidInput."""
-    keys = [parse_data(key, size=32) for key in private_keys]
     return [Wallet(key) for key in keys or derive_keys(mnemonic, MNEMONIC_ACCOUNTS)]
 
 

@@ -13,13 +13,16 @@ import click
 
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, Url, UserPath, data_dir_option
+from cluster.command_line.private_keys import (
+    password_option,
+    read_key,
+)
 from cluster.following.keys import (
     KEY_FILE,
     MEMBER_KEY_FILE,
     StoredKey,
     add_key,
     address_of,
-    read_one_key,
 )
 from cluster.following.remote_signer import RemoteKey, SignerSettings
 from cluster.local.directory.admin_port import ask_admin
@@ -45,7 +48,14 @@ def _signer_option(
 
 @click.command(cls=Command)
 @click.argument("role", type=click.Choice(("member", "producer")))
-@click.option("--file", type=UserPath(), help="File with the private key, which is copied.")
+@click.option(
+    "--file",
+    "--keystore",
+    "file",
+    type=UserPath(),
+    help="File with the private key, or an encrypted keystore. The key is copied, without encryption.",
+)
+@password_option
 @click.option("--new", is_flag=True, help="Make a new key.")
 @_signer_option("url", Url(), "A remote signer that has the key, and answers eth_sign.")
 @_signer_option("address", Account(), "The address of that key.")
@@ -93,11 +103,15 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
 def _key(options: dict[str, Any]) -> StoredKey:
     """Raises InvalidInput."""
     if [bool(options[name]) for name in ("file", "new", "url")].count(True) != 1:
-        raise click.UsageError("name either --file, --new or --external-signer.url")
+        raise click.UsageError("name either --file or --keystore, --new or --external-signer.url")
     if not options["url"]:
         if options["address"] or any(options[name] for name in _FILES):
             raise click.UsageError("the options of --external-signer need its url")
-        return read_one_key(options["file"]) if options["file"] else secrets.token_bytes(32)
+        return (
+            read_key(options["file"], options["password"])
+            if options["file"]
+            else secrets.token_bytes(32)
+        )
     check_url(options["url"])
     if options["address"] is None:
         raise click.UsageError("--external-signer.address says which of the signer's keys it is")

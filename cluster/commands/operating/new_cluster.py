@@ -13,6 +13,9 @@ from msgspec.structs import replace
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import GenesisPath, UserPath, data_dir_option, follow_options
+from cluster.command_line.private_keys import (
+    password_option,
+)
 from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import (
     EtcdConfig,
@@ -25,6 +28,7 @@ from cluster.etcd.certificates import create_authority
 from cluster.etcd.member import Member
 from cluster.following.keys import KEY_FILE, add_key
 from cluster.hosts.bundle import pack
+from cluster.local.directory.first_keys import first_keys
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
@@ -80,6 +84,7 @@ from quarkparsec.errors import InvalidInput
     help="Prune blocks that are older, such as 30d or 100000.",
     show_default="all",
 )
+@password_option
 @follow_options
 @access_options
 @limit_options
@@ -107,10 +112,11 @@ def main(
         check_followable(chain, trusted)
         config = replace(config, follow=urls, trust=UNSET if trusted is None else data(trusted))
     check_config(config)
+    keys = {} if urls else first_keys(chain, genesis, options["password"])
     with Rollback() as rollback:
         rollback.watch_folders(directory.path)
         rollback.watch(directory.path / "etcd", directory.config)
-        directory.create(text, chain, genesis, rollback, follows=bool(urls))
+        directory.create(text, chain, keys, rollback)
         if urls:
             add_key(directory.path / KEY_FILE)
         give_token_key(directory.path, config, rollback)

@@ -17,16 +17,23 @@ from rich.table import Table
 
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command, NotTried
+from cluster.command_line.options import UserPath
+from cluster.command_line.private_keys import (
+    PROMPT,
+    Password,
+    parse_key,
+    password_option,
+    read_key,
+)
 from cluster.commands.sending.arguments import AddressOrRecipient, Amount, Data, Destination, Key
 from cluster.commands.sending.asking import wait_for_receipt
 from cluster.commands.sending.order import Order, SignedOrder, ask_cluster, sign_order
 from cluster.commands.url_options import url_options
 from cluster.runtime import exit_status
-from quarkparsec.codec.quantities import data, parse_data
-from quarkparsec.codec.text import as_utf8
+from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
-from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.types import ShardKey, shard_of
 
 POLL_S: Final = 0.05
@@ -38,7 +45,6 @@ WEI_PER_ETHER: Final = 10**18
 
 
 VARIABLE: Final = "QUARKPARSEC_PRIVATE_KEY"
-PRIVATE_KEY_BYTES: Final = 32
 
 
 @click.command(cls=Command)
@@ -81,10 +87,13 @@ PRIVATE_KEY_BYTES: Final = 32
 )
 @click.option(
     "--key-file",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="File with the private key.",
+    "--keystore",
+    "key_file",
+    type=UserPath(),
+    help="File with the private key, or an encrypted keystore.",
     show_default=f"${VARIABLE}, else a prompt",
 )
+@password_option
 @click.option(
     "--devnet-account",
     type=click.IntRange(0, DEVNET_ACCOUNTS - 1),
@@ -100,6 +109,7 @@ def main(
     gas_limit: int | None,
     timeout_s: float,
     key_file: Path | None,
+    password: Password,
     devnet_account: int | None,
 ) -> None:
     """Send one transaction and wait for its receipt.
@@ -113,7 +123,7 @@ def main(
     if to is None and not payload:
         raise click.UsageError("nothing to send; use --to, or --data to create a contract")
     order = Order(to, value, payload, from_key, to_key, gas_limit)
-    private_key = read_private_key(key_file, devnet_account)
+    private_key = read_private_key(key_file, devnet_account, password)
     try:
         signed, receipt, shard_count = asyncio.run(_send(url, order, private_key, timeout_s))
     except Rejected as refusal:  # unlike a transaction that failed, it costs nothing
@@ -175,20 +185,16 @@ def _place(key: ShardKey, shard_count: int) -> str:
     return f"key {key:08x}, shard {shard_of(key, shard_count)} of {shard_count}"
 
 
-def read_private_key(file: Path | None, devnet_account: int | None) -> bytes:
+def read_private_key(
+    file: Path | None, devnet_account: int | None, password: Password = PROMPT
+) -> bytes:
     """The key of a development account, from a file, from the environment or from a prompt. Raises InvalidInput."""
     if devnet_account is not None:
         return derive_keys(TEST_MNEMONIC, devnet_account + 1)[devnet_account]
     if file is not None:
-        return _parse(as_utf8(file.read_bytes()).decode(errors="replace"))
+        return read_key(file, password)
     if VARIABLE in os.environ:
-        return _parse(os.environ[VARIABLE])
-    return _parse(click.prompt("Private key", hide_input=True))
-
-
-def _parse(text: str) -> bytes:
-    digits = text.strip().removeprefix("0x")
-    try:
-        return parse_data(f"0x{digits}", size=PRIVATE_KEY_BYTES)
-    except InvalidInput:
-        raise InvalidInput("a private key is 64 hexadecimal digits") from None
+        return parse_key(os.fsencode(os.environ[VARIABLE]), f"${VARIABLE}", password)
+    return parse_key(
+        os.fsencode(click.prompt("Private key", hide_input=True)), "the answer", password
+    )

@@ -33,11 +33,16 @@ import secrets
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
+from types import MappingProxyType
 from typing import Final, NamedTuple
 
 import click
 from msgspec.structs import replace
 
+from cluster.command_line.private_keys import (
+    PROMPT,
+    Password,
+)
 from cluster.configuration.cluster_file import (
     CONFIG_FILE,
     ClusterConfig,
@@ -55,10 +60,11 @@ from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.own_files import configured_names, delete_all, has_cluster, keys_in, own_paths
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
-from cluster.following.keys import KEY_FILE, add_key, give_key, key_beside, read_keys
-from cluster.gateway.page.faucet_key import FAUCET_FILE, faucet_key_beside
+from cluster.following.keys import KEY_FILE, add_key, read_keys
+from cluster.gateway.page.faucet_key import FAUCET_FILE
 from cluster.local.directory.chosen_chain import continue_chain, new_chain
 from cluster.local.directory.etcd_member import mark_as_new, member_names
+from cluster.local.directory.first_keys import FirstKeys, first_keys, give_keys
 from cluster.local.directory.pace_override import Override, own_pace, record
 from cluster.local.directory.ports import PortReservations, check_can_listen
 from cluster.local.directory.rollback import Rollback
@@ -118,6 +124,8 @@ class Options(NamedTuple):
     limits: Mapping[str, Written] = {}
     """The limits to change, by their names."""
     access: Access = Access()
+    password: Password = PROMPT
+    """The password of keystores beside the genesis file."""
 
     @property
     def rpc_ports(self) -> RpcPorts:
@@ -139,6 +147,7 @@ class Plan(NamedTuple):
     keeps_processes: bool = False
     """Whether the chain has run before, with the same masters and slaves, and in the same role."""
     override: Override | None = None
+    keys: FirstKeys = MappingProxyType({})
 
 
 class DataDirectory:
@@ -273,7 +282,7 @@ class DataDirectory:
         rollback.watch_folders(self.logs)
         rollback.watch_folders(self.run)
         if plan.text is not None and plan.source is not None:
-            self.create(plan.text, plan.genesis, plan.source, rollback, follows=bool(joining.urls))
+            self.create(plan.text, plan.genesis, plan.keys, rollback)
         elif plan.text is not None:
             self._save_genesis(plan.text, plan.genesis, rollback)
         if joining.urls and not (self.path / KEY_FILE).exists():  # so that it can take over
@@ -296,29 +305,13 @@ class DataDirectory:
         for folder in (self.logs, self.run):
             folder.mkdir(exist_ok=True)
 
-    def create(
-        self,
-        text: bytes,
-        genesis: Genesis,
-        source: Path,
-        rollback: Rollback,
-        *,
-        follows: bool = False,
-    ) -> None:
-        """Write a new cluster's genesis file, and new secrets. Raises OSError.
-
-        `genesis` is the parsed `text`, and `source` the file that it came from. A cluster that `follows` takes none
-        of the keys beside that.
-        """
+    def create(self, text: bytes, genesis: Genesis, keys: FirstKeys, rollback: Rollback) -> None:
+        """Write a new cluster's genesis file, keys and secrets. `genesis` is the parsed `text`. Raises OSError."""
         make_folder(self.path)
         self._save_genesis(text, genesis, rollback)
         rollback.watch(self.secret, self.token, self.path / KEY_FILE, self.path / FAUCET_FILE)
         self.create_secrets()
-        if follows:
-            return
-        give_key(self.path, genesis, source)
-        if (key := faucet_key_beside(source)).is_file():
-            write_file(self.path / FAUCET_FILE, key.read_bytes(), private=True)
+        give_keys(self.path, keys)
 
     def create_secrets(self) -> None:
         """Write new secrets. Raises OSError."""
@@ -498,10 +491,10 @@ def _plan_first_start(options: Options, ports: PortReservations, track: Track) -
         text, genesis = followed_chain(options.genesis, options.shards, options.joining, track)
     else:
         text, genesis = new_chain(path, options.shards, dev=options.dev, track=track)
-        read_keys(key_beside(path))
     rpc_ports = chosen_rpc_ports(options.rpc_ports, options.rules.host or LOOPBACK, None, ports)
     config = _for_cores(genesis, options, rpc_ports, ports)
-    return Plan(config, genesis, text, path)
+    keys = {} if options.joining.urls else first_keys(genesis, path, options.password)
+    return Plan(config, genesis, text, path, keys=keys)
 
 
 def _with_sources(config: ClusterConfig, joining: Joining) -> ClusterConfig:

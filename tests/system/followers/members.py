@@ -19,6 +19,7 @@ def listed(labels):
 
 def give_key(cluster, label):
     path = cluster.data_dir.parent / f"{label}.key"
+    path.touch(0o600)
     path.write_text(KEYS[label].key.to_0x_hex())
     return succeeds(cluster, "add-key", "member", "--file", str(path))
 

@@ -33,5 +33,8 @@ def test_an_invalid_key_is_refused_without_showing_it(
     text: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(VARIABLE, text)
-    with pytest.raises(InvalidInput, match=r"^a private key is 64 hexadecimal digits$"):
+    with pytest.raises(
+        InvalidInput,
+        match=rf"^\${VARIABLE} must be one private key of 64 hexadecimal digits, or a keystore$",
+    ):
         read_private_key(None, None)

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 
 from cluster.configuration.cluster_file import ClusterConfig, MasterConfig, save_config
+from cluster.local.directory.first_keys import first_keys
 from cluster.local.directory.hosts import config_of_hosts, names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
@@ -58,7 +59,8 @@ def test_the_launcher_for_one_machine_leaves_a_cluster_on_several_hosts_alone(
     tmp_path: Path,
 ) -> None:
     directory = DataDirectory(tmp_path)
-    directory.create(DEVNET.read_bytes(), parse_genesis(DEVNET.read_bytes()), DEVNET, Rollback())
+    genesis = parse_genesis(DEVNET.read_bytes())
+    directory.create(DEVNET.read_bytes(), genesis, first_keys(genesis), Rollback())
     save_config(directory.config, config())
     with pytest.raises(InvalidInput, match="quarkparsec run-host"):
         directory.prepare(ORDINARY._replace(slaves=None))

@@ -1,0 +1,107 @@
+"""Encrypted keystores (Web3 Secret Storage, version 3), as cast and geth write them. eth-keyfile decrypts them.
+
+That library trusts a file's fields, so they are checked here first.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import Annotated, Final, Literal
+
+import msgspec
+
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.crypto.mnemonic import recipient_of
+from quarkparsec.crypto.signatures import is_private_key
+from quarkparsec.errors import MALFORMED, InvalidInput
+
+SCRYPT_WORK_MAX: Final = 2**23
+"""The highest n × r × p: four times geth's. It takes up to 1 GiB of memory, and some seconds."""
+
+PBKDF2_ROUNDS_MAX: Final = 10_000_000
+"""Ten times what eth-keyfile writes. It takes some seconds."""
+
+_SECTION: Final = re.compile(rb'"crypto"(?=\s*:)', re.IGNORECASE)
+"""ethers and early versions of geth write this name with a capital."""
+
+_Hex = Annotated[str, msgspec.Meta(pattern=r"^(0x)?([0-9a-fA-F]{2})+\Z")]
+_Hex16 = Annotated[str, msgspec.Meta(pattern=r"^(0x)?([0-9a-fA-F]{2}){1,16}\Z")]
+_Hex32 = Annotated[str, msgspec.Meta(pattern=r"^(0x)?[0-9a-fA-F]{64}\Z")]
+_Factor = Annotated[int, msgspec.Meta(ge=1, le=256)]
+
+
+class _KdfParameters(msgspec.Struct):
+    salt: _Hex
+    dklen: Annotated[int, msgspec.Meta(ge=32, le=64)]
+
+
+class _ScryptParameters(_KdfParameters):
+    n: int
+    r: _Factor
+    p: _Factor
+
+    def __post_init__(self) -> None:
+        if self.n < 2 or self.n.bit_count() != 1 or self.n * self.r * self.p > SCRYPT_WORK_MAX:
+            raise ValueError(f"n must be a power of two, and n × r × p at most {SCRYPT_WORK_MAX}")
+
+
+class _Pbkdf2Parameters(_KdfParameters):
+    c: Annotated[int, msgspec.Meta(ge=1, le=PBKDF2_ROUNDS_MAX)]
+    prf: Literal["hmac-sha256"]
+
+
+class _CipherParameters(msgspec.Struct):
+    iv: _Hex16
+
+
+class _Encrypted(msgspec.Struct, tag_field="kdf"):
+    cipher: Literal["aes-128-ctr"]
+    cipherparams: _CipherParameters
+    ciphertext: _Hex
+    mac: _Hex32
+
+
+class _WithScrypt(_Encrypted, tag="scrypt"):
+    kdfparams: _ScryptParameters
+
+
+class _WithPbkdf2(_Encrypted, tag="pbkdf2"):
+    kdfparams: _Pbkdf2Parameters
+
+
+class _Keystore(msgspec.Struct):
+    version: Literal[3]
+    crypto: _WithScrypt | _WithPbkdf2
+    address: str | None = None
+
+
+def is_keystore(text: bytes) -> bool:
+    """Whether a text is meant to be a keystore, and no other JSON, even if it is damaged."""
+    return bool(_SECTION.search(text))
+
+
+def decrypt(text: bytes, name: str, passwords: Iterable[bytes]) -> bytes:
+    """The private key in a keystore that one of the passwords opens. Raises InvalidInput, which calls it `name`."""
+    try:
+        store = read_typed_json(_SECTION.sub(b'"crypto"', text), _Keystore)
+    except (InvalidInput, *MALFORMED) as error:
+        raise InvalidInput(f"{name} is a damaged or unsupported keystore: {error}") from None
+    from eth_keyfile.keyfile import decode_keyfile_json  # it takes half a second to load
+
+    for password in passwords:
+        try:
+            # Early versions of geth left out a key's leading zeros.
+            key = decode_keyfile_json(msgspec.to_builtins(store), password).rjust(32, b"\0")
+        except (MemoryError, ValueError) as error:
+            if "MAC mismatch" in str(error):
+                continue
+            raise InvalidInput(
+                f"cannot decrypt {name}, perhaps for lack of memory: {error}"
+            ) from None
+        # The MAC doesn't cover the IV, so a damaged one gives another key.
+        address = (store.address or "").lower().removeprefix("0x")
+        if not is_private_key(key) or address not in ("", recipient_of(key).hex()):
+            raise InvalidInput(f"{name} is a damaged keystore: it lacks the key of its address")
+        return key
+    raise InvalidInput(f"wrong password for {name}, or the keystore is damaged")

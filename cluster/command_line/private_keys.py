@@ -1,0 +1,126 @@
+"""The one reader of the private keys that users give to commands: 64 hexadecimal digits, or a keystore."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import sys
+import unicodedata
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import click
+
+from cluster.command_line.keystore import decrypt
+from cluster.command_line.options import UserPath
+from cluster.disk.durable import is_private
+from quarkparsec.codec.text import plain_text
+from quarkparsec.crypto.signatures import is_private_key
+from quarkparsec.errors import InvalidInput
+
+SECRET_FILE_BYTES_MAX: Final = 2**20
+"""A keystore has 500 bytes. A wrong path may name a file without an end."""
+
+_DIGITS: Final = re.compile(r"\s*(?:0x)?([0-9a-f]{64})\s*", re.IGNORECASE)
+
+
+class Password(NamedTuple):
+    """The contents of `--password-file`. Without them, the user is asked for each keystore."""
+
+    text: bytes | None = None
+
+    def __repr__(self) -> str:
+        return "Password(…)"
+
+    def spellings(self, keystore: str) -> Iterator[bytes]:
+        """What the password of a keystore may be, the likeliest first. Raises InvalidInput."""
+        text = _ask(keystore) if self.text is None else self.text
+        # geth takes a file's first line, and cast all of it without the white space at its end.
+        found = [text.partition(b"\n")[0], text.rstrip()]
+        # Systems spell accents in two ways, and ethers normalizes a password to NFKC.
+        for each in map(_decoded, found.copy()):
+            found += [unicodedata.normalize(it, each).encode() for it in ("NFC", "NFD", "NFKC")]
+        yield from dict.fromkeys(found)
+
+
+PROMPT: Final = Password()
+
+password_option: Final = click.option(
+    "--password-file",
+    "password",
+    type=UserPath(),
+    callback=lambda _, __, path: PROMPT if path is None else _password_in(path),
+    help="File with the password of an encrypted keystore.",
+    show_default="a prompt",
+)
+
+
+def plain_key(text: str) -> bytes | None:
+    """The private key that is written in hexadecimal; None if the text is anything else."""
+    found = _DIGITS.fullmatch(text)
+    return key if found and is_private_key(key := bytes.fromhex(found[1])) else None
+
+
+def parse_key(text: bytes, name: str, password: Password) -> bytes:
+    """The private key in the file, option or variable `name`. Raises InvalidInput, which never shows the text."""
+    if text.lstrip().startswith(b"{"):
+        return decrypt(text, name, password.spellings(name))
+    if (key := plain_key(text.decode(errors="replace"))) is None:
+        raise InvalidInput(
+            f"{name} must be one private key of 64 hexadecimal digits, or a keystore"
+        )
+    return key
+
+
+def read_key(path: Path, password: Password) -> bytes:
+    """The private key in a file. Raises InvalidInput."""
+    return parse_key(read_secret(path), str(path), password)
+
+
+def read_secret(path: Path) -> bytes:
+    """A key file or a password file as `plain_text`. Warns if others can read it. Raises InvalidInput."""
+    try:
+        with path.open("rb") as file:
+            text = file.read(SECRET_FILE_BYTES_MAX + 1)
+    except OSError as error:
+        raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
+    if len(text) > SECRET_FILE_BYTES_MAX:
+        raise InvalidInput(f"{path} is too large for a key or a password")
+    if warning := exposure_of(path):
+        click.echo(f"Warning: {warning}", err=True)
+    return plain_text(text)
+
+
+def exposure_of(path: Path) -> str:
+    """A warning if others than its owner can use a file; else ""."""
+    try:
+        is_exposed = path.is_file() and not is_private(path)
+    except OSError:  # it has just been deleted
+        return ""
+    return f"{path} is readable by others; run `chmod 600 {shlex.quote(str(path))}`" * is_exposed
+
+
+def _password_in(path: Path) -> Password:
+    try:
+        return Password(read_secret(path))
+    except InvalidInput as error:
+        raise click.BadParameter(str(error)) from None
+
+
+def _ask(keystore: str) -> bytes:
+    if not (sys.stdin and sys.stdin.isatty()):
+        raise InvalidInput(
+            f"{keystore} is encrypted, and there is no terminal to ask for its password; use --password-file"
+        )
+    typed: str = click.prompt(
+        f"Password of {keystore}", default="", show_default=False, hide_input=True, err=True
+    )
+    return typed.encode(errors="surrogateescape")
+
+
+def _decoded(text: bytes) -> str:
+    try:
+        return text.decode()
+    except UnicodeError:  # Windows calls this encoding ANSI
+        return text.decode("cp1252", errors="replace")
