@@ -14,9 +14,12 @@ import click
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, Url, UserPath, data_dir_option
+from cluster.command_line.private_keys import (
+    password_option,
+    read_key,
+)
 from cluster.commands.members.approving import read_signature, write_proposal
 from cluster.commands.members.options import edited_members, member_edits
-from cluster.following.keys import read_one_key
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import ask_network
@@ -49,7 +52,14 @@ _POLL_S: Final = 0.1
     is_flag=True,
     help="On a follower whose producer is lost: take over, as the owner or the members allow.",
 )
-@click.option("--owner-key", type=UserPath(), help="File with the owner's key, for --appoint.")
+@click.option(
+    "--owner-key",
+    "--keystore",
+    "owner_key",
+    type=UserPath(),
+    help="File with the owner's key, or an encrypted keystore, for --appoint.",
+)
+@password_option
 @click.option(
     "--signature",
     multiple=True,
@@ -165,7 +175,9 @@ def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
     text: str = ask_admin(data_dir, "admin_appoint", "0x", *rest)
     signatures = list(map(read_signature, options["signature"]))
     if options["owner_key"] is not None:
-        signatures.append(data(sign_text(text, read_one_key(options["owner_key"]))))
+        signatures.append(
+            data(sign_text(text, read_key(options["owner_key"], options["password"])))
+        )
     if not signatures:
         who = f"{int(rules['threshold'], 16)} members" if rules.get("members") else "The owner"
         click.echo(
