@@ -55,6 +55,7 @@ def check_that_the_members_bring_direct_mints(producer, member):
         sent = receipt["transactionHash"]
         (call,) = member.rpc("debug_traceTransaction", sent, {"tracer": "callTracer"})["calls"]
         assert (call["to"], call["value"], "error" in call) == (PERMIT2, "0x5", receipt is refused)
+        assert (call["gasUsed"] == "0x0") == (receipt is paid)
         assert member.rpc("debug_traceTransaction", sent)["gas"] == int(receipt["gasUsed"], 16)
     assert member.rpc("eth_call", MINT, paid["blockNumber"]) == "0x"
     with pytest.raises(RuntimeError, match="the recipient refuses ether"):

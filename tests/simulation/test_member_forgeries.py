@@ -81,6 +81,7 @@ FORGERIES = {
     "another producer": (lambda: unapproved(producer=THIEF), NONE),
     "other members": (lambda: unapproved(members=OWN.members, threshold=1), NONE),
     "a higher threshold": (lambda: unapproved(threshold=3), NONE),
+    "a refill of the reserve": (lambda: unapproved(reserve_refills=1), NONE),
     "an admin of roles": (lambda: unapproved(role_admins=frozenset({THIEF})), NONE),
     "roles for senders": (
         lambda: unapproved(sender_roles=True, role_admins=frozenset({THIEF})),

@@ -8,6 +8,7 @@ from quarkparsec.chain.genesis.accounts import sum_up
 from quarkparsec.chain.permissions import Permissions
 from quarkparsec.chain.permissions.roles import MINTER, RESERVE, ListRole, first_entry, role_place
 from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.transaction import check_permitted
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import SUPPLY_MAX
@@ -364,3 +365,20 @@ def test_no_refill_is_allowed_that_could_overflow_a_balance(monkeypatch):
     monkeypatch.setattr(rule_changes, "refills_fault", lambda *_: "")
     chain.record(reserve_refills=2)
     assert "must be at most 1 " in chain.refutation()
+
+
+def test_only_the_allow_list_lets_an_account_send_under_another_key_than_its_home_key():
+    home, roles = home_key(CUSTOMER.recipient), Permissions(sender_roles=True)
+    at_home, away = (
+        Clients().call(CUSTOMER, FACTORY, key=it).transaction for it in (home, home ^ 1)
+    )
+    check_permitted(at_home, roles)
+    check_permitted(away, roles._replace(senders=only(CUSTOMER)))
+    with pytest.raises(Rejected, match="another key than its home key"):
+        check_permitted(away, roles)
+
+
+def test_a_listed_deployer_needs_no_role():
+    chain = Chain(1, permissions=Permissions(deployers=only(CUSTOMER), deployer_roles=True))
+    receipts = chain.run(*(chain.clients.call(it, None, b"\0") for it in (CUSTOMER, OTHER)))
+    assert list(map(bool, receipts)) == [True, False]

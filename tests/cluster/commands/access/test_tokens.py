@@ -1,5 +1,7 @@
 """new-token and withdraw-token."""
 
+import json
+import shutil
 import time
 
 import pytest
@@ -7,8 +9,9 @@ import pytest
 from cluster.access import users
 from cluster.access.users import Users
 from cluster.configuration.cluster_file import Authentication, load_config
+from cluster.local.directory.layout import DataDirectory
 from cluster.local.options.access_options import Access, check_access
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, Unavailable
 from tests.cluster.access.keys import foreign_token, private_key, public_pem
 from tests.cluster.devnet import ORDINARY
 
@@ -107,3 +110,25 @@ def test_a_withdrawn_token_from_the_future_never_becomes_valid(
     passed_s.append(10_000)
     token = foreign_token("ES256", sub="ann", iat=issued_s)
     assert gateway.identify(token).fault == "the token was withdrawn"
+
+
+def test_a_host_gets_users_from_a_copied_key_and_has_its_own_withdrawals(
+    directory, command, tmp_path
+):
+    other = DataDirectory(tmp_path / "other")
+    other.prepare(ORDINARY._replace(rpc_port=0, admin_port=0))
+    token = command("new-token", "ann")
+    shutil.copy(directory.path / "token.key", other.path)
+    other.config.write_text(
+        json.dumps(json.loads(other.config.read_text()) | {"authentication": {}})
+    )
+    command("withdraw-token", token)
+    assert Users(other.path, load_config(other.config).authentication).identify(token).grant
+
+
+def test_a_load_test_makes_its_own_token_from_the_data_directory(directory, command, monkeypatch):
+    def show_url(plan, *_):
+        raise Unavailable(plan.url)
+
+    monkeypatch.setattr("cluster.commands.loadtest.command.run", show_url)
+    assert identify(directory, command("loadtest", status=2).split("/")[-2]).grant

@@ -209,3 +209,16 @@ def test_a_command_keeps_its_token_at_the_url_of_a_shard_key(port):
             assert await client.call("eth_chainId") != await other.call("eth_chainId")
 
     run(scene)
+
+
+def test_whoever_knows_a_filters_id_can_use_it(port):
+    async def scene():
+        async with port.serving() as url, aiohttp.ClientSession() as session:
+            ann, bob = (
+                RpcClient(session, f"{url}/token/{port.token(user=it)}") for it in ("ann", "bob")
+            )
+            assert (
+                await bob.call("eth_getFilterChanges", await ann.call("eth_newBlockFilter")) == []
+            )
+
+    run(scene)

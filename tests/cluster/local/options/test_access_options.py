@@ -1,9 +1,13 @@
 """Users and TLS are kept from one start to the next, reach every host, and are checked before a start."""
 
+import ssl
+
+import click
 import pytest
 from click.testing import CliRunner
 from msgspec import UNSET
 
+from cluster.access.certificates import watch_certificate
 from cluster.access.tokens import make_token
 from cluster.access.users import Users
 from cluster.commands.operating import new_cluster
@@ -12,7 +16,7 @@ from cluster.hosts.bundle import unpack
 from cluster.local.directory import own_urls
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
-from cluster.local.options.access_options import Access
+from cluster.local.options.access_options import Access, access_of, access_options
 from quarkparsec.errors import InvalidInput
 from tests.cluster.access.keys import write_certificate
 from tests.cluster.devnet import ORDINARY
@@ -69,3 +73,26 @@ def test_a_token_of_one_host_works_at_a_host_from_the_bundle(tmp_path, monkeypat
     urls = [own_urls.admin_url(second, config, each) for each in config.gateways]
     assert urls[0].startswith("https://10.0.0.1:8546#sha256=")
     assert urls[1] == "https://10.0.0.2:8546#this-machine"
+
+
+@pytest.mark.parametrize("name", ["authentication", "tls"])
+def test_either_setting_is_switched_off_without_the_other(tmp_path, name):
+    write_certificate(tmp_path)
+    start(tmp_path, has_users=True, tls_cert=tmp_path / "cert.pem", tls_key=tmp_path / "key.pem")
+    command = click.command()(access_options(lambda **options: access_of(options)))
+    asked = command([f"--rpc-http-{name}-enabled=false"], standalone_mode=False)
+    config = start(tmp_path, **asked._asdict())
+    assert (bool(config.authentication), bool(config.tls)) == (name == "tls", name != "tls")
+
+
+def test_tls_has_at_least_version_1_2(tmp_path):
+    context = watch_certificate(tmp_path, write_certificate(tmp_path))()
+    assert context.minimum_version == ssl.TLSVersion.TLSv1_2
+
+
+def test_a_clean_start_deletes_the_users_with_their_key_and_withdrawals(tmp_path):
+    start(tmp_path, has_users=True)
+    (tmp_path / "data/withdrawn-tokens.txt").touch()
+    DataDirectory(tmp_path / "data").clear()
+    assert not start(tmp_path).authentication
+    assert not list((tmp_path / "data").glob("*token*"))
