@@ -2,6 +2,7 @@
 
 The root chain is always checked from genesis to the last of these epochs, because only then does its supply mean
 genesis supply + minted − burned.
+
 In each epoch of the range, every shard block is compared with its header, and the state of
 every shard is either
 

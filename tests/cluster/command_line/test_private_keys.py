@@ -16,11 +16,9 @@ from cluster.following.keys import KeyFile, read_keys
 from cluster.local.directory.layout import DataDirectory
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput, Unavailable
+from tests.cluster.command_line.keystores import KEY, OF_CAST, WORDS
 from tests.cluster.devnet import ORDINARY
 
-KEY, WORDS = b"\x12" * 32, "grüne Tür"
-OF_CAST = Path(__file__).with_name("cast-keystore.json").read_text()
-"""What `cast wallet import` 1.7.1 has written for that key and password."""
 RIGHT = Password(WORDS.encode())
 
 

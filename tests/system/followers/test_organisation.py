@@ -8,7 +8,7 @@ from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.chain.permissions.roles import MINTER, RESERVE
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import sign_text
-from tests.cluster.command_line.test_private_keys import KEY, OF_CAST, WORDS
+from tests.cluster.command_line.keystores import KEY, OF_CAST, WORDS
 from tests.patience import PATIENCE_S, wait_for
 from tests.releases.stored import MINT_FOR_PERMIT2
 from tests.system.followers.clusters import (
