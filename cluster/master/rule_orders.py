@@ -16,6 +16,8 @@ from cluster.configuration.cluster_file import ClusterConfig
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import is_outdated
+from quarkparsec.chain.members.proposals import expiry_fault
+from quarkparsec.chain.members.scheduling import until_members
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
@@ -47,7 +49,7 @@ class RuleOrders:
         self._peers: Final[set[Connection]] = set()
         self.last = machine.head
         """The root block that the next one is compared with."""
-        self._recording: Final[dict[Epoch, asyncio.Future[None]]] = {}
+        self._recording: Final[dict[Epoch, asyncio.Future[RootBlock]]] = {}
         """What requests wait for, by the number of a root block that is still to come."""
 
     # --- the upgrade
@@ -112,7 +114,9 @@ class RuleOrders:
             self._machine.role.certifier.check_can_hand_off(now_ms())
         if not is_dry_run:
             self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
-            await self._until(recorded_by)
+            recording = await self._until(recorded_by)
+            if fault := expiry_fault(change, recording.header.timestamp):
+                raise Rejected(fault)
             # Wallets take their price from the latest block, so they can only pay once that has the new fee.
             if is_outdated(self.last.header.base_fee, self.last.next_rules):
                 with contextlib.suppress(TimeoutError):
@@ -121,15 +125,15 @@ class RuleOrders:
                     )
         return RulesChanged(block, before.encode(), after.encode(), proposal)
 
-    async def _until(self, block: Epoch) -> None:
+    async def _until(self, block: Epoch) -> RootBlock:
         """Wait until a root block is committed."""
         future = asyncio.get_running_loop().create_future()
-        await asyncio.shield(self._recording.setdefault(block, future))
+        return await asyncio.shield(self._recording.setdefault(block, future))
 
     def committed(self, block: RootBlock) -> None:
         """Answer the request that a new root block has recorded, and log what it changes."""
         if (recorded := self._recording.pop(block.number, None)) is not None:
-            recorded.set_result(None)
+            recorded.set_result(block)
         before, self.last = self.last, block
         if block.rules and (not before.rules or _values(block.rules) != _values(before.rules)):
             news = "the rules have changed" if before.is_true else "the chain makes true blocks"
@@ -140,6 +144,14 @@ class RuleOrders:
                 block.number,
                 block.revision,
             )
+        if before.rules and not (block.rules and block.rules.members):
+            for one in before.upcoming[len(until_members(before.rules, before.upcoming)) :]:
+                if one not in block.upcoming:
+                    log.warning(
+                        "the change for block %d is withdrawn, because it needs the members' approval: %s",
+                        one.block,
+                        _describe(one),
+                    )
         upcoming = [one._replace(approval=None) for one in block.upcoming if one.values]
         if upcoming != [one for one in before.upcoming if one.block > block.number]:
             changes = [f"{_describe(one)} from block {one.block}" for one in upcoming]

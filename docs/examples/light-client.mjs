@@ -7,7 +7,7 @@ import { existsSync, realpathSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { inflateSync } from 'node:zlib'
 import {
-  concat, fromRlp, hexToString, isAddress, keccak256, pad, recoverMessageAddress, size, toHex, toRlp,
+  concat, fromRlp, hexToString, isAddress, keccak256, pad, recoverMessageAddress, sha256, size, toHex, toRlp,
 } from 'viem'
 
 const MAX_PAGES = 1024 // Without a bound, whoever has a signing key could keep the client busy for ever.
@@ -116,8 +116,12 @@ function splitFields(fields) {
 const optionalAddress = (field = '0x') => (field === '0x' ? null : bytes(field, 20))
 // Labels are checked because one with "; " could swallow the next member in an appointment's text.
 const readLabel = (hex) => expect(LABEL.test(hexToString(hex)), "a member's label") && hexToString(hex)
-const readMembers = (field) => list(field, 64).map(([key, l]) => ({ address: bytes(key, 20), label: readLabel(l) }))
-const memberText = (members) => members.map(({ address, label }) => `${address} ${label}`).join('; ')
+const readMembers = (field) => list(field, 64).map(([address, label, approver]) => (
+  { address: bytes(address, 20), label: readLabel(label), approver: approver && bytes(approver, 20) }
+))
+const memberText = (members) => members.map(({ address, label, approver }) => (
+  `${address} ${label}${approver ? ` (approver ${approver})` : ''}`
+)).join('; ')
 const sameQuorum = (a, b) => a.threshold === b.threshold && memberText(a.members) === memberText(b.members)
 
 function readRules(fields) {
@@ -128,7 +132,7 @@ function readRules(fields) {
   const quorum = { since: number('members_since'), members, threshold: number('threshold') }
   const [producer, owner] = [optionalAddress(positional[9]), optionalAddress(positional[10])]
   const [since, fork, appointment] = [int(positional[0]), hexToString(positional[1]), bytes(positional[11] ?? '0x')]
-  return { since, fork, producer, owner, appointment, quorum }
+  return { since, fork, producer, owner, appointment, quorum, revision: number('revision') }
 }
 
 /** The producer, the owner and the quorum that the block after this one is due to have. */
@@ -186,12 +190,14 @@ async function signerOf(message, signature) {
   return (await recoverMessageAddress({ message, signature })).toLowerCase()
 }
 
-async function checkThreshold(what, message, signatures, { members, threshold }) {
+/** Each signature must be of one of the `messages`, by one of the `addresses`. */
+async function checkThreshold(what, messages, signatures, addresses, threshold) {
   check(list(signatures, 64).length >= Math.max(threshold, 1), `${what} has too few signatures`)
   const signers = new Set()
   for (const signature of signatures) {
-    const signer = await signerOf(message, signature)
-    check(members.some(({ address }) => address === signer), `${what} is signed by a stranger`)
+    const candidates = await Promise.all(messages.map((message) => signerOf(message, signature)))
+    const signer = candidates.find((address) => addresses.includes(address))
+    check(signer, `${what} is signed by a stranger`)
     check(!signers.has(signer), `${what} has a repeated signer`)
     signers.add(signer)
   }
@@ -199,15 +205,23 @@ async function checkThreshold(what, message, signatures, { members, threshold })
 
 const isAppointed = ({ number, rules }) => rules.since === number && rules.appointment !== '0x'
 
-/** Checks the appointment with which a block begins, and gives its number. `piece` names the new members. */
-async function checkAppointment(chain, { number, parentHash, rules: { producer, appointment } }, quorum, piece = '') {
+/** Checks the appointment with which a block begins, and gives its number. `others` is the new quorum, if any. */
+async function checkAppointment(chain, { number, parentHash, rules }, quorum, others) {
+  const { producer, appointment, revision } = rules
   const count = Math.floor(size(appointment) / 65)
   const tail = cut(appointment, 65 * count)
   expect(size(tail) <= 4 && !tail.startsWith('0x00') && tail !== '0x01', "an appointment's number")
   const signatures = Array.from({ length: count }, (_, i) => cut(appointment, 65 * i, 65 * i + 65))
   const text = `${chain}: after block ${number - 1}, ${parentHash}, ${producer} produces`
   const numbered = tail === '0x' ? text : `${text}, appointment ${int(tail)}`
-  await checkThreshold('the appointment', numbered + piece, signatures, quorum)
+  const head = others && `${numbered}, and ${others.threshold} of`
+  const messages = [others ? `${head} these members sign: ${memberText(others.members)}` : numbered]
+  if (revision >= 5 && messages[0].length > 1024) {
+    const hash = sha256(toHex(messages[0])).slice(2)
+    messages.push(`${head} ${others.members.length} members sign. SHA-256 of the whole appointment: ${hash}`)
+  }
+  const approvers = quorum.members.map(({ address, approver }) => approver ?? address)
+  await checkThreshold('the appointment', messages, signatures, approvers, quorum.threshold)
   return int(tail) || 1
 }
 
@@ -215,7 +229,8 @@ async function checkCertificate(chain, certificate, quorum) {
   const [number, hash] = [quantity(certificate.number), bytes(certificate.hash, 32)]
   check(quantity(certificate.membersSince) === quorum.since, 'the certificate is of other members')
   const message = `${chain}, members of block ${quorum.since}: checked block ${number}, ${hash}`
-  await checkThreshold('the certificate', message, certificate.signatures, quorum)
+  const addresses = quorum.members.map(({ address }) => address)
+  await checkThreshold('the certificate', [message], certificate.signatures, addresses, quorum.threshold)
   return { number, hash }
 }
 
@@ -239,8 +254,7 @@ async function changedQuorum(chain, block, certificate, former) {
     check(number === block.number && hash === block.hash, "a handoff has another block's certificate")
   } else {
     check(isAppointed(block), 'a change of the members has neither a certificate nor an appointment')
-    const piece = `, and ${quorum.threshold} of these members sign: ${memberText(quorum.members)}`
-    await checkAppointment(chain, block, former, piece)
+    await checkAppointment(chain, block, former, quorum)
   }
   check(quorum.since === block.number + (certificate ? 1 : 0) && !sameQuorum(quorum, former), 'no members change')
   return quorum

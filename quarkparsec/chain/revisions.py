@@ -36,7 +36,17 @@ ADMINS_SEND: Final = 5
 """The revision from which `role_admins` may send beside a list of senders, even if no sender needs a role."""
 
 SUMMARIES: Final = 5
-"""The revision from which a member may sign the summary of a long proposal in its place."""
+"""The revision from which a member may sign the summary of a long proposal or appointment in its place."""
+
+APPROVERS: Final = 5
+"""The revision from which a member can have a separate address for approvals."""
+
+EXPIRIES: Final = 5
+"""The revision from which a proposal can expire."""
+
+APPROVED_SCHEDULES: Final = 5
+"""The revision from which no scheduled change outlasts the coming of members, nor a scheduled producer the approval
+of an earlier one (`members.scheduling`)."""
 
 LATEST_REVISION: Final = DIRECT_MINTS
 """The revision to which this release takes a chain."""

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
 
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.members.quorum import ChainMember, Members
@@ -15,12 +15,44 @@ from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
 Value = int | bytes | frozenset[Recipient] | Members
 
 
+class NamedField(NamedTuple):
+    """A field that is encoded as [tag, value], unless it has its default."""
+
+    name: str
+    tag: bytes
+    default: Value | None
+    kind: Value
+    """Any value of the field's kind."""
+
+
+def encode_named(values: object, fields: Sequence[NamedField]) -> bytes:
+    """The named fields of rules, or of a change."""
+    return b"".join(
+        rlp.encode([tag, item_of(getattr(values, name))])
+        for name, tag, default, _ in fields
+        if getattr(values, name) != default
+    )
+
+
+def split_named(item: rlp.Item, fields: Sequence[NamedField]) -> tuple[rlp.Item, dict[str, Any]]:
+    """A list without the named fields at its end, and their values. Raises InvalidInput."""
+    values: dict[str, Any] = {}
+    for name, tag, default, kind in reversed(fields):
+        match item:
+            case [*earlier, [found, given]] if found == tag:
+                value = value_of(given, kind)
+                if value in (None, default):
+                    raise InvalidInput(f"the rules can't name {name} {value}")
+                item, values[name] = earlier, value
+    return item, values
+
+
 def item_of(value: Value) -> rlp.Item:
-    """A number or flag, bytes, [account …] or [[address, label] …]."""
+    """A number or flag, bytes, [account …] or [[address, label] …], where an approver may follow a label."""
     if isinstance(value, int):
         return rlp.scalar_bytes(int(value))
     if isinstance(value, tuple):
-        return [[address, label.encode()] for address, label in value]
+        return [[each.address, each.label.encode(), *each.addresses[1:]] for each in value]
     return value if isinstance(value, bytes) else [*sorted(value)]
 
 
@@ -93,10 +125,14 @@ def _decode_members(items: list[rlp.Item]) -> Members:
     members = []
     for item in items:
         match item:
-            case [bytes(address), bytes(label)] if (
-                len(address) == RECIPIENT_BYTES and label.isascii()
+            case [bytes(address), bytes(label), *rest] if (
+                len(address) == RECIPIENT_BYTES
+                and label.isascii()
+                and len(rest) <= 1
+                and b"" not in rest
             ):
-                members.append(ChainMember(Recipient(address), label.decode()))
+                approver = decode_account(rest[0], "an approver") if rest else None
+                members.append(ChainMember(Recipient(address), label.decode(), approver=approver))
     if len(members) < len(items) or members != sorted(members):
         raise InvalidInput("members have an address and a label, and are in ascending order")
     return tuple(members)

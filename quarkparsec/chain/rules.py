@@ -20,12 +20,12 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.fork import FEATURES, FORKS, Fork
 from quarkparsec.chain.list_edits import LISTS, carried, withdrawn_by
-from quarkparsec.chain.members.quorum import Members, Quorum
+from quarkparsec.chain.members.quorum import Members, Quorum, has_approvers
 from quarkparsec.chain.permissions import NOBODY
 from quarkparsec.chain.permissions import USUAL_PERMISSIONS as USUAL_PERMISSIONS
 from quarkparsec.chain.permissions import AllowList as AllowList
 from quarkparsec.chain.permissions import Permissions as Permissions
-from quarkparsec.chain.revisions import ADMINS_SEND, DIRECT_MINTS, RESERVE_REFILLS
+from quarkparsec.chain.revisions import ADMINS_SEND, APPROVERS, DIRECT_MINTS, RESERVE_REFILLS
 from quarkparsec.chain.revisions import CHECKED_PLACES as CHECKED_PLACES
 from quarkparsec.chain.revisions import FEE_RULES as FEE_RULES
 from quarkparsec.chain.revisions import LATEST_REVISION as LATEST_REVISION
@@ -35,13 +35,14 @@ from quarkparsec.chain.revisions import RUNS_ANYWHERE as RUNS_ANYWHERE
 from quarkparsec.chain.revisions import SHARED_CALLS as SHARED_CALLS
 from quarkparsec.chain.revisions import upgrade_advice as upgrade_advice
 from quarkparsec.chain.rule_values import (
+    NamedField,
     decode_account,
     decode_accounts,
     encode_first_fields,
     encode_keys,
+    encode_named,
     encode_permissions,
-    item_of,
-    value_of,
+    split_named,
 )
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected, UnknownRules
@@ -266,9 +267,9 @@ class ChainRules(NamedOnly, _RulesTuple):
             return "a chain without a producer can't have members"
         if self.members and self.owner:
             return "a chain with members can't have an owner: they appoint its producer together"
-        if self.producer and self.quorum.member(self.producer):
-            return "the producer's key must not be a member's, or one stolen key would count twice"
-        return self.quorum.fault()
+        if 0 < self.revision < APPROVERS and has_approvers(self.members):  # a genesis file has 0
+            return f"approvers need revision {APPROVERS} of the rules; switch to that first"
+        return self.quorum.fault(self.producer)
 
     def _fault_of_fee_rules(self) -> str:
         for name in ("denied_senders", "role_admins"):
@@ -301,7 +302,7 @@ class ChainRules(NamedOnly, _RulesTuple):
         match item:
             case [*_, [b"revision", number]] if rlp.scalar(number, bits=64) > LATEST_REVISION:
                 raise UnknownRules(upgrade_advice(rlp.scalar(number), LATEST_REVISION))
-        item, named = _split_named(item, cls)
+        item, named = split_named(item, _FIELDS[cls])
         return cls._from_positions(item)._replace(**named)
 
     @classmethod
@@ -342,7 +343,7 @@ class _ChangeTuple(NamedTuple):
 class RuleChange(NamedOnly, _ChangeTuple):
     """New values for some rules. The others are None, and stay as they are by then."""
 
-    named_only = (*_LATER_RULES, "next_revision", "signatures", "approval")
+    named_only = (*_LATER_RULES, "next_revision", "expires", "signatures", "approval")
     base_fee_doubling_s: int | None = None
     min_base_fee: int | None = None
     fixed_base_fee: int | None = None
@@ -357,6 +358,9 @@ class RuleChange(NamedOnly, _ChangeTuple):
 
     next_revision: int | None = None
     """The revision to which a chain with members switches."""
+
+    expires: int | None = None
+    """The time from which no block can record this change as a proposal, in seconds since 1970."""
 
     signatures: bytes | None = None
     """The members' signatures of this change as a proposal, in a row (`members.proposals`)."""
@@ -390,7 +394,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
     @classmethod
     def from_item(cls, item: rlp.Item) -> RuleChange:
         """Read a decoded change. Raises InvalidInput."""
-        item, named = _split_named(item, cls)
+        item, named = split_named(item, _FIELDS[cls])
         if not isinstance(item, list) or len(item) not in (5, 8, 10):
             raise InvalidInput("a change of rules has five, eight or ten fields")
         if item[5:] == [b""] * 3 or item[8:] == [b""] * 2:
@@ -431,10 +435,16 @@ _DEFAULTS: Final[dict[type, dict[str, Any]]] = {
     for kind in (ChainRules, RuleChange)
 }
 
-_KINDS: Final = _DEFAULTS[ChainRules] | {"next_revision": 0, "signatures": b"", "approval": b""}
+_CHANGE_KINDS: Final = {"next_revision": 0, "expires": 0, "signatures": b"", "approval": b""}
+_KINDS: Final = _DEFAULTS[ChainRules] | _CHANGE_KINDS
 """A value of the right kind for each field that is encoded with a name."""
 
-_NO_RULES: Final = ("block", "signatures", "approval")
+_FIELDS: Final = {
+    kind: [NamedField(it, tag, usual[it], _KINDS[it]) for it, tag in _NAMED.items() if it in usual]
+    for kind, usual in _DEFAULTS.items()
+}
+
+_NO_RULES: Final = ("block", "expires", "signatures", "approval")
 
 _RULE_NAMES: Final = {"next_revision": "revision"}
 """The fields of a change that have another name than their rule."""
@@ -577,23 +587,4 @@ def _encode_rules(rules: ChainRules) -> bytes:
 
 
 def _encode_named(values: ChainRules | RuleChange) -> bytes:
-    defaults = _DEFAULTS[type(values)]
-    return b"".join(
-        rlp.encode([tag, item_of(getattr(values, name))])
-        for name, tag in _NAMED.items()
-        if name in defaults and getattr(values, name) != defaults[name]
-    )
-
-
-def _split_named(item: rlp.Item, kind: type) -> tuple[rlp.Item, dict[str, Any]]:
-    """A list without the named fields at its end, and their values. Raises InvalidInput."""
-    values: dict[str, Any] = {}
-    defaults = _DEFAULTS[kind]
-    for name, tag in reversed(_NAMED.items()):
-        match item:
-            case [*earlier, [found, given]] if found == tag and name in defaults:
-                value = value_of(given, _KINDS[name])
-                if value in (None, defaults[name]):
-                    raise InvalidInput(f"the rules can't name {name} {value}")
-                item, values[name] = earlier, value
-    return item, values
+    return encode_named(values, _FIELDS[type(values)])

@@ -10,7 +10,7 @@ From the second appointment on, its number follows: `… produces, appointment 2
 (`root.following.tenures`), and the rules have it after the signature.
 
 On a chain with members, a threshold of them signs an appointment, in the owner's place. It may also name other
-members: `…, and 2 of these members sign: 0x… Bank A; 0x… Bank B; …`.
+members: `…, and 2 of these members sign: 0x… Bank A; 0x… Bank B (approver 0x…); …`.
 
 The chain is named by the hash of its genesis file. The demand is the only field of a root block that its hash doesn't
 cover.
@@ -20,12 +20,15 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable
+from hashlib import sha256
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import split_signatures
+from quarkparsec.chain.members.proposals import SIGNABLE_BYTES
 from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.chain.revisions import SUMMARIES
 from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
@@ -139,9 +142,20 @@ def appointment_text(
     if appointment != 1:
         text += f", appointment {appointment}"
     if quorum is not None:
-        members = "; ".join(f"{data(address)} {label}" for address, label in quorum.members)
+        members = "; ".join(each.text for each in quorum.members)
         text += f", and {quorum.threshold} of these members sign: {members}"
     return text
+
+
+def appointment_summary(text: str, revision: int) -> str:
+    """What a member may sign in place of a long appointment, on a chain with this revision; "" if nothing."""
+    if revision < SUMMARIES or len(text) <= SIGNABLE_BYTES:
+        return ""
+    head, _, members = text.partition(" of these members sign: ")
+    return (
+        f"{head} of {members.count(';') + 1} members sign. "
+        f"SHA-256 of the whole appointment: {sha256(text.encode()).hexdigest()}"
+    )
 
 
 def numbered(signature: bytes, appointment: int) -> bytes:
@@ -176,7 +190,8 @@ def appointment_fault(
     others = None if rules.quorum[:2] == quorum[:2] else rules.quorum
     try:
         text = _text_of(genesis, rules, parent_hash, others)
-        quorum.approving(text, split_signatures(_signatures(rules)))
+        summary = appointment_summary(text, rules.revision)
+        quorum.approving(text, split_signatures(_signatures(rules)), summary)
     except (InvalidInput, Rejected) as error:
         return f"the members haven't appointed the block's producer: {error}"
     return rules.fault() if rules.members else "a chain that has members can't lose them all"

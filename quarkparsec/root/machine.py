@@ -250,9 +250,9 @@ class RootMachine:
 
     def check_change(self, change: RuleChange) -> Outlook:
         """What a change of rules would do if it were asked for now. Raises Rejected."""
-        now = self._state
+        now, time_ms = self._state, self.clock.time_ms(self._now_ms)
         is_old = isinstance(now, InRound) and not now.plan.is_true
-        return self._rule_changes.check(self.last_block, change, is_old=is_old)
+        return self._rule_changes.check(self.last_block, change, time_ms, is_old=is_old)
 
     def change_rules(self, now_ms: int, change: RuleChange) -> list[Effect]:
         """Record a change of rules in the next root block that is built. Raises Rejected."""
@@ -510,7 +510,7 @@ class RootMachine:
             return now
         splits, roots = self._rearrangement.splits, now.roots()
         if (block := now.plan.given) is None:
-            upcoming = self._rule_changes.record(self._head, now.plan.rules)
+            upcoming = self._rule_changes.record(self._head, now.plan)
             block = now.block(self._head, roots, upcoming, splits=splits)
         elif fault := result_fault(block, self._head, now.summaries, now.credited, roots):
             return self._refute(now, fault)

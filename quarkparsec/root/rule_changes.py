@@ -17,18 +17,15 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.members.proposals import Proposal, recorded
+from quarkparsec.chain.members.proposals import Proposal, expiry_fault, recorded
+from quarkparsec.chain.members.scheduling import scheduled, until_members
 from quarkparsec.chain.permissions.roles import refills_fault
-from quarkparsec.chain.rules import (
-    LATEST_REVISION,
-    ChainRules,
-    RuleChange,
-    with_change,
-)
+from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root.blocks import still_upcoming
+from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.following.role import Role
 from quarkparsec.root.store import RootStore, upgrade_batch
 from quarkparsec.types import Epoch
@@ -118,10 +115,10 @@ class RuleChanges:
 
     # --- changes
 
-    def check(self, last: RootBlock, wanted: RuleChange, *, is_old: bool) -> Outlook:
+    def check(self, last: RootBlock, wanted: RuleChange, time_ms: int, *, is_old: bool) -> Outlook:
         """What a change does if a block after `last` records it. Raises Rejected.
 
-        `is_old`: whether the epoch after `last` has begun, and makes no true block.
+        `time_ms`: the chain's time. `is_old`: whether the epoch after `last` has begun, and makes no true block.
         """
         self._role.check_produces()
         rules = self.rules_after(last)
@@ -136,6 +133,8 @@ class RuleChanges:
         if fault := refills_fault(self._genesis.supply, wanted.reserve_refills):
             raise Rejected(fault)
         outlook = outlook_of(last, rules, wanted)
+        if fault := expiry_fault(wanted, max(time_ms // 1_000, last.header.timestamp)):
+            raise Rejected(fault)
         if wanted.signatures:
             self._check_approval(last, wanted)
         text = str(Proposal.after(self._genesis.hash, rules, wanted)) if rules.members else ""
@@ -152,16 +151,19 @@ class RuleChanges:
                 self._genesis.hash, Epoch(last.number + 1), rules, still_upcoming(last), wanted
             )
 
-    def record(self, parent: RootBlock, rules: ChainRules | None) -> tuple[RuleChange, ...]:
-        """The upcoming changes of the block after `parent`, which has these rules.
+    def record(self, parent: RootBlock, plan: EpochPlan) -> tuple[RuleChange, ...]:
+        """The upcoming changes of the block after `parent`, which has this plan.
 
-        An appointment withdraws all that the deposed producer has scheduled.
+        An appointment withdraws all that the deposed producer has scheduled. A proposal that has expired since it
+        was checked is dropped.
         """
         if self._role.appointed is not None:
             return ()
         upcoming, wanted, self.wanted = still_upcoming(parent), self.wanted, None
-        if not (rules and wanted):
+        if (rules := plan.rules) is None:
             return upcoming
+        if wanted is None or expiry_fault(wanted, plan.timestamp):
+            return until_members(rules, upcoming)  # release 0.9.0 may have scheduled more
         return recorded(self._genesis.hash, Epoch(parent.number + 1), rules, upcoming, wanted)
 
 
@@ -178,7 +180,7 @@ def outlook_of(last: RootBlock, rules: ChainRules, wanted: RuleChange) -> Outloo
         raise Rejected("this chain has free gas for good, so it has no lowest or fixed base fee")
     upcoming = still_upcoming(last)
     before = _rules_at(rules, upcoming, wanted.block)
-    after = _rules_at(rules, with_change(rules, upcoming, wanted), wanted.block)
+    after = _rules_at(rules, scheduled(rules, upcoming, wanted), wanted.block)
     if after._replace(since=before.since) == before:
         raise Rejected(f"block {wanted.block} has these rules already")
     return Outlook(wanted.block, before, after, Epoch(earliest - 1))

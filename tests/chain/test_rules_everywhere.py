@@ -59,7 +59,12 @@ NUMBERS = [
 
 
 def test_each_rule_has_a_value_here():
-    assert VALUES.keys() == RuleChange(1)._asdict().keys() - {"block", "signatures", "approval"}
+    assert VALUES.keys() == RuleChange(1)._asdict().keys() - {
+        "block",
+        "expires",
+        "signatures",
+        "approval",
+    }
 
 
 @pytest.mark.parametrize("rule", VALUES)

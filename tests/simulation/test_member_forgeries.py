@@ -16,7 +16,12 @@ from quarkparsec.following.evidence import Evidence
 from quarkparsec.interfaces.progress import untracked
 from quarkparsec.interfaces.store import MemoryStore
 from tests.simulation.clusters.cluster import Cluster, Stage
-from tests.simulation.clusters.consortium import Consortium, members_named, signed_by
+from tests.simulation.clusters.consortium import (
+    Consortium,
+    members_named,
+    signed_by,
+    with_approvers,
+)
 from tests.simulation.clusters.forger import Script
 from tests.simulation.clusters.node import address_of
 
@@ -27,8 +32,9 @@ BOTH = "M0", "M1"
 
 @cache
 def honest():
-    """A run with two approved changes, of which the second still waits for its block."""
-    run = Consortium(0, (3, 2))
+    """A run with two approved changes, of which the second still waits for its block. M2 has an approver."""
+    members = tuple(sorted(members_named(*BOTH) + with_approvers("M2")))
+    run = Consortium(0, (3, 2), members=members)
     run.change_rules("A", BOTH, coinbase=THIEF)
     run.run_for(2_000)
     run.change_rules("A", BOTH, block=1_000, code_size_limit=30_000)
@@ -46,7 +52,10 @@ def approving(change, signers=BOTH, *, text=None, **proposal):
     text = text or Proposal.after(honest().genesis.hash, block.rules, change)._replace(**proposal)
     approval = change._replace(signatures=signed_by(signers, str(text))).encode()
     return {
-        "upcoming": (change._replace(block=block.number + 1, approval=approval), *block.upcoming)
+        "upcoming": (
+            change._replace(block=block.number + 1, expires=None, approval=approval),
+            *block.upcoming,
+        )
     }
 
 
@@ -70,6 +79,14 @@ def appointed(signers, quorum=None, named=None):
 def smuggled():
     first, *others = approving(LIMIT)["upcoming"]
     return {"upcoming": (first._replace(producer=THIEF), *others)}
+
+
+def expiring(after_s):
+    return LIMIT._replace(expires=last().header.timestamp + after_s)
+
+
+def proposed(change):
+    return Proposal.after(honest().genesis.hash, last().rules, change)
 
 
 LIMIT = RuleChange(0, transaction_gas_limit=100_000)
@@ -98,8 +115,40 @@ FORGERIES = {
     ),
     "an approval that has been used": (lambda: approving(PAID, number=1), NO_MEMBERS),
     "an approval of another change": (
-        lambda: approving(LIMIT, text=Proposal.after(honest().genesis.hash, last().rules, PAID)),
+        lambda: approving(LIMIT, text=proposed(PAID)),
         NO_MEMBERS,
+    ),
+    "a postponed change": (
+        lambda: {"upcoming": (last().upcoming[0]._replace(block=2_000),)},
+        NONE,
+    ),
+    "an altered change": (
+        lambda: {"upcoming": (last().upcoming[0]._replace(code_size_limit=40_000),)},
+        NONE,
+    ),
+    "a scheduled revision": (lambda: unapproved(next_revision=5), NONE),
+    "a dropped approver": (lambda: unapproved(members=members_named(*BOTH, "M2")), NONE),
+    "an appointment that keeps the schedule": (lambda: {"rules": appointed(BOTH)["rules"]}, NONE),
+    "an approval by a key for blocks": (
+        lambda: approving(LIMIT, ["M0", "M2"]),
+        "needs its key for approvals",
+    ),
+    "an appointment by a key for blocks": (
+        lambda: appointed(["M0", "M2"]),
+        "needs its key for approvals",
+    ),
+    "an appointment with an approver that wasn't named": (
+        lambda: appointed(BOTH, Quorum(with_approvers("T0"), 1), OWN),
+        "haven't appointed",
+    ),
+    "an expired approval": (lambda: approving(expiring(0)), "the proposal expired at"),
+    "an approval without its expiry": (
+        lambda: approving(LIMIT, text=proposed(expiring(0))),
+        NO_MEMBERS,
+    ),
+    "an expiry that is no date": (
+        lambda: approving(expiring(2**60), text="any"),
+        "years 1970 to 9999",
     ),
     "a lower count of proposals": (lambda: with_rules(proposals=0), UNRECORDED),
     "members that nobody recorded": (
@@ -155,8 +204,16 @@ def test_a_forgery_is_caught_by_name_and_proved_to_another_node(name):
         lambda: approving(LIMIT, sorted(BOTH, key=address_of)),
         lambda: appointed(BOTH),
         lambda: appointed(BOTH, OWN, OWN),
+        lambda: approving(expiring(1), sorted(BOTH, key=address_of)),
+        lambda: appointed(["M0", "cold M2"]),
     ],
-    ids=["a change", "an appointment", "an appointment with other members"],
+    ids=[
+        "a change",
+        "an appointment",
+        "an appointment with other members",
+        "a change in its last second",
+        "an appointment by an approver",
+    ],
 )
 def test_the_same_block_is_taken_with_a_true_approval(fields):
     assert follow(fields()).evidence is None

@@ -59,7 +59,8 @@ FIELDS: Final[Mapping[str, str]] = {
     "producer": "The address whose key signs the blocks. If it is left out, nobody can follow the chain.",
     "owner": "The address whose key can appoint another producer. May be left out.",
     "members": """The organisations that certify the blocks and approve changes of the rules, at most 64: each an
-        object with an `address` and a `label`. Such a chain has no owner. May be left out.""",
+        object with an `address`, a `label` and perhaps an `approver`, the address that signs its approvals
+        instead. Such a chain has no owner. May be left out.""",
     "threshold": """How many members must sign: more than half of them. If it is left out, the smallest such
         number.""",
     "alloc": """Recipient → `balance`, `nonce`, `code`, `storage` (slot → word), `spread` (for a contract) and

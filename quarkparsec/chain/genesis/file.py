@@ -246,10 +246,14 @@ def _read_permissions(file: Fields) -> Permissions:
 
 
 def _read_members(value: object) -> Members:
-    listed = (Fields(each).only(("address", "label")) for each in read_list(value))
+    listed = (Fields(each).only(("address", "label", "approver")) for each in read_list(value))
     return tuple(
         sorted(
-            ChainMember(each.get("address", read_address), each.get("label", read_text))
+            ChainMember(
+                each.get("address", read_address),
+                each.get("label", read_text),
+                approver=each.get("approver", read_address, None),
+            )
             for each in listed
         )
     )

@@ -3,6 +3,7 @@
 quorum         who they are, and how many of their signatures count
 attestations   a member's node signs the blocks that it has executed; enough of that is a certificate
 proposals      the members approve each change of the rules, with their wallets
+scheduling     which scheduled changes are withdrawn, so that none holds against their will
 
 `root.members` collects and makes attestations.
 """

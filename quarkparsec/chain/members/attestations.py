@@ -82,7 +82,7 @@ class Certificate(NamedTuple):
         if self.statement.since != quorum.since or not quorum.members:
             raise InvalidInput(f"block {self.number} is certified by other members than are known")
         try:
-            quorum.approving(self.statement.text(genesis_hash), self.signatures)
+            quorum.attesting(self.statement.text(genesis_hash), self.signatures)
         except Rejected as error:
             raise InvalidInput(
                 f"the certificate of block {self.number} is wrong: {error}"

@@ -1,11 +1,12 @@
 """Proposals: on a chain with members, a change of rules needs their signatures of a text such as this.
 
     QuarkParsec chain 0x…: proposal 3
+    Expires at 2027-01-31T12:00:00Z
     Change these rules from the next block on:
     gas_limit: 60000000
     members:
     - 0x… Bank A
-    - 0x… Bank B
+    - 0x… Bank B (approver 0x…)
 
 The number counts the chain's approved proposals, so the signatures hold once. The block that records the change has
 the proposal and its signatures in the `approval` of a change for its next block. That raises the count, even if the
@@ -21,10 +22,12 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.members.attestations import split_signatures
 from quarkparsec.chain.members.quorum import ChainMember
+from quarkparsec.chain.members.scheduling import scheduled
 from quarkparsec.chain.revisions import SUMMARIES
-from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
+from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.codec.times import parse_time, time_text
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient
 
@@ -33,6 +36,7 @@ SIGNABLE_BYTES: Final = 1_024
 
 _HEAD: Final = re.compile(
     r"QuarkParsec chain (0x[0-9a-f]{64}): proposal (\d{1,18})\n"
+    r"(?:Expires at (.+)\n)?"
     r"Change these rules from (?:the next block|block (\d{1,18})) on:\n"
 )
 _RULE: Final = re.compile(r"^(\w+):(.*(?:\n- .*)*)", re.MULTILINE)
@@ -65,6 +69,8 @@ class Proposal(NamedTuple):
     def __str__(self) -> str:
         block = f"block {self.change.block}" if self.change.block else "the next block"
         head = f"QuarkParsec chain {data(self.genesis_hash)}: proposal {self.number}"
+        if self.change.expires is not None:
+            head += f"\nExpires at {time_text(self.change.expires)}"
         lines = (line for rule in self.change.values.items() for line in _lines(*rule))
         return "\n".join((head, f"Change these rules from {block} on:", *lines))
 
@@ -99,7 +105,8 @@ class Proposal(NamedTuple):
             values = {
                 name: _value(name, it.strip()) for name, it in _RULE.findall(text, head.end())
             }
-            change = RuleChange(Epoch(int(head[3] or 0)), **values)
+            expires = parse_time(head[3]) if head[3] else None
+            change = RuleChange(Epoch(int(head[4] or 0)), expires=expires, **values)
             found = cls(Hash32(parse_data(head[1])), int(head[2]), change)
             if str(found) == text and RuleChange.from_item(rlp.decode(change.encode())) == change:
                 return found
@@ -119,7 +126,7 @@ def recorded(
     if wanted.approval or (wanted.signatures and not rules.members):
         raise Rejected("this chain has no members, so its changes need no signatures")
     timed = wanted._replace(block=wanted.block or Epoch(number + 1))
-    changes = with_change(rules, upcoming, timed)
+    changes = scheduled(rules, upcoming, timed)
     if not rules.members:
         return changes
     proposal = Proposal.after(genesis_hash, rules, wanted)
@@ -140,6 +147,13 @@ def recorded(
     return first._replace(approval=approval), *changes[is_next:]
 
 
+def expiry_fault(change: RuleChange, time_s: int) -> str:
+    """Why a block with this timestamp is too late to record a proposed change; "" if it isn't."""
+    if change.expires is None or time_s < change.expires:
+        return ""
+    return f"the proposal expired at {time_text(change.expires)}; the members must sign a new one"
+
+
 def approved_in(upcoming: tuple[RuleChange, ...]) -> RuleChange | None:
     """The change, with its signatures, that a block with these upcoming ones claims to record. Raises
     InvalidInput."""
@@ -151,9 +165,7 @@ def _lines(name: str, value: Any) -> Iterator[str]:
     if name in _EMPTY_LISTS and value:
         yield f"{name}:"
         for each in sorted(value):
-            yield (
-                f"- {data(each.address)} {each.label}" if name == "members" else f"- {data(each)}"
-            )
+            yield (f"- {each.text}" if name == "members" else f"- {data(each)}")
     elif name in _EMPTY_LISTS:
         yield f"{name}: {_EMPTY_LISTS[name]}"
     else:
@@ -164,14 +176,19 @@ def _value(name: str, text: str) -> object:
     """Raises InvalidInput, ValueError."""
     if name in _EMPTY_LISTS:
         lines = [] if text == _EMPTY_LISTS[name] else text.splitlines()
-        items = [line.removeprefix("- ").partition(" ") for line in lines]
-        members = tuple([ChainMember(_account(address), label) for address, _, label in items])
-        return members if name == "members" else frozenset(each.address for each in members)
+        items = [line.removeprefix("- ") for line in lines]
+        return tuple(map(_member, items)) if name == "members" else frozenset(map(_account, items))
     if name in _ACCOUNTS:
         return _account(text)
     if name in _FLAGS:
         return text == "true"
     return text if name == "fork" else int(text)
+
+
+def _member(text: str) -> ChainMember:
+    named, _, approver = text.removesuffix(")").partition(" (approver ")
+    address, _, label = named.partition(" ")
+    return ChainMember(_account(address), label, approver=_account(approver) if approver else None)
 
 
 def _account(text: str) -> Recipient:

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.signatures import signer_of_text
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.structures.named_only import NamedOnly
 from quarkparsec.types import Epoch, Recipient
 
 MEMBERS_MAX: Final = 64
@@ -21,11 +22,30 @@ _LABEL: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9 ._-]{0,30}[A-Za-z0-9.])?")
 """Labels stand in the text that members sign, where they must not be able to hide or imitate anything."""
 
 
-class ChainMember(NamedTuple):
+class _MemberTuple(NamedTuple):
+    address: Recipient
+    """The address whose key attests blocks."""
+    label: str
+
+
+class ChainMember(NamedOnly, _MemberTuple):
     """One of the organisations that own a chain."""
 
-    address: Recipient
-    label: str
+    named_only = ("approver",)
+
+    approver: Recipient | None = None
+    """The address whose key signs proposals and appointments instead, and can stay offline."""
+
+    @property
+    def addresses(self) -> tuple[Recipient, ...]:
+        """The address for blocks, and the approver if there is one."""
+        return (self.address, self.approver) if self.approver else (self.address,)
+
+    @property
+    def text(self) -> str:
+        """The member in a text that is signed. No label has parentheses."""
+        approver = f" (approver {data(self.approver)})" if self.approver else ""
+        return f"{data(self.address)} {self.label}{approver}"
 
     def __str__(self) -> str:
         return f"{self.label} ({data(self.address)})"
@@ -44,11 +64,11 @@ class Quorum(NamedTuple):
     """The first of those blocks; 0 for the members of the genesis file."""
 
     def member(self, address: Recipient) -> ChainMember | None:
-        """The member with this address."""
+        """The member that attests with this address."""
         return next((each for each in self.members if each.address == address), None)
 
-    def fault(self) -> str:
-        """Why no chain can have these members; "" if one can."""
+    def fault(self, producer: Recipient | None = None) -> str:
+        """Why no chain with this producer can have these members; "" if one can."""
         count, threshold = len(self.members), self.threshold
         if count > MEMBERS_MAX:
             return f"a chain may have at most {MEMBERS_MAX} members"
@@ -58,10 +78,8 @@ class Quorum(NamedTuple):
                     f"a member's label has 1 to 32 letters, digits, spaces, dots, dashes and underscores, "
                     f"and begins and ends with a letter or digit, but {member.label[:40]!r} doesn't"
                 )
-            if not any(member.address):
-                return "a member must not be the zero address, whose key nobody has"
-        if len({each.address for each in self.members}) < count:
-            return "two members have the same address"
+        if fault := self._fault_of_keys(producer):
+            return fault
         if len({each.label.lower() for each in self.members}) < count:
             return "two members have the same label"
         if threshold > count:
@@ -73,23 +91,53 @@ class Quorum(NamedTuple):
             )
         return ""
 
+    def _fault_of_keys(self, producer: Recipient | None) -> str:
+        addresses = [address for each in self.members for address in each.addresses]
+        if producer in addresses:
+            return "the producer's key must not be a member's, or one stolen key would count twice"
+        if not all(map(any, addresses)):
+            return "a member must not be the zero address, whose key nobody has"
+        if len({each.address for each in self.members}) < len(self.members):
+            return "two members have the same address"
+        if len(set(addresses)) < len(addresses):
+            return (
+                "an approver must differ from every member's address, and from all other approvers"
+            )
+        return ""
+
     def approving(
         self, text: str, signatures: Iterable[bytes], summary: str = ""
     ) -> tuple[bytes, ...]:
-        """The signatures of a text, in the order of their signers. Raises Rejected unless they are a threshold of
-        the members', and nothing else. Each member may have signed the text's `summary` instead."""
+        """The signatures of a proposal or an appointment, in the order of the members. Raises Rejected unless they
+        are a threshold of the members', and nothing else. Each member may have signed the `summary` instead."""
+        return self._signing(text, signatures, summary, is_approval=True)
+
+    def attesting(self, text: str, signatures: Iterable[bytes]) -> tuple[bytes, ...]:
+        """Like `approving`, for a statement about a block, which no approver can sign."""
+        return self._signing(text, signatures, "", is_approval=False)
+
+    def _signing(
+        self, text: str, signatures: Iterable[bytes], summary: str, *, is_approval: bool
+    ) -> tuple[bytes, ...]:
+        holders = {address: each for each in self.members for address in each.addresses}
         by_member: dict[ChainMember, bytes] = {}
         for position, signature in enumerate(signatures, 1):
             try:
-                signer = signer_of_text(text, signature)
-                member = self.member(signer)
-                if member is None and summary:
-                    member = self.member(signer_of_text(summary, signature))
+                signer = first = signer_of_text(text, signature)
+                if signer not in holders and summary:
+                    signer = signer_of_text(summary, signature)
             except InvalidInput as error:
                 raise Rejected(f"signature {position}: {error}") from error
-            if member is None:
+            if (member := holders.get(signer)) is None:
                 raise Rejected(
-                    f"signature {position} is no member's: it is by {data(signer)}, or it is of another text"
+                    f"signature {position} is no member's: it is by {data(first)}, or it is of another text"
+                )
+            due = member.approver if is_approval and member.approver else member.address
+            if signer != due:
+                used, needed = ("blocks", "approvals") if is_approval else ("approvals", "blocks")
+                raise Rejected(
+                    f"signature {position} is by {member.label}'s key for {used}; "
+                    f"this needs its key for {needed}, that of {data(due)}"
                 )
             if member in by_member:
                 raise Rejected(f"{member} has signed twice, which counts only once")
@@ -100,6 +148,11 @@ class Quorum(NamedTuple):
                 f"{self.threshold} members must sign, but only {len(by_member)} did; not yet: {lacking}"
             )
         return tuple([by_member[each] for each in sorted(by_member)])
+
+
+def has_approvers(members: Members | None) -> bool:
+    """Whether any of these members has a separate address for approvals."""
+    return any(each.approver for each in members or ())
 
 
 def usual_threshold(count: int) -> int:

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.fork import FORKS, Fork
 from quarkparsec.chain.members.quorum import MEMBERS_MAX, ChainMember, Members
 from quarkparsec.chain.rules import ALLOWED_MAX, AllowList, RuleChange
+from quarkparsec.codec.times import TIME_MAX_S
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES, with_usual_parity
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.members import as_object, optional
@@ -42,7 +43,7 @@ _VALUES: Final = (
     "directMints",
     "revision",
 )
-_MEMBERS: Final = (*_VALUES, "atBlock", "dryRun", "signatures")
+_MEMBERS: Final = (*_VALUES, "atBlock", "dryRun", "expires", "signatures")
 
 
 class WantedChange(NamedTuple):
@@ -81,6 +82,7 @@ def parse_rule_change(value: object) -> WantedChange:
         reserve_refills=optional(members, "reserveRefills", _parse_number),
         direct_mints=optional(members, "directMints", parse_bool),
         next_revision=optional(members, "revision", _parse_positive),
+        expires=optional(members, "expires", _parse_time),
         signatures=optional(members, "signatures", parse_signatures) or None,
     )
     if not change.values:
@@ -91,17 +93,21 @@ def parse_rule_change(value: object) -> WantedChange:
 def parse_quorum(value: object) -> RuleChange:
     """Read an object with the `members` and the `threshold` that an appointment names."""
     change = parse_rule_change(value).change
-    if change.values.keys() != {"members", "threshold"}:
+    if change.values.keys() != {"members", "threshold"} or change.expires:
         raise InvalidInput("expected members and threshold, and nothing else")
     return change
 
 
 def parse_members(value: object) -> Members:
-    """Read the members of a chain: objects with an address and a label."""
+    """Read the members of a chain: objects with an address, a label and perhaps an approver."""
     if not isinstance(value, list) or len(value) > MEMBERS_MAX:
         raise InvalidInput(f"expected a list of at most {MEMBERS_MAX} members")
     found = [
-        ChainMember(parse_recipient(each.get("address")), parse_text(each.get("label")))
+        ChainMember(
+            parse_recipient(each.get("address")),
+            parse_text(each.get("label")),
+            approver=optional(each, "approver", parse_recipient),
+        )
         for each in map(as_object, value)
     ]
     if not all(each.label.isascii() for each in found):
@@ -126,6 +132,12 @@ def _parse_positive(value: object) -> int:
     if not 0 < number < 2**63:
         raise InvalidInput("expected a number between 1 and 2^63 - 1")
     return number
+
+
+def _parse_time(value: object) -> int:
+    if (time_s := _parse_positive(value)) > TIME_MAX_S:
+        raise InvalidInput("expected seconds since 1970, up to the year 9999")
+    return time_s
 
 
 def _parse_number(value: object) -> int:

@@ -68,7 +68,7 @@ _VALUES: Final = {
     "senderRoles": BOOLEAN,
     "deployerRoles": BOOLEAN,
     "roleAdmins": list_of(RECIPIENT),
-    "members": list_of(record({"address": RECIPIENT, "label": TEXT})),
+    "members": list_of(record({"address": RECIPIENT, "label": TEXT}, {"approver": RECIPIENT})),
     "threshold": QUANTITY,
     "reserveRefills": QUANTITY,
     "directMints": BOOLEAN,

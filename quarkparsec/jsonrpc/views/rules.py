@@ -59,7 +59,8 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
 
 def member_view(member: ChainMember) -> dict[str, str]:
     """One of a chain's members."""
-    return {"address": data(member.address), "label": member.label}
+    approver = {"approver": data(member.approver)} if member.approver else {}
+    return {"address": data(member.address), "label": member.label, **approver}
 
 
 def _number_view(number: int | None) -> str | None:

@@ -19,8 +19,11 @@ from quarkparsec.chain.commitments import ListRoots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
 from quarkparsec.chain.load import record_of
-from quarkparsec.chain.members.proposals import approved_in, recorded
+from quarkparsec.chain.members.proposals import approved_in, expiry_fault, recorded
+from quarkparsec.chain.members.quorum import has_approvers
+from quarkparsec.chain.members.scheduling import inheritance_fault
 from quarkparsec.chain.permissions.roles import RESERVE, refills_fault
+from quarkparsec.chain.revisions import APPROVERS
 from quarkparsec.chain.rules import MEMBERS_AND_ROLES, ChainRules, check_change
 from quarkparsec.chain.signed import appointment_fault, is_appointed
 from quarkparsec.errors import InvalidInput, Rejected, ReportFinding
@@ -145,6 +148,8 @@ def _check_revision(rules: ChainRules, due: ChainRules, report: ReportFinding) -
         report(f"the revision of the rules falls from {due.revision} to {rules.revision}")
     if (rules.members or rules.permissions.role_lists) and rules.revision < MEMBERS_AND_ROLES:
         report(f"members and roles need revision {MEMBERS_AND_ROLES} of the rules")
+    if rules.revision < APPROVERS and has_approvers(rules.members):
+        report(f"approvers need revision {APPROVERS} of the rules")
 
 
 def _approval_fault(
@@ -152,12 +157,15 @@ def _approval_fault(
 ) -> str:
     """Why the members haven't approved a block's upcoming changes; "" if they have, or needn't."""
     if not rules.members:
-        is_signed = any(each.approval or each.signatures for each in block.upcoming)
-        return "a chain without members records an approval" if is_signed else ""
+        if any(it.approval or it.signatures or it.expires is not None for it in block.upcoming):
+            return "a chain without members records an approval"
+        return inheritance_fault(block.number, rules, block.upcoming)
     due = () if is_appointed(block) else still_upcoming(parent)
     try:
         if (wanted := approved_in(block.upcoming)) is not None:
             due = recorded(genesis.hash, block.number, rules, due, wanted)
+            if fault := expiry_fault(wanted, block.header.timestamp):
+                return f"the block records a change of rules too late: {fault}"
     except (InvalidInput, Rejected) as error:
         return f"the members haven't approved the change of rules that the block records: {error}"
     if block.upcoming != due:

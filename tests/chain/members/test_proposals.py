@@ -8,7 +8,7 @@ from cluster.commands.members.approving import write_proposal
 from quarkparsec.chain.members.proposals import Proposal, approved_in, recorded
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.errors import InvalidInput, Rejected
-from tests.simulation.clusters.consortium import members_named, signed_by
+from tests.simulation.clusters.consortium import members_named, signed_by, with_approvers
 
 ACCOUNT = b"\x11" * 20
 VALUES = {
@@ -29,18 +29,19 @@ VALUES = {
     "sender_roles": True,
     "deployer_roles": False,
     "role_admins": frozenset({ACCOUNT}),
-    "members": members_named("Bank A", "b.example"),
+    "members": tuple(sorted(members_named("Bank A") + with_approvers("b.example"))),
     "threshold": 2,
     "reserve_refills": 2,
     "direct_mints": True,
     "next_revision": 4,
 }
-WHOLE = Proposal(b"\7" * 32, 3, RuleChange(9, **VALUES))
+WHOLE = Proposal(b"\7" * 32, 3, RuleChange(9, expires=1_801_396_800, **VALUES))
 
 
 def test_every_rule_has_a_value_here():
     assert {*RuleChange._fields, *RuleChange.named_only} - set(VALUES) == {
         "block",
+        "expires",
         "signatures",
         "approval",
     }
@@ -66,6 +67,10 @@ def test_other_line_ends_and_trailing_spaces_change_nothing():
         ("threshold: 2", "threshold: -2"),
         ("sender_roles: true", "sender_roles: yes"),
         ("fork: osaka", "fork: future"),
+        ("fork: osaka", "expires: 1"),
+        ("2027-01-31T12:00:00Z", "2027-02-31T12:00:00Z"),
+        ("2027-01-31T12:00:00Z", "2027-01-31T12:00:00+01:00"),
+        (")\n", "\n"),
         ("fork: osaka", "signatures: 1"),
         ("min_base_fee: 7", f"min_base_fee: {2**70}"),
     ],
@@ -109,7 +114,10 @@ def test_only_a_long_proposal_has_a_summary():
 def test_the_longest_summary_fits_into_a_hardware_wallet():
     longest = {int: 2**64, bool: False, frozenset: accounts(1_000)}
     values = {name: longest.get(type(each), each) for name, each in VALUES.items()}
-    assert 0 < len(Proposal(bytes(32), 2**64, RuleChange(2**64, **values)).summary(5)) <= 1_024
+    values["members"] = with_approvers(*map(str, range(64)))
+    summary = Proposal(bytes(32), 2**64, RuleChange(2**64, expires=1, **values)).summary(5)
+    assert "\nExpires at 1970-01-01T00:00:01Z\n" in summary
+    assert len(summary.encode()) <= 1_024
 
 
 @pytest.mark.parametrize(("revision", "is_whole"), [(4, True), (5, True), (5, False)])

@@ -77,3 +77,10 @@ def test_an_audit_still_skips_through_empty_blocks():
     empty = EmptyBlocks(made.chain)
     empty.begin(made.blocks[2])
     assert all(map(empty.follows, range(3, 9)))
+
+
+def test_a_producer_with_members_cannot_raise_the_revision():
+    keys = {"producer": "0x" + "11" * 20, "members": [{"address": "0x" + "22" * 20, "label": "A"}]}
+    made = IdleChain(2, revision=4, **keys)
+    forged = replace(made.blocks[2], rules=made.blocks[2].rules.revised(2))
+    assert "rules aren't those" in findings(made, forged, made.blocks[1])[0]

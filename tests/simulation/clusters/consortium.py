@@ -49,6 +49,12 @@ def members_named(*names):
     return tuple(sorted(ChainMember(address_of(name), name) for name in names))
 
 
+def with_approvers(*names):
+    """Members of whom each, such as A, approves with another key, "cold A"."""
+    members = members_named(*names)
+    return tuple(it._replace(approver=address_of(f"cold {it.label}")) for it in members)
+
+
 def genesis_with(names, threshold):
     first = genesis_of(1, 0, HEARTBEAT_MS, keys=(address_of("A"),))
     return replace(first, archive=True, members=members_named(*names), threshold=threshold)
@@ -61,13 +67,15 @@ def signed_by(names, text):
 class Consortium(Stage):
     """One run. The honest members M0, M1 … have clusters of those names. The producer is A."""
 
-    def __init__(self, seed, shape=None, liars=None):
-        """`liars`: how many members lie; by default, as many as the threshold tolerates."""
+    def __init__(self, seed, shape=None, liars=None, members=None):
+        """`liars`: how many members lie; by default, as many as the threshold tolerates. `members`: those of
+        the genesis file, if some have approvers."""
         count, self.threshold = shape or SHAPES[seed % len(SHAPES)]
         liars = 2 * self.threshold - count - 1 if liars is None else liars
         self.liars = [f"L{index}" for index in range(liars)]
         self.honest = [f"M{index}" for index in range(count - liars)]
-        super().__init__(genesis_with(self.honest + self.liars, self.threshold), seed)
+        genesis = genesis_with(self.honest + self.liars, self.threshold)
+        super().__init__(replace(genesis, members=members or genesis.members), seed)
         self.accused = set()
         self.signed = {}
         """By key, the number and the hash of each block that it has signed."""
