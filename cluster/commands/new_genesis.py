@@ -28,7 +28,12 @@ from cluster.commands.allow_lists import (
     edited_denials,
     how_many,
 )
-from cluster.commands.members.options import LabelledAddress, threshold_option
+from cluster.commands.members.options import (
+    LabelledAddress,
+    approver_option,
+    threshold_option,
+    with_approvers,
+)
 from cluster.commands.operating.fee_options import fee_options, shown_fee_rule
 from cluster.commands.role_contracts import (
     add_role_contracts,
@@ -155,6 +160,7 @@ class _Gift(ValueType[Gift]):
     multiple=True,
     help="An organisation that certifies blocks and approves changes of the rules. Can be repeated.",
 )
+@approver_option
 @threshold_option("just above half")
 @click.option(
     "--min-epoch-ms",
@@ -237,8 +243,8 @@ def _set_keys(fields: dict[str, Any], options: dict[str, Any], new_producer: Rec
     fields["producer"] = data(options["producer"] or new_producer)
     if options["owner"] is not None:
         fields["owner"] = data(options["owner"])
-    if options["member"] or options["threshold"]:
-        fields["members"] = list(options["member"])
+    if options["member"] or options["approver"] or options["threshold"]:
+        fields["members"] = with_approvers(options["member"], options["approver"])
         fields["threshold"] = options["threshold"] or usual_threshold(len(options["member"]))
 
 
@@ -429,6 +435,9 @@ def _members(genesis: Genesis) -> Iterator[str]:
             f"Members: {', '.join(each.label for each in genesis.members)}. {threshold} of {count} must sign, "
             f"so {count - threshold} may be lost, and {2 * threshold - count - 1} may lie"
         )
+    for member in genesis.members:
+        if member.approver:
+            yield f"{member.label} approves with the key of {_shown(member.approver)}"
 
 
 def _choices(genesis: Genesis) -> list[str]:

@@ -2,20 +2,54 @@
 
 from __future__ import annotations
 
+import re
 import shlex
+import time
 from collections.abc import Mapping
+from contextlib import suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 import click
 
+from cluster.command_line.options import ValueType
 from cluster.disk.durable import write_file
-from quarkparsec.chain.members.proposals import SIGNABLE_BYTES, Proposal
+from quarkparsec.chain.members.proposals import SIGNABLE_BYTES, Proposal, expiry_fault
 from quarkparsec.chain.revisions import SUMMARIES
+from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.text import as_utf8
+from quarkparsec.codec.times import TIME_MAX_S
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES
 from quarkparsec.errors import InvalidInput, Rejected
+
+
+class Expiry(ValueType[int]):
+    """A time in the future, in seconds since 1970."""
+
+    name = "DURATION|DATE"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        now_s = int(time.time())
+        try:
+            time_s = _time_of(value, now_s)
+        except ValueError:
+            examples = "12h, 7d, 2031-01-31 or 2031-01-31T12:00+01:00"
+            self.fail(f"{value!r} is no duration or date, such as {examples}", param, ctx)
+        if not now_s < time_s <= TIME_MAX_S:
+            self.fail(f"{value} must be in the future, and before the year 10000", param, ctx)
+        return time_s
+
+
+def _time_of(text: str, now_s: int) -> int:
+    """Raises ValueError."""
+    if days := re.fullmatch(r"([0-9]{1,9})d", text):
+        return now_s + int(days[1]) * 86_400
+    with suppress(InvalidInput):
+        return now_s + int(parse_duration_ms(text) // 1_000)
+    moment = datetime.fromisoformat(text)
+    return int(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
 
 
 def read_signature(value: str) -> str:
@@ -50,7 +84,7 @@ def write_proposal(
     name = shlex.quote(str(path))
     click.echo(
         f"Nothing has changed yet: {threshold} members must approve {path}. "
-        "Each reads it, and signs it, such as with\n\n"
+        "Each reads it, and signs it, with its approver's key if it has one, such as with\n\n"
         f'  cast wallet sign --interactive "$(cat {name})"\n\n'
         f"Then run\n\n  quarkparsec {then.format(name)} --signature 0x… --signature 0x…"
     )
@@ -86,6 +120,8 @@ def read_proposal(path: Path, status: Mapping[str, Any]) -> Proposal:
         raise Rejected(
             f"{path} is proposal {proposal.number}, but this cluster's next one is {due}"
         )
+    if fault := expiry_fault(proposal.change, int(time.time())):
+        raise Rejected(f"{path}: {fault}")
     return proposal
 
 

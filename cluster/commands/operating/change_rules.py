@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import click
 
-from cluster.command_line.command import Command
+from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, UserPath, ValueType, data_dir_option
 from cluster.commands.allow_lists import (
     EVERYBODY,
@@ -23,9 +23,19 @@ from cluster.commands.allow_lists import (
     edited_denials,
     how_many,
     later_edits,
-    withdrawals,
 )
-from cluster.commands.members.approving import read_proposal, read_signature, write_proposal
+from cluster.commands.members.approving import (
+    Expiry,
+    read_proposal,
+    read_signature,
+    write_proposal,
+)
+from cluster.commands.members.consequences import (
+    next_rules,
+    notes,
+    scheduled_for,
+    threshold_warning,
+)
 from cluster.commands.members.options import edited_members, member_edits
 from cluster.commands.operating.fee_options import (
     FEE_RULES,
@@ -40,6 +50,7 @@ from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.revisions import LATEST_REVISION
 from quarkparsec.codec.quantities import data
+from quarkparsec.codec.times import time_text
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.views.rules import values_view
@@ -78,8 +89,9 @@ _LATER: Final = {
     "reserveRefills": "reserve_refills",
     "directMints": "direct_mints",
     "revision": "revision",
+    "expires": "expires",
 }
-"""The rules of later releases whose options are their values."""
+"""The fields of later releases whose options are their values."""
 
 _FLAG_WORDS: Final = {
     "spreadContracts": ("not allowed", "allowed"),
@@ -190,6 +202,12 @@ class _Number(ValueType[int]):
     show_default="the next after the one that records the change",
 )
 @click.option(
+    "--expires",
+    type=Expiry(),
+    help="When the proposal expires: in 12h or 7d, or at a date, in UTC unless it names a zone.",
+    show_default="never",
+)
+@click.option(
     "--output",
     type=UserPath(),
     help="File for the proposal, on a chain with members.",
@@ -228,15 +246,16 @@ def main(
     if proposal is not None and named:
         raise click.UsageError("--proposal says what changes, so it takes no other rules")
     if proposal is not None:
-        _submit(data_dir, proposal, list(map(read_signature, signature)), dry_run=dry_run)
+        _submit(data_dir, proposal, list(map(read_signature, signature)), dry_run=dry_run, yes=yes)
         return
     if signature:
         raise click.UsageError("--signature belongs to --proposal")
-    if named <= {"at_block", "output"}:
+    if named <= {"at_block", "expires", "output"}:
         raise click.UsageError(
             "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
-            "--producer, --owner, --threshold, --revision or --spread-contracts, members to add or remove, "
-            "--sender-roles, --deployer-roles, --role-admins, --reserve-refills or --direct-mints, "
+            "--producer, --owner, --approver, --threshold, --revision or --spread-contracts, "
+            "members to add or remove, --sender-roles, --deployer-roles, --role-admins, --reserve-refills "
+            "or --direct-mints, "
             "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:
@@ -257,16 +276,17 @@ def _change(
     yes: bool,
 ) -> None:
     """Show the change, and record it. Raises Rejected, Unavailable."""
-    seen = _rules_at(data_dir, at_block, options)
+    status = _ask_running(data_dir, "admin_status")
+    seen = scheduled_for(status, at_block)
     wanted = _wanted(seen, at_block, options)
-    plan, answer = _preview(data_dir, wanted, seen)
+    plan, answer = _preview(data_dir, wanted, status)
     click.echo(f"{_heading(at_block)}\n{plan}")
+    _say_conditions(options["expires"], threshold_warning(status, wanted, at_block))
     if dry_run:
         click.echo("Nothing was changed.")
         return
     if "proposal" in answer:
-        status = _ask_running(data_dir, "admin_status")
-        rules = _scheduled_for(status, int(status["epoch"], 16) + 1)
+        rules = next_rules(_ask_running(data_dir, "admin_status"))
         threshold, revision = (int(rules[name], 16) for name in ("threshold", "revision"))
         revision = revision or LATEST_REVISION  # block 0 names none
         write_proposal(
@@ -281,9 +301,10 @@ def _change(
     if sys.stdin.isatty() and not yes:
         if not click.confirm("Make this change?"):
             raise click.ClickException("nothing was changed")
-        seen = _rules_at(data_dir, at_block, options)
+        status = _ask_running(data_dir, "admin_status")
+        seen = scheduled_for(status, at_block)
         wanted = _wanted(seen, at_block, options)
-        if _preview(data_dir, wanted, seen)[0] != plan:
+        if _preview(data_dir, wanted, status)[0] != plan:
             raise Rejected("somebody else has changed the rules meanwhile; run the command again")
     rollback.commit()  # whatever the answer is, the chain may need a new key from now on
     made = _record(data_dir, wanted)
@@ -292,14 +313,20 @@ def _change(
     _say_recorded(made)
 
 
-def _submit(data_dir: Path, path: Path, signatures: list[str], *, dry_run: bool) -> None:
+def _submit(
+    data_dir: Path, path: Path, signatures: list[str], *, dry_run: bool, yes: bool
+) -> None:
     """Show a proposal, and record it if it has signatures. Raises InvalidInput, Rejected, Unavailable."""
     status = _ask_running(data_dir, "admin_status")
     change = read_proposal(path, status).change
-    values, before = values_view(change), _scheduled_for(status, change.block)
-    notes = withdrawals(values, change.block, status["rules"]["upcoming"])
-    click.echo("\n".join((_heading(change.block), *_differences(before, before | values), *notes)))
+    values, before = values_view(change), scheduled_for(status, change.block)
+    lines = *_differences(before, before | values), *notes(status, values, change.block)
+    click.echo("\n".join((_heading(change.block), *lines)))
+    warning = threshold_warning(status, values, change.block)
+    _say_conditions(change.expires, warning)
     wanted = values | {"atBlock": change.block or None, "signatures": signatures}
+    if change.expires:
+        wanted["expires"] = change.expires
     try:
         if signatures:
             _ask_running(data_dir, "admin_changeRules", wanted | {"dryRun": True})
@@ -313,7 +340,15 @@ def _submit(data_dir: Path, path: Path, signatures: list[str], *, dry_run: bool)
     if dry_run or not signatures:
         click.echo("Nothing was changed.")
     else:
+        confirm(yes=yes or not warning)
         _say_recorded(_record(data_dir, wanted))
+
+
+def _say_conditions(expires: int | None, warning: str) -> None:
+    if expires:
+        click.echo(f"The proposal expires at {time_text(expires)}.")
+    if warning:
+        click.echo(warning)
 
 
 def _record(data_dir: Path, wanted: Mapping[str, Any]) -> Any:
@@ -404,24 +439,8 @@ def _wanted(
     return wanted
 
 
-def _rules_at(data_dir: Path, at_block: int | None, options: Mapping[str, Any]) -> dict[str, Any]:
-    """The rules that the first block of a change would have without it, if the change edits a list."""
-    edits = ("sender", "deployer", "member", "threshold", "role_admins")
-    if not any(value for name, value in options.items() if name.endswith(edits)):
-        return {}
-    return _scheduled_for(_ask_running(data_dir, "admin_status"), at_block)
-
-
-def _scheduled_for(status: Mapping[str, Any], at_block: int | None) -> dict[str, Any]:
-    """The rules that the first block of a change would have without it."""
-    rules, block = dict(status.get("rules", {})), at_block or int(status["epoch"], 16) + 2
-    for change in rules.get("upcoming", ()):
-        rules |= change if int(change["atBlock"], 16) <= block else {}
-    return rules
-
-
 def _preview(
-    data_dir: Path, change: Mapping[str, Any], seen: Mapping[str, Any]
+    data_dir: Path, change: Mapping[str, Any], status: Mapping[str, Any]
 ) -> tuple[str, Any]:
     """What a change would do, in a line for each rule, and the answer to its dry run. Raises Rejected,
     Unavailable."""
@@ -442,12 +461,8 @@ def _preview(
         lines.append(f"  the rules get revision {change['revision']}")
     if "senders" in change or "deployers" in change:
         lines += deployer_notes(after["senders"], after["deployers"])
-    lines += later_edits(plan, seen.get("upcoming", ()))
-    lines += withdrawals(change, int(plan["atBlock"], 16), seen.get("upcoming", ()))
-    if after.get("members") and not before.get("members"):
-        lines.append(
-            "Note: from then on, every change needs the members' signatures, also one that corrects an address"
-        )
+    lines += later_edits(plan, status.get("rules", {}).get("upcoming", ()))
+    lines += notes(status, change, change["atBlock"])
     return "\n".join(lines), plan
 
 
@@ -471,11 +486,10 @@ def _differences(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterato
 
 
 def _listed(entry: str | Mapping[str, str]) -> str:
-    return (
-        _address(entry)
-        if isinstance(entry, str)
-        else f"{_address(entry['address'])} {entry['label']}"
-    )
+    if isinstance(entry, str):
+        return _address(entry)
+    approver = f" (approver {_address(entry['approver'])})" if "approver" in entry else ""
+    return f"{_address(entry['address'])} {entry['label']}{approver}"
 
 
 def _shown(name: str, value: str | bool | list[Any]) -> str:
