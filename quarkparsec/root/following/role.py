@@ -207,6 +207,7 @@ class Role:
 
     def note_time(self, clock_ms: int) -> None:
         """The wall clock has been read."""
+        self.attester.expiries.clock_s = clock_ms // 1_000
         if self.follows and not self._stored.since_s:
             self._store(since_s=max(1, clock_ms // 1_000))
 

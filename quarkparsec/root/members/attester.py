@@ -22,6 +22,7 @@ from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.members.certifier import Certifier
+from quarkparsec.root.members.expiries import Expiries
 from quarkparsec.root.members.pool import roundings
 from quarkparsec.root.store import ATTESTED_ROW
 from quarkparsec.types import Recipient
@@ -42,6 +43,7 @@ class Attester:
     def __init__(self, reader: Reader, certifier: Certifier, effects: Effects[Any]) -> None:
         self.keys: Collection[Recipient] = ()
         """The addresses whose keys this cluster has."""
+        self.expiries: Final = Expiries(reader, certifier)
         self._certifier: Final = certifier
         self._effects: Final = effects
         with malformed_as(Corrupt, "the last blocks that the members have signed"):
@@ -61,6 +63,10 @@ class Attester:
 
     def obstacle(self, address: Recipient) -> str:
         """Why a key signs nothing; "" if it may."""
+        last = self._signed.get(address)
+        return self._obstacle_of_key(address) or self.expiries.obstacle(last.number if last else 0)
+
+    def _obstacle_of_key(self, address: Recipient) -> str:
         if address not in self.keys:
             return (
                 f"the key of {data(address)} is gone; `quarkparsec add-key member` brings it back"
@@ -80,9 +86,11 @@ class Attester:
             raise Rejected(
                 f"the leading master lacks the key of {data(address)}; add it on every master's host"
             )
+        if not self._obstacle_of_key(address):  # so a late proposal is what the operator was shown
+            self.expiries.accept()
         if conflict := self._conflict(address):
             raise Rejected(conflict)
-        if self.obstacle(address):  # it is new here, or its last block is pruned
+        if self._obstacle_of_key(address):  # it is new here, or its last block is pruned
             self._signed[address] = None
         self._store()
 
