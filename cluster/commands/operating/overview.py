@@ -11,6 +11,7 @@ from rich.table import Table
 from rich.text import Text
 
 from cluster.commands.allow_lists import EVERYBODY, NOBODY, how_many
+from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.diagnosis import View, since
 from cluster.commands.operating.fee_options import FEE_RULES, shown_fee_rule
 from quarkparsec.chain.rules import (
@@ -143,6 +144,8 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
     )
     for change in rules["upcoming"]:
         yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
+        if change in unapproved(view):
+            yield "", "Warning: that was scheduled before the members came, without their approval"
     is_outdated = has_blocks and int(rules.get("revision", "0x0"), 16) < LATEST_REVISION
     if is_outdated and rules.get("members"):
         yield (
@@ -198,6 +201,9 @@ def _members(view: View) -> Iterator[tuple[str, str]]:
             "member",
             f"{member['label']} {member['address']}: {'missing, ' if member['missing'] else ''}{state}",
         )
+        for each in view.get("rules", {}).get("members", ()):
+            if each["address"] == member["address"] and "approver" in each:
+                yield "", f"approver {each['approver']}"
 
 
 def _index(view: View) -> Iterator[tuple[str, str]]:
