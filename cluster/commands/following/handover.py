@@ -19,10 +19,12 @@ from cluster.command_line.private_keys import (
     read_key,
 )
 from cluster.commands.members.approving import read_signature, write_proposal
+from cluster.commands.members.consequences import next_rules
 from cluster.commands.members.options import edited_members, member_edits
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import ask_network
+from quarkparsec.chain.signed import appointment_summary
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import Rejected, Unavailable
@@ -98,7 +100,7 @@ def main(
         raise click.UsageError("name either the URL of a follower, --appoint or --resume")
     if not url and (options["address"] or options["at_block"]):
         raise click.UsageError("--address and --at-block belong to the URL of a follower")
-    for name in ("force", "add_member", "remove_member", "threshold"):
+    for name in ("force", "add_member", "remove_member", "approver", "threshold"):
         if options[name] and not appoint:
             raise click.UsageError(f"--{name.replace('_', '-')} belongs to --appoint")
     DataDirectory(data_dir).check_is_there()
@@ -168,7 +170,7 @@ async def _has_taken_over(url: str) -> bool:
 
 def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
     status = ask_admin(data_dir, "admin_status")
-    rules = status["rules"]
+    rules = next_rules(status)  # the head may still name a key that the next block removes
     # A master of an earlier release refuses further arguments.
     members = edited_members(rules, options)
     rest = (options["force"], members) if members else (True,) * options["force"]
@@ -184,6 +186,8 @@ def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
             f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
             "Then run this command again, with the same options and --signature. Nothing was changed."
         )
+        if summary := appointment_summary(text, int(rules["revision"], 16)):
+            click.echo(f"\nA hardware wallet can sign this summary instead:\n\n{summary}")
         return
     head = int(status["epoch"], 16)
     if scheduled := status["rules"]["upcoming"]:
