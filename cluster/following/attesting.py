@@ -155,7 +155,7 @@ class Attesting:
             log.error("the evidence can't be written: %s; make room on the disk", error.strerror)
 
     async def _sign(self, effect: MaySign) -> None:
-        signed = await asyncio.gather(*(self._attest(*each) for each in effect.statements))
+        signed = await asyncio.gather(*(self.attest(*each) for each in effect.statements))
         # If the machine has stopped, the master will be closed.
         with contextlib.suppress(QuarkparsecError):
             self._count(filter(None, signed), is_for_sources=True)
@@ -163,9 +163,10 @@ class Attesting:
         self.is_signing = False
         self.go_on()
 
-    async def _attest(
+    async def attest(
         self, address: Recipient, statement: Statement
     ) -> tuple[Attestation, Recipient] | None:
+        """Sign with a member's key; None if that is gone or out of reach."""
         key, text = self._key_file.keys.get(address), statement.text(self._genesis.hash)
         if key is None:
             return None

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from base64 import b64encode
-from collections.abc import Sequence
-from typing import Annotated, Final
+from typing import Annotated, Any, Final
 
 import msgspec
 
@@ -14,18 +13,17 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import InvalidInput, QuarkparsecError
-from quarkparsec.following.producers import Producers
+from quarkparsec.following.block_proof import after_succession
 from quarkparsec.following.sources import Answer, Request
 from quarkparsec.following.tenure_exchange import (
-    highest_of,
     pack_succession,
     proof_of,
     read_succession,
 )
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, PRUNED_HISTORY, RpcError
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
-from quarkparsec.root.following.tenures import Tenure
-from quarkparsec.types import Hash32, Recipient
+from quarkparsec.root.following.authority import Authority
+from quarkparsec.types import Hash32
 
 PART_BYTES_MIN: Final = 2**18
 """A part of a block range that isn't the last one. So a source can't keep a follower busy with crumbs."""
@@ -55,6 +53,8 @@ class NetworkView(msgspec.Struct, rename="camel"):
     candidate: str | None
     syncing: bool
     trouble: str | None
+    certification: dict[str, Any] | None = None
+    """None on a chain without members."""
 
 
 class ClusterView(msgspec.Struct):
@@ -107,45 +107,32 @@ class SourcePeer:
         await self._client.call(bool, "qp_showSuccession", packed)
 
 
-async def highest_tenure(
-    clients: Sequence[SourceClient], genesis: Genesis, trusted: Recipient | None
-) -> tuple[Tenure, list[str]]:
-    """The highest tenure that any of some nodes proves, and why some of them haven't said."""
-    reasons: list[str] = []
-
-    async def proof(client: SourceClient) -> list[SignedBlock]:
-        try:
-            return await _whole_proof(client, genesis, trusted)
-        except QuarkparsecError as error:
-            reasons.append(f"{client.name} doesn't say who produces: {error}")
-            return []
-
-    proofs = await asyncio.gather(*map(proof, clients))
-    return highest_of(genesis, trusted, proofs), reasons
-
-
-async def _whole_proof(
-    client: SourceClient, genesis: Genesis, trusted: Recipient | None
-) -> list[SignedBlock]:
+async def tenure_proof(client: SourceClient, first: Authority) -> list[SignedBlock]:
+    """The successions that lead to the highest tenure which a node has seen."""
+    peer = SourcePeer(client, first.genesis)
     try:
-        return [each async for each in proof_of(SourcePeer(client, genesis), genesis.hash)]
+        return [each async for each in proof_of(peer, first.genesis.hash)]
     except RpcError as error:
         if error.code != METHOD_NOT_FOUND:
             raise
     # Release 0.3.0 knows only the successions of its own chain.
-    return await learn_producers(client, Producers(genesis, trusted))
+    return (await learn_producers(client, first))[1]
 
 
-async def learn_producers(client: SourceClient, producers: Producers) -> list[SignedBlock]:
-    """Tell `producers` of all changes that a source knows, until the chain has members. Returns the signed blocks
-    that made them."""
+async def learn_producers(
+    client: SourceClient, authority: Authority
+) -> tuple[Authority, list[SignedBlock]]:
+    """The authority after the successions of a node's chain, until that has members, and those successions."""
     taken: list[SignedBlock] = []
-    while not producers.has_members:
-        some = await client.call(list[bytes], "qp_getProducers", producers.last)
-        taken += (producers.take(each) for each in some if not producers.has_members)
+    while not authority.has_members:
+        some = await client.call(list[bytes], "qp_getProducers", authority.tenure.last)
+        for packed in some:
+            if not authority.has_members:
+                taken.append(read_succession(authority.genesis, packed))
+                authority = after_succession(authority, taken[-1])
         if len(some) < SUCCESSIONS_AT_ONCE:
             break
-    return taken
+    return authority, taken
 
 
 def check_chain(genesis: Genesis, genesis_hash: str) -> None:

@@ -16,6 +16,8 @@ from cluster.bus.identity import Identity
 from cluster.following.attesting import Attesting
 from cluster.following.evidence_files import EvidenceFiles
 from cluster.following.fetching import SourcePeer, explained, fetch
+from cluster.following.landmark_signing import LandmarkSigning
+from cluster.following.proving import Prover
 from cluster.following.signing import Signing
 from cluster.following.source_client import SourceClient
 from cluster.runtime.driver import Driver, clock_ahead_ms, now_ms
@@ -30,7 +32,8 @@ from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
 from quarkparsec.types import Hash32
-from quarkparsec.wire.members import Certification
+from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.members import Certification, MemberQuery, ShareLandmarkSignatures
 from quarkparsec.wire.network import NetworkStatus, PauseStatus
 
 INLINE_RANGE_BYTES_MAX: Final = 2**14
@@ -67,6 +70,9 @@ class SourcePoller:
             now_ms(), identity.genesis, machine, machine.role, machine.importer, reader
         )
         self.attesting: Final = Attesting(identity, machine, driver, reader, self._certified)
+        self.landmarks: Final = LandmarkSigning(
+            identity.genesis.hash, machine, driver, signing, self.attesting
+        )
         self._had_members = False
         """Whether the tasks exchange attestations, too."""
         self._name: Final = secrets.token_bytes(NAME_BYTES)
@@ -81,9 +87,10 @@ class SourcePoller:
     def tick(self) -> None:
         """Update and report the follower's status. Call this a few times a second, and after an operator's
         request."""
-        self._follower.accusation = self._unsaved or self._files.accusation()
+        self._read_evidence()
         self._follower.tick(now_ms(), now_ms() + clock_ahead_ms())
         self.attesting.tick()
+        self.landmarks.tick()
         self.committed()
         self._report()
 
@@ -92,7 +99,8 @@ class SourcePoller:
         had_members, self._had_members = self._had_members, self.attesting.has_members
         if self._follower.update(now_ms()) or had_members != self._had_members:
             self._cancel()
-            works = self._keep_asking, *[self.attesting.keep_exchanging] * self._had_members
+            for_members = self.attesting.keep_exchanging, self.landmarks.keep_exchanging
+            works = self._keep_asking, *(for_members if self._had_members else ())
             self._tasks = [
                 asyncio.create_task(work(url)) for work in works for url in self._follower.urls
             ]
@@ -101,6 +109,7 @@ class SourcePoller:
             self._report()
         if self._tasks:
             self._wake()
+        self._signing.sign_for_retired_keys()
         self.attesting.go_on()
         certification, certificates = (
             self.status.certification,
@@ -108,6 +117,12 @@ class SourcePoller:
         )
         if certification is not None and certification.certified != certificates.certified:
             self._report()
+
+    def answer(self, query: MemberQuery | ShareLandmarkSignatures) -> Message:
+        """Answer a gateway about the members. Raises InvalidInput."""
+        if isinstance(query, ShareLandmarkSignatures):
+            return self.landmarks.answer(query)
+        return self.attesting.answer(query)
 
     def _certified(self) -> None:
         """The cluster has learned of a certificate, which may have changed its role."""
@@ -141,6 +156,7 @@ class SourcePoller:
     def close(self) -> None:
         """Ask nobody any more."""
         self.attesting.close()
+        self.landmarks.close()
         self._cancel()
 
     def _cancel(self) -> None:
@@ -172,6 +188,20 @@ class SourcePoller:
             await exchange(self, self._follower.tenure, SourcePeer(client, self._genesis), tenure)
         except QuarkparsecError as error:
             log.info("%s has another tenure, but exchanges no proofs: %s", client.name, error)
+
+    async def _prove(self, client: SourceClient, number: int) -> None:
+        """Learn which block the members have certified in the place of an appointment, if they have."""
+        machine = self._machine
+        try:
+            prover = Prover(
+                self._genesis, self._trusted, [client], log.info, self._follower.anchor
+            )
+            _, proven = await prover.prove_alone(client, number, wait_s=0)
+            self._driver.run(
+                lambda: machine.request(now_ms(), machine.role.take_proven, proven.block)
+            )
+        except QuarkparsecError as error:
+            log.debug("%s proves no block %d: %s", client.name, number, error)
 
     # --- sources
 
@@ -224,6 +254,8 @@ class SourcePoller:
             )
             if tenure := follower.begin_exchange(now_ms(), url, answer):
                 await self._exchange(client, tenure)
+            if number := follower.to_prove(now_ms(), url, answer):
+                await self._prove(client, number)
             await self._fetch_signatures(url, client)
             read = partial(read_answer, self._genesis, self._trusted, tip, request, answer)
             found = (
@@ -240,15 +272,17 @@ class SourcePoller:
             await client.close()
             return explained(error)
         if isinstance(found, Evidence):
-            self._accuse(found)
-            await asyncio.Event().wait()  # until it is cancelled
-        else:
-            # If the machine has stopped, the master will be closed.
-            with contextlib.suppress(QuarkparsecError):
-                self._driver.run(lambda: follower.take(now_ms(), url, request, answer, found))
-            # Gateways must soon learn of a source that has come up, or has found a way to the producer.
-            if request.wait_ms < FETCH_WAIT_MS:
-                self._report()
+            follower.fail(now_ms(), url, str(found))
+            if follower.is_stopped_by(found) and not follower.accusation:
+                self._accuse(found)
+            self._wake()
+            return "" if follower.accusation else str(found)
+        # If the machine has stopped, the master will be closed.
+        with contextlib.suppress(QuarkparsecError):
+            self._driver.run(lambda: follower.take(now_ms(), url, request, answer, found))
+        # Gateways must soon learn of a source that has come up, or has found a way to the producer.
+        if request.wait_ms < FETCH_WAIT_MS:
+            self._report()
         return ""
 
     def _accuse(self, evidence: Evidence) -> None:
@@ -256,8 +290,12 @@ class SourcePoller:
             self._files.save(evidence)
         except OSError as error:
             self._unsaved = f"{evidence}. The evidence can't be written: {error.strerror}"
-        self._follower.accusation = self._unsaved or self._files.accusation()
+        self._read_evidence()
         asyncio.get_running_loop().call_soon(self.committed)
+
+    def _read_evidence(self) -> None:
+        follower = self._follower
+        follower.accusation = self._unsaved or self._files.accusation(follower.is_stopped_by)
 
     def _report(self) -> None:
         status = self._follower.status(now_ms())

@@ -7,6 +7,7 @@ import logging
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Final, Protocol, TypeVar
 
 from cluster.bus.identity import Identity
@@ -17,9 +18,9 @@ from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
 from quarkparsec.codec import rlp
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.following.root_download import certified_page, signed_page
 from quarkparsec.following.signed_chain import SignedChain
-from quarkparsec.following.snap_sync import landmarks_page
 from quarkparsec.following.sources import PAUSE_MS_MAX, PROBE_MS
 from quarkparsec.following.tenure_exchange import pack_succession, read_succession
 from quarkparsec.following.urls import check_url
@@ -37,6 +38,9 @@ INLINE_ROOTS_MAX: Final = 4
 
 HEAVY_READS_MAX: Final = 16
 """Reads that wait for the thread. They are for followers that catch up, and take at most a third of the time."""
+
+RETIRE_RETRY_S: Final = 10
+"""The pause after a former key's remote signer has failed."""
 
 Result = TypeVar("Result")
 
@@ -69,6 +73,9 @@ class Signing:
         self._rule_orders: Final = rule_orders
         self._thread: Final = ThreadPoolExecutor(1, "signing")
         self._lock: Final = asyncio.Lock()
+        self._retiring: asyncio.Task[None] | None = None
+        self._retired: object = None
+        """The tenure and the keys for which that task has begun."""
         self._waiting = 0
         self._rested_s = 0.0
         self._followers_heard_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
@@ -79,8 +86,36 @@ class Signing:
         if self.key_file.refresh():
             self._machine.role.keys = self.key_file.keys
 
+    def sign_for_retired_keys(self) -> None:
+        """Begin to store all that followers need of this cluster's former keys. Call this after each block."""
+        role = self._machine.role
+        own = role.tenures.own
+        if not own.since or own.last > self._machine.head.number:
+            return
+        now = own.since, role.keys, role.signing_refusal
+        if now != self._retired and (self._retiring is None or self._retiring.done()):
+            self._retired, self._retiring = now, asyncio.create_task(self._retire())
+
+    async def _retire(self) -> None:
+        first = 0
+        try:
+            while found := await self.read(partial(SignedChain.retired_signature, first=first)):
+                self._request(self._machine.importer.keep_signature, found)
+                first = found.number + 1
+        except QuarkparsecError as error:
+            log.debug("a former key signs nothing after block %d: %s", first, error)
+            await asyncio.sleep(RETIRE_RETRY_S)
+            self._retired = None
+            return
+        if first:
+            log.info(
+                "the blocks up to %d are signed; their producer's key can be deleted", first - 1
+            )
+
     def close(self) -> None:
         """The store isn't used any more."""
+        if self._retiring is not None:
+            self._retiring.cancel()
         self.key_file.close()
         self._thread.shutdown(wait=True, cancel_futures=True)
 
@@ -98,33 +133,39 @@ class Signing:
                 first, count = Epoch(query.first), min(query.count, head + 1 - query.first)
                 if count < 1:
                     return wire.SignedRoots([], [], b"")
-                return await self._read(
+                return await self.read(
                     lambda it: it.roots(first, count),
                     is_light=(head + 1 - first if machine.role.follows else count)
                     <= INLINE_ROOTS_MAX,
                 )
             case wire.ReadSuccessions():
-                return await self._read(
+                return await self.read(
                     lambda it: wire.Successions(it.successions(Epoch(query.after)))
                 )
             case wire.ReadTenure():
                 known = Hash32(query.known)
-                return await self._read(
+                return await self.read(
                     lambda it: wire.TenureProof(list(map(pack_succession, it.proof_after(known))))
                 )
             case wire.ReadLandmarks():
                 pivot = query.pivot or max(head - 1, self._genesis.first_block)
                 if pivot > head:
                     raise Unavailable(f"there is no block {pivot} yet")
-                return await self._read(lambda it: Encoded(landmarks_page(it, pivot, query.first)))
+                return await self.read(lambda it: Encoded(signed_page(it, pivot, query.first)))
+            case wire.ReadCertifiedLandmarks():
+                return await self.read(
+                    lambda it: Encoded(
+                        certified_page(it.genesis, it.chain, query.pivot, query.first)
+                    )
+                )
 
     async def proof_after(self, known: Hash32) -> list[SignedBlock]:
         """A page of the highest tenure's proof. Raises Unavailable."""
-        return await self._read(lambda it: it.proof_after(known))
+        return await self.read(lambda it: it.proof_after(known))
 
     async def read_succession(self, packed: bytes) -> SignedBlock:
         """Read what a stranger has shown, in the time for reads. Raises InvalidInput, Unavailable."""
-        return await self._read(lambda it: read_succession(it.genesis, packed))
+        return await self.read(lambda it: read_succession(it.genesis, packed))
 
     async def obey(
         self, order: wire.ProducerOrder, status: Callable[[], wire.NetworkStatus]
@@ -162,7 +203,7 @@ class Signing:
     def _request(self, act: Callable[..., None], *arguments: object) -> None:
         self._driver.run(lambda: self._machine.request(now_ms(), act, *arguments))
 
-    async def _read(
+    async def read(
         self, read: Callable[[SignedChain], Result], *, is_light: bool = False
     ) -> Result:
         """Read signed blocks. If a remote signer has the key, ask it for each signature that is missing."""

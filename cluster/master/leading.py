@@ -75,7 +75,7 @@ from quarkparsec.wire.member_status import (
     SlaveReport,
     StandbyReport,
 )
-from quarkparsec.wire.members import BeginAttesting, MemberQuery
+from quarkparsec.wire.members import BeginAttesting, MemberQuery, ShareLandmarkSignatures
 from quarkparsec.wire.moves import MoveReport
 from quarkparsec.wire.network import (
     HandOverTo,
@@ -275,8 +275,8 @@ class Master:
             raise Unavailable("this master doesn't lead any more")
         if isinstance(message, _Order):
             return await self._obey(message)
-        if isinstance(message, MemberQuery):
-            return self._poller.attesting.answer(message)
+        if isinstance(message, MemberQuery | ShareLandmarkSignatures):
+            return self._poller.answer(message)
         if isinstance(message, SigningQuery):
             return await self._signing.answer(message)
         match message:

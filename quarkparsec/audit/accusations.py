@@ -17,8 +17,6 @@ from quarkparsec.chain.signed import (
     BlockSignature,
     SignedBlock,
     is_bound,
-    is_succession,
-    rules_after,
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import (
@@ -31,11 +29,12 @@ from quarkparsec.errors import (
 )
 from quarkparsec.following.block_range import BlockRange, authenticate, range_bytes_max, vouch
 from quarkparsec.following.evidence import Evidence, common_signer, invalid_block, two_histories
-from quarkparsec.following.producers import Producers
 from quarkparsec.interfaces.progress import Track
 from quarkparsec.interfaces.store import Reader, Store
 from quarkparsec.root.blocks import is_swept
+from quarkparsec.root.following.authority import NO_PRODUCER
 from quarkparsec.root.following.importer import root_fault
+from quarkparsec.root.following.tenures import stored_authority
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.types import Epoch, Recipient, ShardId
@@ -53,7 +52,7 @@ class Accusations:
         track: Track,
     ) -> None:
         self._genesis, self._chain, self._shards = genesis, RootStore(root), shards
-        self._empty_store, self._track = empty_store, track
+        self._root, self._empty_store, self._track = root, empty_store, track
 
     def check(self, evidence: Evidence, trusted: Recipient | None = None) -> Evidence:
         """The evidence as this node finds it. `trusted` signs the blocks whose rules name no producer.
@@ -64,30 +63,25 @@ class Accusations:
             raise Unavailable("the evidence is about another chain than this node's")
         try:
             block_range = BlockRange.unpack(evidence.batch, range_bytes_max(len(self._shards)))
-            producers = self._producers(trusted)
+            authority = stored_authority(self._genesis, self._root)
+            if (first := authority.producer_of(0) or trusted) is None:
+                raise Rejected(NO_PRODUCER)
             if evidence.kind == "invalid block":
-                return self._check_block(block_range, producers.of(0))
+                return self._check_block(block_range, first)
             ours = BlockSignature.decode(evidence.signature)
             signer, _ = common_signer(self._genesis, ours, block_range)
-            if signer not in producers and (head := self._chain.head_number()) < ours.number:
+            is_producer = signer == first or authority.has_had(signer)
+            if not is_producer and (head := self._chain.head_number()) < ours.number:
                 raise Unavailable(
                     f"this node ends at block {head}, so it doesn't know the producer of block {ours.number}"
                 )
-            if signer not in producers:
+            if not is_producer:
                 raise Rejected(f"{data(signer)} has never been the producer of this chain")
             return two_histories(self._genesis, ours, block_range)
         except UnknownRules as error:
             raise Unavailable(str(error)) from error
         except InvalidInput as error:
             raise Rejected(str(error)) from error
-
-    def _producers(self, trusted: Recipient | None) -> Producers:
-        changes = [block for block in self._chain.landmarks(1) if is_succession(block)]
-        named = (rules_after(self._genesis, block).producer for block in changes)
-        producers = Producers(self._genesis, self._genesis.producer or next(named, trusted))
-        for block in changes:
-            producers.add(block)
-        return producers
 
     def _check_block(self, block_range: BlockRange, trusted: Recipient) -> Evidence:
         header = vouch(self._genesis, block_range).headers[0]

@@ -48,6 +48,7 @@ from quarkparsec.audit.tables import TableAudit, is_shown
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, PrunedHistory, ReportFinding
+from quarkparsec.following.certified_chain import check_certified
 from quarkparsec.interfaces.progress import Track, untracked
 from quarkparsec.interfaces.store import Store
 from quarkparsec.root.block_rows import EMPTY
@@ -96,6 +97,7 @@ class Auditor:
         """The epochs that should have been run again, but are from before a migration or the oldest kept state."""
         self._empty_store: Final = databases.empty_store
         self._at_rest: Final = databases.at_rest
+        self._master: Final = databases.master
         self._chain: Final = RootStore(databases.master)
         self._track: Final = track
         self._money: Final = MoneyAudit(databases.genesis, self._legs, self.findings)
@@ -231,6 +233,9 @@ class Auditor:
         check_root_chain(
             self._chain, self._genesis, numbers, self.findings, builds_genesis=builds_genesis
         )
+        if not self.findings.count:  # it would report a damaged block again
+            with self.findings.at(self.head(), None, "root chain"):
+                check_certified(self._genesis, self._master)
         self.checked["root blocks"] = last + 1 - self._chain.oldest()
         self._check_bodies(first, last)
 

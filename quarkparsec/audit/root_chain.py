@@ -3,7 +3,8 @@
 `root.following.successor` checks each block against its parent. `bodies` checks what the shards reported, and the
 roots of transactions and receipts in a true block.
 
-Of a pruned chain, the oldest kept block and the landmarks before it can only be checked against their own headers.
+Of a pruned chain, the oldest kept block and the landmarks before it are only checked against their own headers here.
+`following.certified_chain` checks what members have signed of them.
 """
 
 from __future__ import annotations

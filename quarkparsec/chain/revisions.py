@@ -26,6 +26,9 @@ CHECKED_PLACES: Final = 4
 MEMBERS_AND_ROLES: Final = 4
 """The revision from which a chain can have members, and roles for its senders and deployers."""
 
+CERTIFIED_LANDMARKS: Final = 5
+"""The revision from which all members sign landmarks, so that snap sync never takes the producer's word for them."""
+
 DIRECT_MINTS: Final = 5
 """The revision from which a chain can have a minter that runs no code of its recipients. A new chain has."""
 

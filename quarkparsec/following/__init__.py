@@ -13,15 +13,16 @@ Beside that way:
 
     tenure_exchange      how clusters tell each other who produces now
     missing_signatures   what a follower still needs to pass on the blocks before an appointment
-    producers            who may sign which block, for whoever doesn't have all blocks
     attestation_exchange when clusters show each other the members' attestations
     member_evidence      the file that proves a member's lie
-    quorums              who the members are, for whoever doesn't have all blocks
     block_proof          all that proves one root block, also offline
     snap_sync            the state at a recent block, for a follower that doesn't begin at genesis
+    root_download        the root blocks that such a follower needs
+    certified_chain      whether a stored root chain is what its members have signed
     urls                 the URLs of sources, and how they are shown without their secrets
 
 Whatever fails authentication is rubbish, and says something only about the source that sent it. The producer answers
 for what passes. The master and the shards execute that (`root.following`, `shard.checks`), and an invalid block is
-evidence. `chain.signed` says what is signed. The I/O is in `cluster.following`.
+evidence. `chain.signed` says what is signed, and `root.following.authority` who may sign.
+The I/O is in `cluster.following`.
 """

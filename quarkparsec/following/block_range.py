@@ -26,15 +26,14 @@ from quarkparsec.chain.load import record_of
 from quarkparsec.chain.signed import (
     BlockSignature,
     SignedBlock,
-    appointment_fault,
     is_appointed,
     is_succession,
-    rules_after,
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.limits import FRAME_BYTES_MAX, RANGE_UNSIGNED_MAX, SHARDS_MAX
 from quarkparsec.root.block_rows import header_in
+from quarkparsec.root.following.authority import Authority
 from quarkparsec.types import Demand, Recipient
 
 ROOT_BYTES_MAX: Final = 2**21
@@ -129,6 +128,13 @@ def read_root(encoded: bytes, header: Header) -> RootBlock:
     return block
 
 
+def whole_root(encoded: bytes) -> RootBlock:
+    """A root block whose header commits to all of it. Raises InvalidInput."""
+    if encoded[:1] < b"\xc0":
+        raise InvalidInput("a root block is a list")
+    return read_root(encoded, Header.decode(header_in(encoded)))
+
+
 def authenticate(
     genesis: Genesis,
     trusted: Recipient | None,
@@ -147,15 +153,19 @@ def authenticate(
         )
     if len(block_range.bodies) != (with_bodies or len(headers)):
         raise InvalidInput("bodies are missing")
-    _check_signer(genesis, trusted, parent, signer, block_range, headers[0])
+    authority, first = Authority.at(genesis, parent, trusted), parent.number + 1
+    if authority.tenure.owner is None and not authority.has_members:
+        authority.check_producer(first, signer)
+    last = read_root(block_range.roots[-1], headers[-1])
+    _check_signer(authority, first, last, signer)
     blocks: list[SignedBlock] = []
     for index, (encoded, header) in enumerate(zip(block_range.roots, headers, strict=True)):
-        block = read_root(encoded, header)
+        block = last if header is headers[-1] else read_root(encoded, header)
         if blocks and is_succession(parent):
             raise InvalidInput(
                 f"the batch goes on after block {parent.number}, which needs a signature of its own"
             )
-        _check_uncovered(block, parent)
+        check_uncovered(block, parent)
         bodies = tuple(block_range.bodies[index]) if index < len(block_range.bodies) else ()
         if index < len(block_range.bodies):
             _check_bodies(block, bodies)
@@ -166,35 +176,23 @@ def authenticate(
     return blocks
 
 
-def _check_signer(
-    genesis: Genesis,
-    trusted: Recipient | None,
-    parent: RootBlock,
-    signer: Recipient,
-    block_range: BlockRange,
-    first: Header,
-) -> None:
-    rules = rules_after(genesis, parent)
-    producer = rules.producer or trusted
-    if signer == producer:
-        return
-    if rules.owner is not None or rules.members:
-        block = read_root(block_range.roots[0], first)
-        if block.rules and block.rules.producer == signer and is_appointed(block):
-            if not appointment_fault(genesis, block.rules, parent.hash, rules.owner, rules.quorum):
-                return
-            who = "the members haven't" if rules.members else "the owner hasn't"
-            raise InvalidInput(f"{who} appointed {data(signer)}, who signed block {block.number}")
-    due = (
-        f"the producer is {data(producer)}"
-        if producer
-        else "the chain names no producer, and --trust none"
-    )
-    raise InvalidInput(f"block {first.number} is signed by {data(signer)}, but {due}")
+def _check_signer(authority: Authority, first: int, last: RootBlock, signer: Recipient) -> None:
+    """Only the appointed key signs a block with a valid appointment. The members have signed that block's parent, so
+    with them it also vouches for earlier blocks, whose producer may never have signed them."""
+    if last.rules is None or not is_appointed(last):
+        authority.check_producer(first, signer)
+    elif not authority.appointment_fault(last.rules, last.header.parent_hash):
+        if signer != last.producer or not (first == last.number or authority.has_members):
+            raise InvalidInput(
+                f"block {last.number} needs a signature of its own, by the appointed key"
+            )
+    elif signer != authority.tenure.producer:  # the producer's own forgery is evidence
+        who = "the members haven't" if authority.has_members else "the owner hasn't"
+        raise InvalidInput(f"{who} appointed {data(signer)}, who signed block {last.number}")
 
 
-def _check_uncovered(block: RootBlock, parent: RootBlock) -> None:
-    """Two fields aren't in the hash of a root block, but follow from those that are."""
+def check_uncovered(block: RootBlock, parent: RootBlock) -> None:
+    """Two fields aren't in the hash of a root block, but follow from those that are. Raises InvalidInput."""
     is_new = [
         each.header != before.header
         for each, before in zip(block.summaries, parent.summaries, strict=False)

@@ -3,7 +3,10 @@
 The caller does the I/O. For each source, it waits until `due_ms`, sends `request`, passes the answer through
 `sources.read_answer`, and reports with `take` or `fail`. Before that, it exchanges tenures with the source if
 `begin_exchange` says so, and fetches the `missing_signatures`. After a refusal, it fetches the source's proof if
-`asks_for_proof` says so. After evidence, nothing more is asked or imported.
+`asks_for_proof` says so, and the proof of the block `to_prove`.
+
+After evidence, nothing more is imported. On a chain with members, that ends when they replace the accused key, so the
+sources are still asked for their tenures.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import revision_of, upgrade_advice
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_appointed, rules_after
+from quarkparsec.codec.quantities import data
 from quarkparsec.following.evidence import Evidence, invalid_block
 from quarkparsec.following.missing_signatures import MissingSignatures
 from quarkparsec.following.signed_chain import SignedChain
@@ -59,12 +63,13 @@ class Follower:
         self._reader: Final = reader
         self._sources = Sources(now_ms, (), 0)
         self._exchanges, self._proofs = Pauses(), Pauses()
+        self._certified: Final = Pauses()
         self._missing: Final = MissingSignatures(genesis, reader)
 
     def update(self, now_ms: int) -> bool:
         """Follow a change of the role. Returns whether it or `urls` has changed, so that all requests are void."""
         role = self._role
-        urls = () if self.accusation else role.sources
+        urls = () if self.accusation and not role.tenures.authority.has_members else role.sources
         # A new producer asks as soon as its proof is durable, so that the deposed one gives no more receipts.
         is_durable = self._machine.head.number >= role.tenures.own.last
         tenure = role.tenures.own if is_durable else self._tenure
@@ -123,6 +128,27 @@ class Follower:
         """
         return self._proofs.take(now_ms, url)
 
+    def to_prove(self, now_ms: int, url: str, answer: Answer) -> Epoch | None:
+        """A block whose proof a source is asked for now, because its history goes on without the last appointment.
+
+        The members may have signed that appointment, but then certified other blocks.
+        """
+        number = self._role.unproven
+        if number is None or answer.head < number or answer.tenure == self.tenure:
+            return None
+        return number if self._certified.take(now_ms, url) else None
+
+    @property
+    def anchor(self) -> RootBlock:
+        """The block with which that proof begins: the last one that can't be undone. Raises Corrupt."""
+        chain = RootStore(self._reader)
+        return chain.require(max(self._role.certifier.certificates.certified, chain.oldest()))
+
+    def is_stopped_by(self, evidence: Evidence) -> bool:
+        """Whether evidence stops this follower. A key that the members have replaced must not have that power."""
+        highest = self._role.tenures.highest
+        return not highest.quorum.members or evidence.signer == data(highest.producer or b"")
+
     def missing_signatures(self, now_ms: int, url: str) -> list[Epoch]:
         """The blocks of this cluster for whose signed root blocks a source is asked now."""
         return self._missing.to_ask(now_ms, url, self._role.tenures.own.appointment)
@@ -157,7 +183,9 @@ class Follower:
         if revision > self.revision:
             self.fail(now_ms, url, upgrade_advice(revision, self.revision))
             return []
-        machine, tenures = self._machine, self._role.tenures
+        machine, tenures, effects = self._machine, self._role.tenures, []
+        if blocks and is_appointed(blocks[-1].root) and tenures.authority.has_members:
+            effects = machine.learn(now_ms, blocks[-1]._replace(bodies=()))
         is_next = bool(blocks) and blocks[0].root.header.parent_hash == self.tip.hash
         if is_next and not machine.leads_on(blocks):
             is_allowed = self._role.certifier.allows([*self._importer.waiting, *blocks])
@@ -165,24 +193,28 @@ class Follower:
             self.fail(
                 now_ms, url, earlier if is_allowed else "its history lacks a certified block"
             )
-            return []
+            return effects
         # Such a source leads to a former producer. If that is this cluster, requests would go round in a loop.
         lacks_handover = answer.head < tenures.own.since - 1
         if lacks_handover or (tenures.ahead and answer.tenure != self.tenure):
             answer = answer._replace(hops=None)
+        if self.accusation:  # its blocks may be the liar's
+            answer = answer._replace(head=min(answer.head, machine.head.number), hops=None)
         self._sources.answered(now_ms, url, request, answer)
         if not blocks or self.accusation or self._role.is_paused or not self._role.follows:
-            return []
-        return machine.queue_blocks(now_ms, blocks, answer.head)
+            return effects
+        return effects + machine.queue_blocks(now_ms, blocks, answer.head)
 
     def fail(self, now_ms: int, url: str, reason: str) -> None:
         """A source hasn't answered, or has sent rubbish."""
         self._sources.failed(now_ms, url, reason)
 
     def refuted(self, now_ms: int, effect: Refuted) -> Evidence | None:
-        """A block was invalid. Returns the evidence, unless the source may be to blame."""
+        """A block was invalid. Returns the evidence, unless the source may be to blame, or the key is retired."""
         if effect.is_provable:
-            return invalid_block(self._genesis, effect.blocks, effect.reason)
+            evidence = invalid_block(self._genesis, effect.blocks, effect.reason)
+            if self.is_stopped_by(evidence):
+                return evidence
         for source in self._sources.statuses():
             if source.is_current:
                 number = effect.blocks[0].root.number
@@ -216,7 +248,7 @@ class Follower:
             signed = SignedChain(self._genesis, self._reader, role)
             return NetworkStatus(
                 candidate=role.candidate,
-                trouble=signed.obstacle(last, is_next=True) if has_producer else "",
+                trouble=signed.obstacle(last.number + 1) if has_producer else "",
                 tenure=tenure,
             )
         is_syncing = sources.is_syncing(now_ms, head.number)
@@ -293,5 +325,5 @@ class Follower:
 
     @property
     def _has_room(self) -> bool:
-        imports = self._follows and not self._role.is_paused
+        imports = self._follows and not (self._role.is_paused or self.accusation)
         return imports and self._importer.range_count < QUEUED_RANGES_MAX

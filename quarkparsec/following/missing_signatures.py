@@ -1,6 +1,6 @@
 """A follower fetches the signatures that it lacks, so that others can follow it.
 
-The last block before an appointment needs its own producer's signature: the appointed one can't vouch for it. But a
+The last block before an owner's appointment needs its own producer's signature, and no other vouches for it. But a
 follower gets a signature only with the last block of a range. After a rewind or an interrupted import, its blocks may
 end inside a range whose rest is lost. It can go on with the appointment, since it has checked those blocks already.
 """
@@ -17,7 +17,7 @@ from quarkparsec.following.block_range import BlockRange, vouch
 from quarkparsec.following.sources import Pauses
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.directory import Directory
-from quarkparsec.root.following.tenures import Appointment
+from quarkparsec.root.following.authority import Appointment
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch
 

@@ -9,19 +9,18 @@ follower of an older release gets all blocks that it can execute.
 from __future__ import annotations
 
 from bisect import bisect_right
-from itertools import chain, islice
+from itertools import chain, islice, pairwise
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import LATEST_REVISION, rules_in_force
+from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.chain.signed import (
     BlockSignature,
     Key,
     SignedBlock,
     is_appointed,
     is_succession,
-    rules_after,
 )
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import PrunedHistory, Unavailable
@@ -30,7 +29,7 @@ from quarkparsec.limits import RANGE_BLOCKS_MAX, RANGE_UNSIGNED_MAX, SUCCESSIONS
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.following.role import RESUME, Role
 from quarkparsec.root.store import RootStore
-from quarkparsec.types import Epoch, Hash32, Recipient
+from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.network import SignedRoots
 
 RANGE_GAS: Final = 60_000_000
@@ -51,6 +50,7 @@ class SignedChain:
         self._keys: Final = role.keys
         self._signing_refusal: Final = role.signing_refusal
         self._follows: Final = role.follows
+        self._authority: Final = role.tenures.authority
         self._ahead: Final = role.tenures.ahead
 
     def roots(self, first: Epoch, count: int) -> SignedRoots:
@@ -69,7 +69,9 @@ class SignedChain:
         for number in range(first, min(head + 1, first + RANGE_UNSIGNED_MAX)):
             block = self.chain.require(number)
             if blocks and is_appointed(block):
-                break
+                signature = self._signature(blocks[-1]) or signature
+                if signature or not self._authority.quorum_of(number).members:
+                    break
             blocks.append(block)
             encoded.append(block.encode())
             gas, size_bytes = gas + block.header.gas_used, size_bytes + len(encoded[-1])
@@ -111,16 +113,31 @@ class SignedChain:
         proof = chain(own, ahead[max(0, start - len(numbers)) :])
         return list(islice((each for each in proof if each.signature), SUCCESSIONS_AT_ONCE))
 
-    def key_of(self, block: RootBlock) -> Key | None:
+    def retired_signature(self, first: int) -> BlockSignature | None:
+        """The next signature from a block on that followers need, and that only a retired key of this cluster can
+        make; None if there is none. Once all are stored, the key can be destroyed. Raises Unavailable."""
+        kept = max(self.chain.first_kept(), self.genesis.first_block + 1)
+        starts = sorted({max(1, each.since) for each in self._authority.tenures})
+        for start, stop in pairwise(starts):
+            number = max(first, start)
+            if number >= stop or self.key_of(start) is None or self.chain.signature(stop - 1):
+                continue
+            succession = next(self._directory.successions(Epoch(number - 1)), stop)
+            if succession < min(kept, stop):
+                return self._signature(self.chain.require(succession))
+            if (number := max(number, kept)) < stop:
+                found = self.roots(Epoch(number), stop - number).signature
+                return BlockSignature.decode(found) if found else None
+        return None
+
+    def key_of(self, number: int) -> Key | None:
         """The key that signs a block, if this cluster has it and may use it."""
-        producer = self._producer_of(block)
+        producer = self._authority.producer_of(number)
         return None if producer is None or self._signing_refusal else self._keys.get(producer)
 
-    def obstacle(self, block: RootBlock, *, is_next: bool = False) -> str:
-        """Why this cluster can't sign a block, or the one after it; "" if it can."""
-        producer = (
-            rules_after(self.genesis, block).producer if is_next else self._producer_of(block)
-        )
+    def obstacle(self, number: int) -> str:
+        """Why this cluster can't sign a block; "" if it can."""
+        producer = self._authority.producer_of(number)
         if producer is None:
             return (
                 "this chain has no producer; `quarkparsec change-rules --producer new` names one"
@@ -143,19 +160,8 @@ class SignedChain:
 
     def _signature(self, block: RootBlock) -> BlockSignature | None:
         stored = self.chain.signature(block.number)
-        key = None if stored else self.key_of(block)
+        key = None if stored else self.key_of(block.number)
         return stored if key is None else BlockSignature.make(self.genesis, block, key)
-
-    def _producer_of(self, block: RootBlock) -> Recipient | None:
-        """Blocks from before the first producer are signed by that one."""
-        if (named := rules_in_force(block.rules, self.genesis.rules).producer) is not None:
-            return named
-        first = next(self._directory.successions(Epoch(0)), None)
-        return (
-            None
-            if first is None
-            else rules_after(self.genesis, self.chain.require(first)).producer
-        )
 
     def _check_may_sign(self, blocks: list[RootBlock]) -> None:
         """Raise Unavailable, unless the block has only just been imported, and its block range's signature will
@@ -166,5 +172,5 @@ class SignedChain:
                 raise Unavailable(
                     f"the node that was asked lacks the signature that vouches for block {block.number}"
                 )
-            if not self._follows and (reason := self.obstacle(block)):
+            if not self._follows and (reason := self.obstacle(block.number)):
                 raise Unavailable(reason)

@@ -6,6 +6,7 @@ Each answer of a source names its tenure. If that isn't the follower's, each get
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
+from functools import reduce
 from typing import Final, Protocol
 
 from quarkparsec.chain.genesis import Genesis
@@ -13,8 +14,9 @@ from quarkparsec.chain.signed import SignedBlock, is_succession
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.block_range import ROOT_BYTES_MAX, BlockRange, read_root, vouch
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
-from quarkparsec.root.following.tenures import Tenure
-from quarkparsec.types import Hash32, Recipient
+from quarkparsec.root.following.authority import Authority, Tenure
+from quarkparsec.root.following.tenures import admitting
+from quarkparsec.types import Hash32
 
 PAGES_MAX: Final = 256
 """The answers of one exchange, so that no source can draw it out for ever."""
@@ -56,16 +58,13 @@ async def proof_of(peer: Peer, known: Hash32) -> AsyncIterator[SignedBlock]:
         known = page[-1].root.hash
 
 
-def highest_of(
-    genesis: Genesis, trusted: Recipient | None, proofs: Sequence[Sequence[SignedBlock]]
-) -> Tenure:
-    """The tenure that a cluster reaches which is shown several proofs, again and again. Raises InvalidInput."""
-    tenure = Tenure.first(genesis, trusted)
+def highest_of(first: Authority, proofs: Sequence[Sequence[SignedBlock]]) -> Tenure:
+    """The tenure that a cluster reaches which is shown several proofs, again and again."""
+    # The producer's key must not be able to outbid the members' coming.
+    proofs = sorted(proofs, key=lambda each: not reduce(admitting, each, first).has_members)
     # One proof may go on from where a later one ends.
-    for succession in [each for proof in proofs for each in proof] * len(proofs):
-        if tenure.admits(genesis, succession):
-            tenure = tenure.after(succession.root)
-    return tenure
+    successions = [each for proof in proofs for each in proof] * len(proofs)
+    return reduce(admitting, successions, first).tenure
 
 
 def pack_succession(succession: SignedBlock) -> bytes:

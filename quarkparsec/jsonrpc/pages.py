@@ -79,5 +79,6 @@ def _trouble(node: Node) -> str:
         behind = f"this follower is catching up: block {head} of {network.highest}"
     elif network.is_syncing:
         behind = f"this follower is at block {head}, and its source is catching up"
-    following = network.trouble or behind if network.follows else ""
+    # If nobody can follow a producer, its members can finalize nothing.
+    following = network.trouble or behind if network.follows or network.certification else ""
     return view.trouble or next(shards, "") or _starvation(view, is_stalled=True) or following

@@ -144,7 +144,7 @@ def chain_after(now: Reader, epoch: int, bytes_max: int) -> RootChain:
     blocks: list[bytes] = []
     signatures: list[bytes] = []
     chain, size_bytes = RootStore(now), 0
-    has_signatures = chain.last_signature() is not None
+    has_signatures = chain.has_signatures()
     for number, row in chain.kept_rows(epoch + 1):
         if size_bytes > bytes_max:
             return RootChain(blocks, {}, b"", tuple(signatures))

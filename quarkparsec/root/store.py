@@ -12,6 +12,8 @@
     HANDOFFS       → the certificates of the last blocks before other members
     CHECKPOINT epoch → the certificate of a block whose number is round
     ATTESTED       → the last block that each of this cluster's members' keys has signed (members/attester.py)
+    LINKED         → the block from which all root blocks stay, and the certificate of its landmarks
+    SCANNED        → how far this cluster's members have hashed the landmarks (members/landmarks.py)
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
@@ -40,7 +42,7 @@ from quarkparsec.chain.rules import data_format_of, mark_for
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
+from quarkparsec.interfaces.store import MemoryStore, Reader, WriteBatch, prefix_stop
 from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
 from quarkparsec.root import block_rows
 from quarkparsec.root.gaps import Gap
@@ -69,6 +71,8 @@ CERTIFIED_ROW: Final = b"rq"
 HANDOFFS_ROW: Final = b"ru"
 CHECKPOINT: Final = b"rx"
 ATTESTED_ROW: Final = b"rm"
+LINKED_ROW: Final = b"ri"
+SCANNED_ROW: Final = b"rj"
 
 _PORTABLE: Final = (
     DEVELOPMENT_ROW,
@@ -80,6 +84,7 @@ _PORTABLE: Final = (
     _LAST_SIGNED,
     CERTIFIED_ROW,
     HANDOFFS_ROW,
+    LINKED_ROW,
 )
 
 _NUMBER_BYTES: Final = 8
@@ -116,6 +121,15 @@ class RootStore:
     def oldest(self) -> Epoch:
         """The root block from which all are kept: the parent of the first kept one."""
         return Epoch(max(0, self.first_kept() - 1))
+
+    def first_linked(self) -> Epoch:
+        """The root block from which none is deleted. On a chain with members, it can be before `oldest`."""
+        row = self._reader.get(LINKED_ROW)
+        return self.oldest() if row is None else min(self.oldest(), _decode(row[:_NUMBER_BYTES]))
+
+    def landmark_certificate(self) -> bytes:
+        """The encoded certificate of the landmarks up to a block from which all are kept; b"" if there is none."""
+        return (self._reader.get(LINKED_ROW) or b"")[_NUMBER_BYTES:]
 
     def block(self, epoch: Epoch) -> RootBlock | None:
         """Root block `epoch`; None if it is later than the head, or pruned."""
@@ -156,7 +170,7 @@ class RootStore:
     def kept_rows(self, first: int) -> Iterator[tuple[Epoch, bytes]]:
         """The stored blocks from `first` up to the head, without those that only wait for the pruner. Raises
         Corrupt."""
-        oldest = self.oldest()
+        oldest = self.first_linked()
         base = self.base_of(oldest)
         for number, row in self.rows(first, self.head_number() + 1):
             if number >= oldest or number == base or _is_landmark(number, row):
@@ -264,6 +278,12 @@ class RootStore:
         """The stored signature of a block. Raises Corrupt."""
         return _signature_in(self._reader.get(_SIGNED + _encode(epoch)))
 
+    def has_signatures(self) -> bool:
+        """Whether the signature of any block is stored."""
+        return bool(self._reader.get(_LAST_SIGNED)) or any(
+            self._reader.scan(_SIGNED, prefix_stop(_SIGNED))
+        )
+
     def last_signature(self) -> BlockSignature | None:
         """The last signature that was stored. Raises Corrupt."""
         return _signature_in(self._reader.get(_LAST_SIGNED))
@@ -342,6 +362,11 @@ def kept_batch(first_kept: Epoch) -> WriteBatch:
     return {KEPT_ROW: _encode(first_kept)}
 
 
+def linked_batch(first: Epoch, certificate: bytes) -> WriteBatch:
+    """The row that keeps all root blocks from one on, with the certificate of the landmarks up to there."""
+    return {LINKED_ROW: _encode(first) + certificate}
+
+
 def pruned_to_batch(head: Epoch, hashes: Sequence[bytes]) -> WriteBatch:
     """The rows that make a chain one that is pruned up to its head. `hashes` are those of the blocks before it."""
     rows: WriteBatch = {
@@ -398,14 +423,22 @@ def state_rows(reader: Reader) -> dict[bytes, bytes]:
 def pruned_hashes(reader: Reader) -> dict[bytes, bytes]:
     """The rows with the hashes that a copy of a pruned chain needs beside the kept blocks. Raises Corrupt."""
     chain = RootStore(reader)
-    numbers = range(max(0, chain.oldest() - HISTORY_WINDOW), chain.oldest())
+    numbers = range(max(0, chain.first_linked() - HISTORY_WINDOW), chain.first_linked())
     hashes = chain.hashes(numbers.start, numbers.stop - 1)
     return {_HASH + _encode(number): each for number, each in zip(numbers, hashes, strict=True)}
 
 
-def pruning_rows(rows: Mapping[bytes, bytes]) -> dict[bytes, bytes]:
-    """The rows among these that say where a pruned chain begins."""
-    return {key: value for key, value in rows.items() if key == KEPT_ROW or key.startswith(_HASH)}
+def pruning_rows(first: Mapping[bytes, bytes], last: Mapping[bytes, bytes]) -> WriteBatch:
+    """The rows that say where a copy begins, of a chain that had the `first` rows at the copy's head and has been
+    pruned meanwhile."""
+    rows: WriteBatch = {
+        key: row for key, row in last.items() if key == KEPT_ROW or key.startswith(_HASH)
+    }
+    copied = range(RootStore(MemoryStore(last)).first_linked(), _decode(first[HEAD_ROW]) + 1)
+    linked = (each[LINKED_ROW] for each in (first, last) if LINKED_ROW in each)
+    return rows | {
+        LINKED_ROW: next((it for it in linked if _decode(it[:_NUMBER_BYTES]) in copied), None)
+    }
 
 
 def copied_batch(rows: Iterable[bytes], head: int) -> WriteBatch:

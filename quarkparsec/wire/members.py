@@ -51,6 +51,12 @@ class Attestations(BusMessage, frozen=True):
     attestations: list[bytes]
 
 
+class ShareLandmarkSignatures(BusMessage, frozen=True):
+    """A follower has these signatures of landmarks, each with its signer: Attestations, with the wanted block."""
+
+    signatures: list[tuple[bytes, bytes]]
+
+
 class ReadCertificate(BusMessage, frozen=True):
     """Read the first stored certificate that vouches for a block; for block 0, the last one: Encoded, or Nothing."""
 

@@ -11,6 +11,7 @@ from quarkparsec.wire.members import (
     Certification,
     MemberQuery,
     QuorumChanges,
+    ShareLandmarkSignatures,
 )
 from quarkparsec.wire.queries import BusMessage
 
@@ -96,7 +97,14 @@ class Successions(BusMessage, frozen=True):
 
 
 class ReadLandmarks(BusMessage, frozen=True):
-    """Read a signed page of what a chain that begins after `pivot` needs (following/snap_sync.py): Encoded."""
+    """Read a signed page of what a chain that begins after `pivot` needs (following/root_download.py): Encoded."""
+
+    pivot: int
+    first: int
+
+
+class ReadCertifiedLandmarks(BusMessage, frozen=True):
+    """Like ReadLandmarks, for a page that the members' certificates prove: Encoded."""
 
     pivot: int
     first: int
@@ -174,9 +182,16 @@ class PauseStatus(BusMessage, frozen=True):
     """Each member's address, with the number and the hash of the last block that it has signed here."""
 
 
-SigningQuery = ReadSignedRoots | ReadSuccessions | ReadLandmarks | Witness | ReadTenure
+SigningQuery = (
+    ReadSignedRoots
+    | ReadSuccessions
+    | ReadLandmarks
+    | ReadCertifiedLandmarks
+    | Witness
+    | ReadTenure
+)
 ProducerOrder = HandOverTo | Resume | Appoint
-NetworkQuery = SigningQuery | MemberQuery
+NetworkQuery = SigningQuery | MemberQuery | ShareLandmarkSignatures
 NetworkOrder = ProducerOrder | BeginAttesting | PauseFollowing
 NetworkMessage = (
     NetworkQuery

@@ -15,6 +15,7 @@ from quarkparsec.following.block_proof import BlockProof, pack_headers
 from quarkparsec.following.block_range import BlockRange
 from quarkparsec.root.members.answers import quorum_changes
 from tests.root.idle_chain import IdleChain
+from tests.simulation.clusters import forger
 from tests.simulation.clusters.cluster import Cluster
 from tests.simulation.clusters.consortium import Consortium, members_named
 from tests.simulation.clusters.node import address_of, key_of
@@ -156,3 +157,13 @@ def test_a_later_change_of_the_members_cannot_stand_in_for_their_coming():
     genesis, signed = late_members((5, {"members": members_named("N0")}))
     with pytest.raises(InvalidInput, match="block 4 needs a certificate"):
         BlockProof([signed[4]], signed[1]).check(genesis, None)
+
+
+def test_without_members_a_root_block_counts_only_with_its_producers_signature():
+    genesis, root = forger.honest().genesis, forger.honest_block(2).root
+    own, other = (BlockRange.of([forger.signed(root, (), each)], 0).pack() for each in "AB")
+    assert BlockProof([], own).check(genesis, None).block == root
+    with pytest.raises(InvalidInput, match="but the producer is"):
+        BlockProof([], other).check(genesis, None)
+    with pytest.raises(InvalidInput, match="changes neither the producer nor the owner"):
+        BlockProof([own], own).check(genesis, None)

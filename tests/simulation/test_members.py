@@ -10,6 +10,7 @@ import pytest
 from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.errors import Rejected
+from quarkparsec.root.following.authority import Authority
 from quarkparsec.root.members.attester import Attester, MaySign
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.certifier import Certifier
@@ -154,10 +155,8 @@ def _takes_any_key(attester, address):
     return attester._conflict(address)
 
 
-def _wants_one_less(certificates):
-    return [
-        Quorum(each.members, each.threshold - 1, each.since) for each in _QUORUMS(certificates)
-    ]
+def _wants_one_less(authority):
+    return [Quorum(each.members, each.threshold - 1, each.since) for each in _QUORUMS(authority)]
 
 
 def _knows_no_certificate(rewind, *arguments, check=Rewind._target):
@@ -165,7 +164,7 @@ def _knows_no_certificate(rewind, *arguments, check=Rewind._target):
     return check(rewind, *arguments)
 
 
-_QUORUMS = Certificates.quorums.fget
+_QUORUMS = Authority.quorums.func
 TWO_SIGNED, TWO_FINALIZED = "an honest member signs two histories", "two histories are finalized"
 
 PLANTED = {
@@ -191,7 +190,7 @@ PLANTED = {
         TWO_SIGNED,
     ),
     "one signature too few is enough": (
-        Certificates,
+        Authority,
         "quorums",
         property(_wants_one_less),
         the_members_are_split,

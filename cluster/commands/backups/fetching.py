@@ -187,7 +187,7 @@ def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[byte
         raise Corrupt(f"the master has another root block {head.number} than before")
     # A copy that `kill -9` leaves behind lies among the backups.
     rows = {key: without_urls(key, row) for key, row in rows.items()}
-    put(store, {**rows, **pruning_rows(later)})
+    put(store, {**rows, **pruning_rows(rows, later)})
 
 
 def _blocks_after(client: BusClient, shard_id: ShardId, epoch: Epoch) -> Iterator[ShardBlock]:

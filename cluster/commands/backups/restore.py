@@ -48,6 +48,7 @@ from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import Replicas, RpcPorts, new_config
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.following.certified_chain import certified_part
 from quarkparsec.interfaces.progress import Track
 from quarkparsec.root.following.role import restored_batch
 
@@ -103,9 +104,9 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
             return
         with progress_bars() as track:
             genesis, is_host = genesis_of(backup, track), directory.config.exists()
-            restore(backup, genesis, directory, shape, track)
+            certified = restore(backup, genesis, directory, shape, track)
     click.echo(f"Verified and restored {backup.description}")
-    for note in _missing_settings(directory, genesis):
+    for note in filter(None, (certified, *_missing_settings(directory, genesis))):
         click.echo(f"Note: {note}")
     if is_host:
         click.echo("Once all hosts have restored this block, start them as a new cluster")
@@ -122,8 +123,8 @@ def restore(
     directory: DataDirectory,
     shape: WantedShape,
     track: Track,
-) -> None:
-    """Fill a data directory. Raises QuarkparsecError, OSError."""
+) -> str:
+    """Fill a data directory. Returns how much of it members vouch for, in words. Raises QuarkparsecError, OSError."""
     _check_is_unused(directory)
     is_host = directory.config.exists()
     if is_host:
@@ -138,6 +139,7 @@ def restore(
         unpack(backup, genesis, unpacked, track)
         with closing(LevelDBStore(unpacked / ROOT_FOLDER)) as root:
             put(root, restored_batch(genesis, root))
+            certified = certified_part(genesis, root)
         distribute(unpacked, draft.path, genesis, config)
         shutil.rmtree(unpacked)
         if not is_host:
@@ -146,6 +148,7 @@ def restore(
             draft.create_secrets()
             give_keys(draft.path, first_keys(genesis))
             save_config(draft.config, config)
+    return certified
 
 
 # --- the configuration

@@ -15,7 +15,7 @@ from trie import HexaryTrie
 from trie.exceptions import BadTrieProof, InvalidNode, ValidationError
 
 from cluster.following.fetching import Quantity
-from cluster.following.proving import prove_block
+from cluster.following.proving import Prover
 from cluster.following.source_client import SourceClient
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fork import FEATURES
@@ -26,7 +26,6 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.following.block_proof import BlockProof, Proven
 from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
-from quarkparsec.root.following.tenures import Tenure
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import part_of
@@ -66,7 +65,8 @@ class ProvenReceipt(NamedTuple):
     """What the roots of a block say about a transaction."""
 
     proven: Proven
-    transaction_hash: Hash32
+    raw: bytes
+    """The signed transaction."""
     position: int
     status: int
     gas_used: int
@@ -90,9 +90,11 @@ class SavedReceipt(msgspec.Struct, frozen=True):
         """The text of the file."""
         return msgspec.json.format(msgspec.json.encode(self)) + b"\n"
 
-    def check(self, genesis: Genesis, trusted: Recipient | None) -> ProvenReceipt:
-        """The receipt, without asking anybody. Raises InvalidInput."""
-        proven, position = self.block.check(genesis, trusted), self.position
+    def check(
+        self, genesis: Genesis, trusted: Recipient | None, anchor: Hash32 | None = None
+    ) -> ProvenReceipt:
+        """The receipt, without asking anybody. Raises InvalidInput, Unavailable."""
+        proven, position = self.block.check(genesis, trusted, anchor), self.position
         header = proven.block.header
         raw = _member(header.transactions_root, position, self.transaction_nodes)
         if not proven.block.is_true or data(keccak(raw)) != self.transaction:
@@ -102,27 +104,14 @@ class SavedReceipt(msgspec.Struct, frozen=True):
         if position:
             before = _fields(_member(header.receipts_root, position - 1, self.receipt_nodes))[1]
         gas_used = int.from_bytes(gas, "big") - int.from_bytes(before, "big")
-        return ProvenReceipt(
-            proven, keccak(raw), position, int.from_bytes(status, "big"), gas_used, logs
-        )
+        return ProvenReceipt(proven, raw, position, int.from_bytes(status, "big"), gas_used, logs)
 
 
 class LightClient:
     """A light client of one node. Its methods also raise RpcError and Unavailable."""
 
-    def __init__(
-        self, genesis: Genesis, trusted: Recipient | None, client: SourceClient, highest: Tenure
-    ) -> None:
-        """`trusted`: the first producer, if the genesis file names none. `highest`: the tenure that the node's chain
-        must have reached."""
-        self._genesis, self._trusted, self._client = genesis, trusted, client
-        self._highest = highest
-
-    async def block(self, number: int | None) -> tuple[BlockProof, Proven]:
-        """A root block and its proof. By default the node's latest, or its last certified one."""
-        proof, proven = await prove_block(self._client, self._genesis, self._trusted, number)
-        proven.producers.check_are_current(self._highest)
-        return proof, proven
+    def __init__(self, prover: Prover, client: SourceClient) -> None:
+        self._prover, self._client = prover, client
 
     async def account(
         self, block: RootBlock, recipient: Recipient, slots: Sequence[int]
@@ -150,7 +139,7 @@ class LightClient:
             raise Unavailable(
                 "the node has no receipt for this transaction, which can't be proved"
             )
-        proof, (block, *_) = await self.block(int(place.block_number, 16))
+        proof, (block, *_) = await self._prover.prove(self._client, int(place.block_number, 16))
         if not block.is_true:
             raise Unavailable(
                 f"block {block.number} is older than true blocks, whose roots prove receipts"
@@ -188,7 +177,7 @@ class LightClient:
         position = hashes.index(transaction_hash)
         return SavedReceipt(
             "receipt",
-            data(self._genesis.hash),
+            data(self._prover.first.genesis.hash),
             data(transaction_hash),
             position,
             _nodes(tries[0], [position]),

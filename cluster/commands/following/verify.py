@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import Iterator
-from contextlib import ExitStack, closing
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager, closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
 
 import click
 import msgspec
+from click.core import ParameterSource
 
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command
 from cluster.command_line.options import Account, GenesisPath, Url, UserPath, data_dir_option
 from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.fetching import fetched
+from cluster.commands.following.proof_text import heading, nonce_and_words, receipt_lines, unproved
 from cluster.commands.following.proofs import (
     LightClient,
     ProvenReceipt,
@@ -29,7 +30,7 @@ from cluster.disk.json_files import read_json_text
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import interruptible
-from cluster.following.fetching import highest_tenure
+from cluster.following.proving import Contradiction, Prover, fetch_anchor
 from cluster.following.source_client import SourceClient
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import begun_chain
@@ -50,9 +51,9 @@ from quarkparsec.errors import (
 from quarkparsec.following.block_proof import Proven
 from quarkparsec.following.evidence import Evidence
 from quarkparsec.following.member_evidence import MemberEvidence
-from quarkparsec.following.producers import Producers
 from quarkparsec.following.urls import check_url
 from quarkparsec.interfaces.store import Store
+from quarkparsec.root.following.authority import check_trust
 from quarkparsec.types import Hash32, Recipient, ShardId
 
 _OFFLINE: Final[dict[str, type[SavedReceipt | MemberEvidence]]] = {
@@ -82,8 +83,8 @@ _OFFLINE: Final[dict[str, type[SavedReceipt | MemberEvidence]]] = {
     type=Url(),
     multiple=True,
     default=["http://127.0.0.1:8545"],
-    help="The node to ask for the proofs. Can be repeated: all are asked who produces now, "
-    "and the last one for the proofs.",
+    help="The node to ask for the proofs. Can be repeated: the last one gives the proofs, "
+    "and the others must not contradict it.",
 )
 @click.option(
     "--genesis", type=GenesisPath(), default="devnet", help="Genesis file, or the name devnet."
@@ -104,6 +105,13 @@ _OFFLINE: Final[dict[str, type[SavedReceipt | MemberEvidence]]] = {
     "Only their certificates count then.",
 )
 @click.option(
+    "--anchor",
+    "--trusted-block",
+    "anchor",
+    metavar="HASH",
+    help="The hash of a recent block that you trust. Keys that were retired before it then prove nothing.",
+)
+@click.option(
     "--block",
     type=click.IntRange(1, 2**61),
     help="Prove the account after this block.",
@@ -116,8 +124,25 @@ def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
     receipt or against a member, the genesis file is enough. Evidence against a producer is checked against the chain
     in the data directory, whose cluster may be running.
 
-    Exits with status 1 if the proof or the evidence is wrong.
+    Exits with status 1 if the proof or the evidence is wrong, or if two nodes contradict each other.
     """
+    _check_options(evidence, options)
+    for name in ("members_from", "anchor", "receipt"):
+        if options[name] is not None:
+            options[name] = _read(f"--{name.replace('_', '-')}", _hash, options[name])
+    for url in options["url"]:
+        check_url(url)
+    slots = [_read("--slot", read_number, each) for each in options["slot"]]
+    if evidence is not None:
+        lines = _check_file(evidence, data_dir, options)
+    elif options["receipt"] is not None:
+        lines = asyncio.run(_prove_receipt(_genesis(options), options["receipt"], options))
+    else:
+        lines = asyncio.run(_prove_account(_genesis(options), slots, options))
+    click.echo("\n".join(lines))
+
+
+def _check_options(evidence: Path | None, options: dict[str, Any]) -> None:
     if sum(each is not None for each in (evidence, options["account"], options["receipt"])) != 1:
         raise click.UsageError("name either a file of evidence, --account or --receipt")
     if options["account"] is None and (options["slot"] or options["block"]):
@@ -126,25 +151,16 @@ def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
         raise click.UsageError("--save belongs to --receipt")
     if options["save"] is not None and options["save"].exists():
         raise InvalidInput(f"{options['save']} already exists; choose another file for --save")
-    if options["members_from"] is not None:
-        options["members_from"] = _read("--members-from", _hash, options["members_from"])
-    if evidence is not None:
-        for line in _check_file(evidence, data_dir, options):
-            click.echo(line)
-        return
-    for url in options["url"]:
-        check_url(url)
-    slots = [_read("--slot", read_number, each) for each in options["slot"]]
-    wanted = _read("--receipt", _hash, options["receipt"]) if options["receipt"] else None
-    genesis = _genesis(options)
-    Producers(genesis, options["trust"])  # a wrong --trust isn't the node's fault
-    for line in asyncio.run(_prove(genesis, wanted, slots, options)):
-        click.echo(line)
+    if None not in (options["members_from"], options["anchor"]):
+        raise click.UsageError("name either --members-from or --anchor")
 
 
 def _genesis(options: dict[str, Any]) -> Genesis:
     with progress_bars() as track:
-        return begun_chain(options["genesis"], options["shards"], track)[1]
+        genesis = begun_chain(options["genesis"], options["shards"], track)[1]
+    if options["trust"] or not options["anchor"]:
+        check_trust(genesis, options["trust"])  # a wrong --trust is no fault of a node or a file
+    return genesis
 
 
 def _hash(text: str) -> Hash32:
@@ -177,12 +193,9 @@ def _check_file(path: Path, data_dir: Path, options: dict[str, Any]) -> list[str
         raise Unavailable(
             f"{path} is about another chain than --genesis says, by default the devnet"
         )
-    Producers(genesis, options["trust"])  # a wrong --trust isn't the file's fault
     try:
         if isinstance(found, SavedReceipt):
-            receipt = found.check(genesis, options["trust"])
-            _check_members(receipt.proven, options)
-            return [*_receipt(receipt, names_hash=True)]
+            return [*receipt_lines(_check_saved(found, genesis, options), names_hash=True)]
         return [f"The evidence holds: {found.check(genesis)}"]
     except UnknownRules:
         raise
@@ -219,87 +232,88 @@ def _judge(evidence: Evidence, data_dir: Path, trusted: Recipient | None) -> Evi
             raise Rejected(f"the evidence proves nothing: {error}") from error
 
 
-async def _prove(
-    genesis: Genesis,
-    transaction_hash: Hash32 | None,
-    slots: list[int],
-    options: dict[str, Any],
-) -> list[str]:
+@asynccontextmanager
+async def _asking(
+    genesis: Genesis, options: dict[str, Any]
+) -> AsyncIterator[tuple[Prover, SourceClient]]:
+    """A prover with all nodes, and the one that is asked for the proofs. Raises Rejected, Unavailable."""
     clients = list(map(SourceClient, options["url"]))
-    client = clients[-1]
     try:
-        highest, reasons = await highest_tenure(clients, genesis, options["trust"])
-        for reason in reasons if len(clients) > 1 else ():
-            click.echo(f"Warning: {reason}", err=True)
-        light = LightClient(genesis, options["trust"], client, highest)
-        if transaction_hash:
-            saved = await light.receipt(transaction_hash)
-            receipt = saved.check(genesis, options["trust"])
-            _check_members(receipt.proven, options)
-            lines = [*_receipt(receipt)]
-            if options["save"] is not None:
-                write_file(options["save"], saved.encode(), replace=False)
-                lines.append(
-                    f"Saved as {options['save']}, which `quarkparsec verify` checks with the genesis file"
-                )
-        else:
-            _, proven = await light.block(options["block"])
-            _check_members(proven, options)
-            account, words = await light.account(proven.block, options["account"], slots)
-            lines = [_proved(proven), f"balance  {account.balance if account else 0}"]
-            if is_history_contract(genesis, proven.block, options["account"]):
-                lines += _unproved(slots)
-            else:
-                lines += _nonce_and_words(account.nonce if account else 0, slots, words)
+        anchor = options["anchor"] and await fetch_anchor(clients, genesis, options["anchor"])
+        yield Prover(genesis, options["trust"], clients, _warn, anchor), clients[-1]
     except InvalidInput as error:
-        raise Rejected(f"don't believe {client.name}: {error}") from error
+        raise Rejected(f"don't believe {clients[-1].name}: {error}") from error
+    except Contradiction:
+        raise
     except QuarkparsecError as error:
-        raise Unavailable(f"{client.name} gives no proof: {error}") from error
+        raise Unavailable(f"{clients[-1].name} gives no proof: {error}") from error
     finally:
         for each in clients:
             await each.close()
+
+
+async def _prove_receipt(genesis: Genesis, wanted: Hash32, options: dict[str, Any]) -> list[str]:
+    async with _asking(genesis, options) as (prover, client):
+        saved = await LightClient(prover, client).receipt(wanted)
+        receipt = saved.check(genesis, options["trust"], options["anchor"])
+        _check_members(receipt.proven, options)
+    lines = [*receipt_lines(receipt)]
+    if options["save"] is not None:
+        write_file(options["save"], saved.encode(), replace=False)
+        needs = (
+            "the genesis file and the same --anchor" if options["anchor"] else "the genesis file"
+        )
+        lines.append(f"Saved as {options['save']}, which `quarkparsec verify` checks with {needs}")
     return lines
+
+
+async def _prove_account(genesis: Genesis, slots: list[int], options: dict[str, Any]) -> list[str]:
+    async with _asking(genesis, options) as (prover, client):
+        _, proven = await prover.prove(client, options["block"])
+        _check_members(proven, options)
+        account, words = await LightClient(prover, client).account(
+            proven.block, options["account"], slots
+        )
+    lines = [heading(proven), f"balance  {account.balance if account else 0}"]
+    if is_history_contract(genesis, proven.block, options["account"]):
+        return [*lines, *unproved(slots)]
+    return [*lines, *nonce_and_words(account.nonce if account else 0, slots, words)]
+
+
+def _check_saved(saved: SavedReceipt, genesis: Genesis, options: dict[str, Any]) -> ProvenReceipt:
+    """Nodes are asked only if they are named, or if the file doesn't begin with the anchor."""
+    anchor = options["anchor"] if saved.block.anchor else None
+    receipt = saved.check(genesis, options["trust"], anchor)
+    _check_members(receipt.proven, options)
+    block = receipt.proven.block
+
+    async def ask() -> None:
+        async with _asking(genesis, options) as (prover, client):
+            if anchor == options["anchor"]:
+                await prover.compare(receipt.proven, None)
+            elif (await prover.prove(client, block.number))[1].block.hash != block.hash:
+                raise Contradiction(
+                    f"the chain of --anchor has another block {block.number} than the file"
+                )
+
+    has_url = (
+        click.get_current_context().get_parameter_source("url") is not ParameterSource.DEFAULT
+    )
+    if has_url or options["anchor"] not in (anchor, block.hash):
+        asyncio.run(ask())
+    return receipt
 
 
 def _check_members(proven: Proven, options: dict[str, Any]) -> None:
     """Raises InvalidInput."""
-    tenure = proven.producers.tenure
     if options["members_from"] is not None:
         proven.check_members_from(options["members_from"])
-    elif proven.is_certified and tenure.last:
-        click.echo(
-            f"Warning: the producer has named the first members, in block {tenure.last}. Whoever has its key could "
-            f"name others. If the members confirm that block's hash, add --members-from {data(tenure.last_hash)}",
-            err=True,
+    elif proven.certificate and (first := proven.authority.introduction):
+        _warn(
+            f"the producer has named the first members, in block {first.number}. Whoever has its key could "
+            f"name others. If the members confirm that block's hash, add --members-from {data(first.parent_hash)}"
         )
 
 
-def _proved(proven: Proven) -> str:
-    """A node can show an old block as its latest, so its time matters."""
-    header = proven.block.header
-    when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(min(header.timestamp, 2**37)))
-    return f"Proved in block {header.number} of {when}, which {proven.voucher}:"
-
-
-def _nonce_and_words(nonce: int, slots: list[int], words: list[int]) -> Iterator[str]:
-    yield f"nonce    {nonce}"
-    for slot, word in zip(slots, words, strict=True):
-        yield f"slot     {slot:#x} = {word:#066x}"
-
-
-def _unproved(slots: list[int]) -> Iterator[str]:
-    yield "nonce    not proved"
-    for slot in slots:
-        yield f"slot     {slot:#x} not proved"
-    yield "This is the history contract (EIP-2935). No trie has its nonce, its code or its slots."
-
-
-def _receipt(receipt: ProvenReceipt, *, names_hash: bool = False) -> Iterator[str]:
-    yield _proved(receipt.proven)
-    if names_hash:
-        yield f"hash     {data(receipt.transaction_hash)}"
-    yield f"status   {receipt.status}"
-    yield f"index    {receipt.position}"
-    yield f"gas used {receipt.gas_used}"
-    for address, topics, payload in receipt.logs:
-        yield f"log      {data(address)} [{', '.join(map(data, topics))}] {data(payload)}"
+def _warn(words: str) -> None:
+    click.echo(f"Warning: {words}", err=True)

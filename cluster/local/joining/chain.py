@@ -21,10 +21,10 @@ from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.file import raw_fields
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
-from quarkparsec.following.producers import Producers
 from quarkparsec.following.urls import shown_url
 from quarkparsec.interfaces.progress import Track
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
+from quarkparsec.root.following.authority import check_trust
 from quarkparsec.types import Recipient
 
 SOURCE_RETRY_S: Final = 1.0
@@ -97,7 +97,7 @@ def check_followable(genesis: Genesis, trusted: Recipient | None) -> None:
     """Raise InvalidInput unless somebody is known to sign the chain's first blocks."""
     if genesis.development:
         raise InvalidInput("a development chain can go back, so it can't be followed")
-    Producers(genesis, trusted)
+    check_trust(genesis, trusted)
 
 
 async def ask_network(url: str) -> tuple[int, NetworkView]:
@@ -121,7 +121,8 @@ def wait_for_source(
 ) -> tuple[str, NetworkView]:
     """The name of the first source that answers, and what it says. Until then, each new reason is printed.
 
-    `needs_producer`: a follower only counts once it reaches the producer. Raises Unavailable if no URL is a source's.
+    `needs_producer`: without members, a follower only counts once it reaches the producer. Raises Unavailable if no
+    URL is a source's.
     """
     said: set[str] = set()
     while True:
@@ -147,7 +148,7 @@ async def _first_answer(
         except Unavailable as error:
             errors.append(error)
             continue
-        if not (needs_producer and view.role == "follower" and view.trouble):
+        if view.certification or not (needs_producer and view.role == "follower" and view.trouble):
             return name, view
         errors.append(Unavailable(f"{name} is a follower, and says: {printable(view.trouble)}"))
     errors.sort(key=lambda error: isinstance(error, _NoSource))

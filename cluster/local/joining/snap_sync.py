@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from collections.abc import Awaitable, Callable
-from contextlib import ExitStack, closing
+from collections import deque
+from collections.abc import Awaitable, Callable, Iterable
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -24,17 +25,17 @@ from cluster.disk.open_files import allow_open_files
 from cluster.disk.own_files import delete_all, process_paths
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import ROOT_FOLDER, leave_room
-from cluster.following.fetching import highest_tenure, learn_producers
-from cluster.following.proving import prove_block
+from cluster.following.proving import Contradiction, Prover
 from cluster.following.source_client import SourceClient
 from cluster.local.directory.distribution import distribute
 from cluster.local.joining.progress import SyncProgress
+from cluster.local.joining.root_blocks import NothingCertified, RootFetcher
 from quarkparsec.codec.quantities import data, parse_data
-from quarkparsec.errors import DiskFull, PrunedHistory, QuarkparsecError, Unavailable
-from quarkparsec.following.producers import Producers
-from quarkparsec.following.snap_sync import RootDownload, ShardDownload
+from quarkparsec.errors import DiskFull, InvalidInput, PrunedHistory, QuarkparsecError, Unavailable
+from quarkparsec.following.root_download import RootDownload
+from quarkparsec.following.snap_sync import ShardDownload
 from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
-from quarkparsec.root.store import RootStore, copied_signatures
+from quarkparsec.root.store import RootStore
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from quarkparsec.types import ShardId
 
@@ -56,19 +57,28 @@ class _Page(msgspec.Struct):
 
 
 def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
-    """Give the processes their databases, and delete `folder`. Raises Unavailable, DiskFull, OSError."""
+    """Give the processes their databases, and delete `folder`. Raises Rejected, Unavailable, DiskFull, OSError."""
     download, complete = folder / "download", folder / "complete"
     if complete.exists():  # some of it has been handed out
         shutil.rmtree(complete)
     for process in (*identity.config.masters, *identity.config.slaves):
         delete_all(process_paths(identity.folder / process.name))
     allow_open_files()
+    urls = deque(identity.config.follow or ())
     for left in reversed(range(PIVOTS_MAX)):
         make_folder(download)
         try:
-            pivot = asyncio.run(_Download(console, identity, download).run())
+            pivot = asyncio.run(_Download(console, identity, download, urls).run())
             break
+        except NothingCertified:
+            shutil.rmtree(folder)
+            sync_folder(identity.folder)
+            console.print(
+                "The members have certified no block yet, so this node executes them all"
+            )
+            return
         except PrunedHistory as error:
+            urls.rotate(-1)  # the first one may choose old blocks on purpose
             shutil.rmtree(download)
             if not left:
                 raise Unavailable(
@@ -89,10 +99,12 @@ def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
 class _Download:
     """One attempt at snap sync, with one pivot."""
 
-    def __init__(self, console: Console, identity: Identity, folder: Path) -> None:
+    def __init__(
+        self, console: Console, identity: Identity, folder: Path, urls: Iterable[str]
+    ) -> None:
         self._console, self._folder, self._genesis = console, folder, identity.genesis
         self._trusted: Final = identity.config.trusted
-        self._sources: Final = [SourceClient(url) for url in identity.config.follow or ()]
+        self._sources: Final = list(map(SourceClient, urls))
 
     async def run(self) -> int:
         """Download the databases, and return the pivot."""
@@ -118,31 +130,19 @@ class _Download:
 
     async def _fetch_root(self, store: LevelDBStore) -> None:
         download = RootDownload(self._genesis, store)
-        highest, _ = await highest_tenure(self._sources, self._genesis, self._trusted)
-
-        async def fetch_page(source: SourceClient) -> None:
-            (pivot, first), certified = download.place, None
-            producers = Producers(self._genesis, self._trusted)
-            changes = await learn_producers(source, producers)
-            if producers.has_members:  # the producer's word isn't enough
-                _, proven = await prove_block(source, self._genesis, self._trusted, pivot or None)
-                certified, producers, pivot = proven.block, proven.producers, proven.block.number
-            packed = await source.call(bytes, "qp_getLandmarks", pivot, first)
-            changes += await learn_producers(source, producers)  # the pivot may be after a new one
-            producers.check_are_current(highest)
-            signatures = (each.encode() for _, _, each in changes if each)
-            store.write(copied_signatures(signatures), sync=False)
-            download.take(packed, producers, certified)
-
         if download.is_done:
             self._console.print(
                 f"Going on with the state after block {RootStore(store).head_number():,}",
                 highlight=False,
             )
+            return
+        prover = Prover(self._genesis, self._trusted, list(self._sources), self._warn)
         with closing(SyncProgress(self._console, "fetching root blocks")) as progress:
-            while not download.is_done:
-                await self._from_any(fetch_page)
-                progress.show(*reversed(download.place))
+            fetcher = RootFetcher(prover, download, progress.show)
+            await self._from_any(fetcher.fetch, download)
+
+    def _warn(self, words: str) -> None:
+        self._console.print(f"Warning: {words}", markup=False, highlight=False, soft_wrap=True)
 
     async def _fetch_shards(self, pivot: int, shards: list[ShardDownload]) -> None:
         waiting = iter(shards)
@@ -174,7 +174,9 @@ class _Download:
                 await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _from_any(
-        self, fetch: Callable[[SourceClient], Awaitable[None]], shard: ShardDownload | None = None
+        self,
+        fetch: Callable[[SourceClient], Awaitable[None]],
+        download: RootDownload | ShardDownload,
     ) -> None:
         """Try the sources in turn. Raises PrunedHistory if none has the pivot any more, and Unavailable."""
         rounds, furthest = 0, b""
@@ -182,8 +184,12 @@ class _Download:
             errors: list[QuarkparsecError] = []
             for source in list(self._sources):
                 try:
+                    if download.start:
+                        # Another source may have sent the false page. Then the download begins again.
+                        with suppress(InvalidInput):
+                            return await fetch(source)
                     return await fetch(source)
-                except DiskFull:
+                except (Contradiction, DiskFull):
                     raise
                 except QuarkparsecError as error:
                     errors.append(error)
@@ -191,8 +197,8 @@ class _Download:
                     self._sources.append(self._sources.pop(self._sources.index(source)))
             if any(isinstance(each, RpcError) and each.code == PRUNED_HISTORY for each in errors):
                 raise PrunedHistory(reason)
-            if shard is not None and shard.start > furthest:
-                rounds, furthest = 0, shard.start
+            if download.start > furthest:
+                rounds, furthest = 0, download.start
             if (rounds := rounds + 1) > ROUNDS_MAX:
                 raise Unavailable(
                     f"no source gives the state ({reason}); the same command goes on where this has stopped"

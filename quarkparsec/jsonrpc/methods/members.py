@@ -14,6 +14,7 @@ from quarkparsec.jsonrpc.arguments.block import Height, Tag, find_block, number_
 from quarkparsec.jsonrpc.arguments.network import parse_attestations, parse_number
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
+from quarkparsec.root.members.landmarks import landmark_signers
 from quarkparsec.types import Hash32
 from quarkparsec.wire.members import (
     Attestations,
@@ -21,7 +22,9 @@ from quarkparsec.wire.members import (
     ReadCertificate,
     ReadQuorumChanges,
     ShareAttestations,
+    ShareLandmarkSignatures,
 )
+from quarkparsec.wire.network import ReadCertifiedLandmarks
 from quarkparsec.wire.queries import Encoded
 
 
@@ -74,6 +77,29 @@ async def exchange_attestations(
     return {"after": quantity(answer.after), "attestations": list(map(data, answer.attestations))}
 
 
+async def exchange_landmark_signatures(
+    node: Node, client: Client, shown: list[bytes]
+) -> dict[str, Any]:
+    """Exchange the members' signatures of landmarks, and learn up to which block the next ones are wanted."""
+    network, answer = node.network, Attestations(0, [])
+    client.pay(Cost.SUBMIT * len(shown))
+    if network.status.certification is not None:
+        signed = await node.render_view(
+            len(shown), lambda: landmark_signers(network.genesis.hash, shown)
+        )
+        query = ShareLandmarkSignatures([(each.encode(), signer) for each, signer in signed])
+        answer = answer_of("the master", await network.ask_master(query), Attestations)
+    return {"wanted": quantity(answer.after), "signatures": list(map(data, answer.attestations))}
+
+
+async def get_certified_landmarks(node: Node, pivot: int, first: int) -> str | None:
+    """A page of the root blocks that snap sync needs, with the members' certificate. Null without members."""
+    if node.network.status.certification is None:
+        return None
+    found = await node.network.ask_master(ReadCertifiedLandmarks(pivot, first))
+    return b64encode(answer_of("the master", found, Encoded).value).decode()
+
+
 def _view(genesis_hash: Hash32, encoded: bytes) -> dict[str, Any]:
     certificate = Certificate.decode(encoded)
     since, number, block_hash = certificate.statement
@@ -112,5 +138,18 @@ METHODS: Final = (
         (Argument("block number", parse_number), Argument("attestations", parse_attestations, [])),
         Cost.LOOKUP,
         sees_client=True,
+    ),
+    Method(
+        "qp_exchangeLandmarkSignatures",
+        exchange_landmark_signatures,
+        (Argument("signatures", parse_attestations, []),),
+        Cost.SEARCH,
+        sees_client=True,
+    ),
+    Method(
+        "qp_getCertifiedLandmarks",
+        get_certified_landmarks,
+        (Argument("pivot", parse_number), Argument("first block", parse_number)),
+        Cost.TRACE,
     ),
 )

@@ -254,6 +254,8 @@ RESULTS: Final[Mapping[str, Schema]] = MappingProxyType(
         ),
         "qp_getRootBlock": or_null(TEXT),
         "qp_exchangeAttestations": record({"after": QUANTITY, "attestations": list_of(DATA)}),
+        "qp_exchangeLandmarkSignatures": record({"wanted": QUANTITY, "signatures": list_of(DATA)}),
+        "qp_getCertifiedLandmarks": or_null(TEXT),
         "qp_getLandmarks": TEXT,
         "qp_getState": record({"rows": TEXT, "next": DATA}),
         "qp_getArrivals": record({"transactions": list_of(TEXT), "place": map_of(INTEGER)}),

@@ -9,7 +9,7 @@ follows from that moment on (`tenures`), and so does one that is shown the certi
 A key must never sign two histories. So a follower takes over by itself only if it was already following when the
 handover was made, and knows of no later block. Otherwise it may be reading its own past. For the same reason, a
 restored producer signs nothing until its operator resumes, and neither does one that is shown its own signature on a
-block that it doesn't have.
+block that it doesn't have. A retired key's signature stops nothing: it may have been replaced because it was stolen.
 
 A producer without the key still makes blocks, which nobody can follow. One later signature vouches for them all.
 """
@@ -31,7 +31,6 @@ from quarkparsec.chain.signed import (
     BlockSignature,
     Key,
     SignedBlock,
-    appointment_fault,
     appointment_text,
     is_appointed,
     is_succession,
@@ -45,9 +44,11 @@ from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import MemoryStore, Reader, WriteBatch
 from quarkparsec.limits import RANGE_UNSIGNED_MAX
 from quarkparsec.root.following.importer import Importer
-from quarkparsec.root.following.tenures import Tenures
+from quarkparsec.root.following.tenures import Tenures, is_same_succession
 from quarkparsec.root.members.attester import Attester
+from quarkparsec.root.members.certificates import restored_certificates
 from quarkparsec.root.members.certifier import Certifier
+from quarkparsec.root.members.landmarks import LandmarkCertifier
 from quarkparsec.root.store import ROLE_ROW, RootStore
 from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.network import SourceStatus
@@ -112,14 +113,15 @@ def without_urls(key: bytes, row: bytes) -> bytes:
 def restored_batch(genesis: Genesis, reader: Reader) -> WriteBatch:
     """The role of a root chain from a backup. A follower stays one."""
     role, head = StoredRole.read(reader), RootStore(reader).head()
+    rows = restored_certificates(genesis, reader)
     if role.follows:
-        return StoredRole(follows=True, sources=role.sources).batch()
+        return rows | StoredRole(follows=True, sources=role.sources).batch()
     if rules_after(genesis, head).producer is None:
-        return {}
+        return rows
     signing_refusal = (
         f"it was restored from a backup of block {head.number}, and may have signed later ones"
     )
-    return StoredRole(signing_refusal=signing_refusal).batch()
+    return rows | StoredRole(signing_refusal=signing_refusal).batch()
 
 
 class Role:
@@ -139,6 +141,7 @@ class Role:
         self.tenures: Final = Tenures(genesis, reader)
         self.certifier: Final = Certifier(genesis, reader, effects)
         self.attester: Final = Attester(reader, self.certifier, effects)
+        self.landmarks: Final = LandmarkCertifier(reader, self.certifier.certificates, effects)
         self._genesis: Final = genesis
         self._chain: Final = RootStore(reader)
         self._configured: Final = settings.sources
@@ -148,6 +151,8 @@ class Role:
         self._has_resumed = False
         self._pause_write: int | None = None
         """The write of the last `pause`, until it is durable."""
+        self._proven: Final[dict[Epoch, RootBlock]] = {}
+        """The certified blocks in the places of appointments that were ahead."""
         self._witnessed = 0
         """The highest block on which a follower has shown the signature of this chain's producer."""
         if self._stored.follows is False and self._stored.is_follower(settings):
@@ -191,8 +196,13 @@ class Role:
             self._pause_write = self._effects.persist(self._stored.batch(), sync=True)
 
     def to_attest(self) -> list[tuple[Recipient, Statement]]:
-        """What the keys of this cluster's members should sign now."""
-        return [] if self.is_paused else self.attester.wanted(produces=not self.follows)
+        """What the keys of this cluster's members should sign now. While an appointment is ahead, the last blocks
+        may be a deposed key's own."""
+        return (
+            []
+            if self.is_paused or self.tenures.ahead
+            else self.attester.wanted(produces=not self.follows)
+        )
 
     def written(self, token: int) -> None:
         """A write batch is durable."""
@@ -215,7 +225,7 @@ class Role:
         """What to write with a new block."""
         before, after = (rules_after(self._genesis, each).producer for each in (parent, block))
         old, followed, self.appointed = self._stored, self.follows, None
-        rows = self.tenures.follow(block)
+        rows = self.tenures.follow(block) | self.landmarks.batch()
         if followed:
             is_handed = after != before and after in self.keys and not is_appointed(block)
             is_live_handover = (
@@ -238,9 +248,7 @@ class Role:
 
     def learn(self, succession: SignedBlock) -> bool:
         """Admit a succession if it leads to a higher tenure, and follow from now on. Returns whether it does."""
-        is_higher = not self.certifier.is_dropped_by(succession.root) and self.tenures.learn(
-            [succession]
-        )
+        is_higher = not self._is_void(succession.root) and self.tenures.learn([succession])
         if is_higher:
             self.appointed, self._stored = None, replace(self._stored, follows=True)
             self._effects.persist(self.tenures.batch() | self._stored.batch(), sync=True)
@@ -250,19 +258,42 @@ class Role:
         self, attestations: Iterable[tuple[Attestation, Recipient]], is_for_sources: bool
     ) -> bool:
         """Count attestations, each with its signer. Returns whether they certify a block that this chain lacks."""
-        certifier, tenures = self.certifier, self.tenures
+        certifier = self.certifier
         before = certifier.certificates.missed
         certifier.take(attestations, is_for_sources=is_for_sources)
-        kept = [each for each in tenures.ahead if not certifier.is_dropped_by(each.root)]
-        if len(kept) < len(tenures.ahead):
-            tenures.replace_ahead(kept)
-            self._effects.persist(tenures.batch(), sync=True)
+        self._drop_void()
         if certifier.certificates.missed in (None, before):
             return False
         if not self.follows:
             self.appointed = None
             self._store(follows=True)
         return True
+
+    @property
+    def unproven(self) -> Epoch | None:
+        """The block of the last appointment that is ahead, if the members may have certified another one there."""
+        if not (self.tenures.ahead and self.tenures.authority.has_members):
+            return None
+        number = self.tenures.ahead[-1].root.number
+        return None if number in self._proven else number
+
+    def take_proven(self, block: RootBlock) -> None:
+        """The members have certified this block, or a later one of its history."""
+        self._proven[block.number] = block
+        self._drop_void()
+
+    def _is_void(self, succession: RootBlock) -> bool:
+        """Whether the members have certified a history without a succession."""
+        proven = self._proven.get(succession.number, succession)
+        return not is_same_succession(succession, proven) or self.certifier.is_dropped_by(
+            succession
+        )
+
+    def _drop_void(self) -> None:
+        kept = [each for each in self.tenures.ahead if not self._is_void(each.root)]
+        if len(kept) < len(self.tenures.ahead):
+            self.tenures.replace_ahead(kept)
+            self._effects.persist(self.tenures.batch(), sync=True)
 
     def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
         """Whether the blocks after `head` can lead to the highest tenure, and to all that is certified."""
@@ -276,7 +307,7 @@ class Role:
         signer = shown.signer(self._genesis)
         if signer == self.tenures.own.producer:
             self._witnessed = max(self._witnessed, shown.number)
-        is_ours = signer in self.keys
+        is_ours = signer in self.keys and not self.tenures.authority.is_retired(signer)
         has_block = self._chain.hash_of(shown.number) == shown.block_hash
         is_known = shown.number > head.number or shown.number >= self._chain.oldest()
         if (
@@ -343,7 +374,8 @@ class Role:
             raise Rejected("this cluster has no key to produce with")
         if self._importer.early is None:  # blocks from the future may wait for years
             self._check_is_idle()
-        self._check_is_vouched_for(head)
+        if not rules.members:
+            self._check_is_vouched_for(head)
         tenures = self.tenures
         if tenures.lost_from(head) and self.candidate == tenures.own.producer:
             raise Rejected(
@@ -390,9 +422,7 @@ class Role:
         producer = self.candidate or Recipient(b"")
         appointment = numbered(signature, self._next_appointment)
         rules = before.appointed(number, producer, appointment, quorum)
-        if fault := appointment_fault(
-            self._genesis, rules, head.hash, before.owner, before.quorum
-        ):
+        if fault := self.tenures.authority.appointment_fault(rules, head.hash):
             owners = (
                 f"that is not the signature of the owner, {data(before.owner or b'')}, of {text!r}"
             )
@@ -429,7 +459,7 @@ class Role:
             )
 
     def _check_is_vouched_for(self, head: RootBlock) -> None:
-        """Others take the blocks before an appointment only with their own producer's signature.
+        """Others take the blocks before an owner's appointment only with their own producer's signature.
 
         It comes with the last block of a range, so it is missing after an interrupted import or a rewind.
         """

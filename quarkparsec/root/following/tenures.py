@@ -1,15 +1,9 @@
-"""Tenures: the numbered times in office of a chain's producers, like the terms of Raft.
+"""The tenure of a cluster's own chain, and the highest one that the cluster has seen (`authority`).
 
-A tenure's number has two parts, appointments and handovers. The first producer has 0.0. A handover or a new key
-raises the second part, and an appointment the first. So a deposed producer can't catch up by handing over.
-
-The *proof* of a tenure is a list of successions: signed root blocks that change the producer or the owner. A cluster
-admits one only from the producer or the owner of the highest tenure that it knows. So a former key proves nothing,
-and the tenure never falls. Its own chain has most of the proof. The successions that it has only been shown are
-*ahead*, and have a row of their own until the chain reaches them.
-
-On a chain with members, the producer's signature alone proves no succession, or a stolen key could depose it. There,
-only the members' appointment can be ahead.
+The *proof* of a tenure is a list of signed successions. A cluster admits one only from the keys of the highest tenure
+that it knows. So a former key proves nothing. Its own chain has most of the proof. The successions that it has only
+been shown are *ahead*, and have a row of their own until the chain reaches them. On a chain with members, only their
+appointments can be ahead.
 
 A chain that contradicts one of those has *lost* blocks: they are in no history that goes on.
 """
@@ -17,111 +11,25 @@ A chain that contradicts one of those has *lost* blocks: they are in no history 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import reduce
-from typing import Final, NamedTuple
 
 import msgspec
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.signed import (
     BlockSignature,
     SignedBlock,
-    appointment_fault,
-    appointment_number,
     is_appointed,
     is_succession,
 )
-from quarkparsec.codec.quantities import data
 from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
 from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root.directory import Directory
+from quarkparsec.root.following.authority import Appointment, Authority, Tenure
 from quarkparsec.root.store import TENURE_ROW, RootStore
-from quarkparsec.types import Epoch, Hash32, Recipient
-
-
-class Appointment(NamedTuple):
-    """What the owner has signed. Of two appointments, the greater tuple counts, so clusters agree even on a tie."""
-
-    number: int = 0
-    block: int = 0
-    parent_hash: bytes = b""
-    producer: bytes = b""
-
-    @classmethod
-    def of(cls, block: RootBlock) -> Appointment:
-        """The appointment with which a block begins; the lowest of all if there is none."""
-        rules = block.rules
-        if rules is None or not is_appointed(block):
-            return cls()
-        number, producer = appointment_number(rules), rules.producer or b""
-        return cls(number, block.number, block.header.parent_hash, producer)
-
-
-class Tenure(NamedTuple):
-    """Who produces the chain's blocks after some successions."""
-
-    producer: Recipient | None
-    owner: Recipient | None
-    last_hash: Hash32
-    """The hash of the last succession, or else of the genesis file. Clusters compare their tenures by it."""
-    last: Epoch = Epoch(0)
-    """The number of the block with `last_hash`."""
-    since: Epoch = Epoch(0)
-    """The producer's first block."""
-    appointment: Appointment = Appointment()
-    handovers: int = 0
-    quorum: Quorum = Quorum()
-
-    @classmethod
-    def first(cls, genesis: Genesis, trusted: Recipient | None = None) -> Tenure:
-        """The tenure with which a chain begins. `trusted` produces if the genesis file names nobody."""
-        return cls(
-            genesis.producer or trusted, genesis.owner, genesis.hash, quorum=genesis.rules.quorum
-        )
-
-    @property
-    def number(self) -> str:
-        """Appointments and handovers, such as "1.2"."""
-        return f"{self.appointment.number}.{self.handovers}"
-
-    def __str__(self) -> str:
-        return f"{data(self.producer or b'')} produces from block {self.since} on (tenure {self.number})"
-
-    def admits(self, genesis: Genesis, succession: SignedBlock) -> bool:
-        """Whether a signed succession ends this tenure, or changes its owner. Raises InvalidInput."""
-        block, signature = succession.root, succession.signature
-        if signature is None or block.rules is None or not is_succession(block):
-            return False
-        if not is_appointed(block):
-            is_later = block.number > self.last and not self.quorum.members
-            return is_later and signature.signer(genesis) == self.producer
-        parent_hash = block.header.parent_hash
-        return (
-            Appointment.of(block) > self.appointment
-            and not appointment_fault(genesis, block.rules, parent_hash, self.owner, self.quorum)
-            and signature.signer(genesis) == block.rules.producer
-        )
-
-    def after(self, block: RootBlock) -> Tenure:
-        """The tenure after a valid succession."""
-        tenure, rules, following = self, block.rules, block.next_rules
-        if rules is None or following is None:
-            return self
-        if is_appointed(block):
-            tenure = self._replace(
-                since=block.number, appointment=Appointment.of(block), handovers=0
-            )
-        if rules.producer not in (None, following.producer):
-            tenure = tenure._replace(since=Epoch(block.number + 1), handovers=tenure.handovers + 1)
-        return tenure._replace(
-            producer=following.producer,
-            owner=following.owner,
-            last_hash=block.hash,
-            last=block.number,
-            quorum=following.quorum,
-        )
+from quarkparsec.types import Epoch
 
 
 class Tenures:
@@ -129,34 +37,41 @@ class Tenures:
 
     def __init__(self, genesis: Genesis, reader: Reader, last: int | None = None) -> None:
         """`last`: pretend that the chain ends with this block. Raises Corrupt."""
-        self._genesis: Final = genesis
-        own = (
-            each for each in successions_of(genesis, reader) if last is None or each.number <= last
-        )
-        self.own = self.highest = reduce(Tenure.after, own, Tenure.first(genesis))
+        self.authority = self._highest = stored_authority(genesis, reader, last)
+        """Who signs the blocks of the own chain."""
         self.ahead: tuple[SignedBlock, ...] = ()
         """The successions that lead from `own` to `highest`."""
         self.learn(_read_ahead(reader))
 
+    @property
+    def own(self) -> Tenure:
+        """The last tenure of the own chain."""
+        return self.authority.tenure
+
+    @property
+    def highest(self) -> Tenure:
+        """The tenure after the successions that are ahead."""
+        return self._highest.tenure
+
     def learn(self, successions: Iterable[SignedBlock]) -> bool:
-        """Admit those of some successions that lead higher. Returns whether any does. Raises InvalidInput."""
-        before = self.highest
+        """Admit those of some successions that lead higher. Returns whether any does."""
+        before = self._highest
         for each in successions:
-            if self.highest.admits(self._genesis, each):
-                self.highest, self.ahead = self.highest.after(each.root), (*self.ahead, each)
-        return self.highest != before
+            if (after := admitting(self._highest, each)) is not self._highest:
+                self._highest, self.ahead = after, (*self.ahead, each)
+        return self._highest is not before
 
     def follow(self, block: RootBlock) -> WriteBatch:
         """The chain has got another block. Returns what to write with it."""
         if not is_succession(block):
             return {}
-        ahead, self.own = self.ahead, self.own.after(block)
+        ahead, self.authority = self.ahead, self.authority.after_valid(block)
         self.replace_ahead(ahead)
         return self.batch() if ahead else {}
 
     def replace_ahead(self, successions: Iterable[SignedBlock]) -> None:
-        """Know nothing but the own chain and these successions. Raises InvalidInput."""
-        self.highest, self.ahead = self.own, ()
+        """Know nothing but the own chain and these successions."""
+        self._highest, self.ahead = self.authority, ()
         self.learn(successions)
 
     def batch(self) -> WriteBatch:
@@ -175,11 +90,26 @@ class Tenures:
         appointments = [index for index, each in enumerate(self.ahead) if is_appointed(each.root)]
         for succession, _, _ in self.ahead[max(appointments, default=0) :]:
             for block in (head, *(each.root for each in blocks)):
-                if block.hash == succession.hash:
+                if is_same_succession(succession, block):
                     break
                 if _contradicted(succession, block):
                     return False
         return True
+
+
+def admitting(authority: Authority, succession: SignedBlock) -> Authority:
+    """The authority after a signed succession; the same one if that proves nothing."""
+    with suppress(InvalidInput):
+        if succession.signature is not None:
+            return authority.after(succession.root, succession.signature)
+    return authority
+
+
+def is_same_succession(succession: RootBlock, block: RootBlock) -> bool:
+    """Whether a block does what a succession does. An appointed key can sign several first blocks."""
+    if is_appointed(succession):
+        return Appointment.of(block) == Appointment.of(succession)
+    return block.hash == succession.hash
 
 
 def _contradicted(succession: RootBlock, head: RootBlock) -> int:
@@ -188,6 +118,12 @@ def _contradicted(succession: RootBlock, head: RootBlock) -> int:
         return succession.number
     is_other_parent = succession.header.parent_hash != head.hash
     return head.number if head.number == succession.number - 1 and is_other_parent else 0
+
+
+def stored_authority(genesis: Genesis, reader: Reader, last: int | None = None) -> Authority:
+    """Who signs the blocks of a root chain, or those up to `last`. Raises Corrupt."""
+    own = (each for each in successions_of(genesis, reader) if last is None or each.number <= last)
+    return reduce(Authority.after_valid, own, Authority.first(genesis))
 
 
 def successions_of(genesis: Genesis, reader: Reader) -> Iterator[RootBlock]:

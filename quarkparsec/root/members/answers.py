@@ -47,9 +47,9 @@ def certification(
 
 def quorum_changes(certificates: Certificates, chain: RootStore, skipped: int) -> QuorumChanges:
     """Some of the changes from the first members to the present ones, after so many. Raises Corrupt."""
-    changes = certificates.changes[0 if certificates.quorums[0].members else 1 :]
+    changes = certificates.authority.changes[1 if certificates.authority.introduction else 0 :]
     found = []
-    for number, _, is_handoff in islice(changes, skipped, skipped + SUCCESSIONS_AT_ONCE):
+    for number, _, is_handoff, _ in islice(changes, skipped, skipped + SUCCESSIONS_AT_ONCE):
         certificate = certificates.of_handoff(number) if is_handoff else None
         if is_handoff and certificate is None:
             break

@@ -105,7 +105,7 @@ class Attester:
             for statement in filter(None, map(certifier.statement, numbers))
             for address in ready
             if statement not in certifier.pool.of(address)
-            and certifier.certificates.quorum_of(statement.number).member(address)
+            and certifier.certificates.authority.quorum_of(statement.number).member(address)
         ]
 
     def reserve(self, statements: Collection[tuple[Recipient, Statement]]) -> None:
@@ -125,7 +125,7 @@ class Attester:
         certifier = self._certifier
         if certifier.certificates.missed is not None:  # its later blocks may be of another history
             return certifier.certificates.certified
-        quorum = certifier.certificates.quorum_of(certifier.due)
+        quorum = certifier.certificates.authority.quorum_of(certifier.due)
         others = [each.address for each in quorum.members if each.address not in ready]
         if not produces or len(quorum.members) - len(others) >= quorum.threshold:
             return certifier.due

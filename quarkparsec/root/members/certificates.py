@@ -1,4 +1,4 @@
-"""The certificates that a root chain has stored, and the members of each of its blocks.
+"""The certificates that a root chain has stored.
 
 A *handoff* is the last block before other members. Their signatures count only once the former ones have certified
 it. Otherwise each of the two could certify a history of its own. An appointment needs none: the former members have
@@ -11,17 +11,15 @@ is kept. So a certificate is near any old block, also one from a time in which t
 from __future__ import annotations
 
 from itertools import islice
-from typing import Final, NamedTuple
+from typing import Final
 
 import msgspec
 
-from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import Certificate
-from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
 from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
-from quarkparsec.root.following.tenures import successions_of
+from quarkparsec.root.following.tenures import stored_authority
 from quarkparsec.root.store import CERTIFIED_ROW, CHECKPOINT, HANDOFFS_ROW
 from quarkparsec.types import Epoch
 
@@ -32,24 +30,13 @@ COPIED_CHECKPOINTS_MAX: Final = 2_048
 """A master that copies the chain gets the certificates of so many checkpoints, in one message."""
 
 
-class QuorumChange(NamedTuple):
-    """The block that proves other members: a handoff, or the first block of an appointment."""
-
-    number: Epoch
-    quorum: Quorum
-    is_handoff: bool
-
-
 class Certificates:
     """The certificates of one root chain. Its methods raise Corrupt."""
 
     def __init__(self, genesis: Genesis, reader: Reader) -> None:
         self._reader: Final = reader
-        self._first: Final = genesis.rules.quorum
-        self.changes: Final[list[QuorumChange]] = []
-        """All changes of the members, in order. If the genesis file names none, the first one introduces them."""
-        for block in successions_of(genesis, reader):
-            self.follow(block)
+        self.authority = stored_authority(genesis, reader)
+        """Who signs the committed blocks."""
         self.last, self.missed = _read(reader, CERTIFIED_ROW) or [None, None]
         self._handoffs: Final = [each for each in _read(reader, HANDOFFS_ROW) if each]
 
@@ -58,37 +45,23 @@ class Certificates:
     missed: Certificate | None
     """A later certificate, whose block this chain lacks: it is behind, or has another history."""
 
-    # --- the members
-
-    def follow(self, block: RootBlock) -> None:
-        """The chain has got another block."""
-        for rules, is_next in ((block.rules, False), (block.next_rules, True)):
-            if rules is not None and rules.quorum != (before := self.quorums[-1]):
-                is_handoff = is_next and bool(before.members)
-                self.changes.append(QuorumChange(block.number, rules.quorum, is_handoff))
-
-    @property
-    def quorums(self) -> list[Quorum]:
-        """The members that the chain has had, in order. The first may be none."""
-        return [self._first, *(each.quorum for each in self.changes)]
-
-    def quorum_of(self, number: int) -> Quorum:
-        """The members of a block; of a future one, as far as they are known."""
-        return next(each for each in reversed(self.quorums) if each.since <= number)
-
     @property
     def has_members(self) -> bool:
         """Whether the chain has members, or has them from its next block on."""
-        return bool(self._first.members or self.changes)
-
-    # --- what is certified
+        return self.authority.has_members
 
     @property
     def certified(self) -> Epoch:
         """The last block that can't be undone. Before any certificate, the last one without members."""
         if self.last is not None:
             return self.last.number
-        return self.changes[0].number if self.changes and not self._first.members else Epoch(0)
+        introduction = self.authority.introduction
+        return introduction.number if introduction else Epoch(0)
+
+    @property
+    def checkpoint(self) -> int:
+        """The last certified checkpoint."""
+        return self.certified // CHECKPOINT_BLOCKS * CHECKPOINT_BLOCKS
 
     @property
     def last_prunable(self) -> int | None:
@@ -98,7 +71,7 @@ class Certificates:
     @property
     def next_handoff(self) -> Epoch | None:
         """The first handoff without a certificate. No later block can have one."""
-        handoffs = (each.number for each in self.changes if each.is_handoff)
+        handoffs = (each.number for each in self.authority.changes if each.is_handoff)
         return next((each for each in handoffs if each > self.certified), None)
 
     def from_block(self, first: int) -> Certificate | None:
@@ -135,6 +108,18 @@ class Certificates:
         """Take the certificate of a block that this chain lacks. Returns what to write."""
         self.missed = certificate
         return {CERTIFIED_ROW: _encode(self.last, certificate)}
+
+
+def restored_certificates(genesis: Genesis, reader: Reader) -> WriteBatch:
+    """The write that drops a backup's certificate of a missed block, unless it holds. A false one would block the
+    chain."""
+    stored = Certificates(genesis, reader)
+    try:
+        if stored.missed is not None:
+            stored.authority.check_certificate(stored.missed)
+    except InvalidInput:
+        return stored.miss(None)
+    return {}
 
 
 def checkpoint_rows(reader: Reader) -> dict[bytes, bytes]:

@@ -16,7 +16,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import Attestation, Certificate, Statement
 from quarkparsec.chain.members.quorum import ChainMember, Quorum
-from quarkparsec.chain.signed import SignedBlock, is_succession
+from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import Reader, WriteBatch
@@ -65,7 +65,9 @@ class Certifier:
             if block_hash is None:
                 return None
             self._hashes.put(number, block_hash)
-        return Statement(self.certificates.quorum_of(number).since, Epoch(number), block_hash)
+        return Statement(
+            self.certificates.authority.quorum_of(number).since, Epoch(number), block_hash
+        )
 
     def has(self, statement: Statement) -> bool:
         """Whether a statement is about a block of this chain."""
@@ -112,8 +114,7 @@ class Certifier:
     def committed(self, head: RootBlock) -> None:
         """The chain has got more blocks. Only the last one can be a succession."""
         self.head = head.number
-        if is_succession(head):
-            self.certificates.follow(head)
+        self.certificates.authority = self.certificates.authority.after_valid(head)
         self.look_for_missed()
 
     def look_for_missed(self) -> None:
@@ -127,7 +128,7 @@ class Certifier:
         self, attestations: Iterable[tuple[Attestation, Recipient]], *, is_for_sources: bool
     ) -> None:
         """Count attestations, each with its signer. Those of others than members are ignored."""
-        quorums = {each.since: each for each in self.certificates.quorums}
+        quorums = {each.since: each for each in self.certificates.authority.quorums}
         for attestation, signer in attestations:
             statement = attestation.statement
             quorum = quorums.get(statement.since, Quorum())
@@ -175,7 +176,7 @@ class Certifier:
                 self._write(certificates.add(certificate))
                 self._drop_counted()
             return
-        first = certificates.quorum_of(certified + 1).since
+        first = certificates.authority.quorum_of(certified + 1).since
         are_in_office = first <= statement.since <= (handoff or statement.since)
         is_ahead = statement.number > self.head and certificates.missed is None
         if are_in_office and (is_ahead or self.contradicts(statement)):
@@ -223,7 +224,9 @@ class Certifier:
     @property
     def quorum(self) -> Quorum:
         """The members that are to certify the next block."""
-        return self.certificates.quorum_of(max(self.certificates.certified + 1, self.due))
+        return self.certificates.authority.quorum_of(
+            max(self.certificates.certified + 1, self.due)
+        )
 
     def check_can_hand_off(self, now_ms: int) -> None:
         """Raise Rejected if the present members couldn't certify the last block before others."""

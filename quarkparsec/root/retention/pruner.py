@@ -1,7 +1,7 @@
 """Deletes the root blocks that are no longer kept, a limited piece at a time.
 
 Landmarks stay (`block_rows`), and so does the base of the oldest kept block. Of the others, the hashes stay for as
-long as a kept block's contracts can ask for them.
+long as a kept block's contracts can ask for them. A chain with members keeps some more (`members.landmarks`).
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class RootPruner:
 
     def next_batch(self) -> WriteBatch:
         """The next rows to delete; empty if there are none at present. Raises Corrupt."""
-        oldest = self._chain.oldest()
+        oldest = self._chain.first_linked()
         if oldest <= 1:
             return {}
         try:

@@ -118,6 +118,8 @@ def requests(sample: Sample) -> Requests:
         "qp_chooseKey": ["random"],
         "qp_getArrivals": [{}],
         "qp_getLandmarks": [0, 0],
+        "qp_getCertifiedLandmarks": [0, 0],
+        "qp_exchangeLandmarkSignatures": [],
         "txpool_contentFrom": [_sender(sample)],
         "page_getSources": [_MULTICALL],
         "eth_newFilter": [{"address": _RARE_CONTRACT}],

@@ -11,9 +11,9 @@ from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import appointment_text, numbered
 from quarkparsec.crypto.signatures import hash_message, sign_hash
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.following.producers import Producers
 from quarkparsec.following.tenure_exchange import highest_of
-from quarkparsec.root.following.tenures import Tenure, Tenures
+from quarkparsec.root.following.authority import Authority
+from quarkparsec.root.following.tenures import Tenures, admitting
 from quarkparsec.root.store import TENURE_ROW, portable_rows
 from tests.simulation.clusters.cluster import first_disks
 from tests.simulation.clusters.consortium import members_named
@@ -47,7 +47,7 @@ def appointment(number, heir, count=1, owner="owner", signer=None, **fields):
 
 
 def after(*successions):
-    tenure = highest_of(honest().genesis, None, [successions])
+    tenure = highest_of(Authority.first(honest().genesis), [successions])
     return tenure.number, next(name for name in "ABCX" if address_of(name) == tenure.producer)
 
 
@@ -105,19 +105,24 @@ def test_rival_appointments_have_one_winner_in_whichever_order_they_are_seen():
 
 def test_the_proofs_of_several_nodes_add_up():
     proofs = [[change(20, "B", producer="C")], [change(10, "A", producer="B")]]
-    assert highest_of(honest().genesis, None, proofs).number == "0.2"
+    assert highest_of(Authority.first(honest().genesis), proofs).number == "0.2"
 
 
 def test_a_light_client_refuses_a_chain_that_lacks_the_highest_tenure():
-    genesis, deposing = honest().genesis, appointment(10, "B")
-    highest, producers = Tenure.first(genesis).after(deposing.root), Producers(genesis)
-    producers.add(change(20, "A", producer="X").root)
+    authority, deposing = Authority.first(honest().genesis), appointment(10, "B")
+    highest = admitting(authority, deposing).tenure
     with pytest.raises(InvalidInput, match=r"ends in tenure 0\.1, but .* \(tenure 1\.0\)"):
-        producers.check_are_current(highest)
-    producers = Producers(genesis)
+        admitting(authority, change(20, "A", producer="X")).check_is_current(highest)
     for each in (deposing, change(20, "B", producer="C")):  # it may have gone on meanwhile
-        producers.add(each.root)
-        producers.check_are_current(highest)
+        authority = admitting(authority, each)
+        authority.check_is_current(highest)
+
+
+def test_no_handover_outbids_the_coming_of_the_members_in_another_nodes_proof():
+    members = RuleChange(11, members=members_named("M0"), threshold=1)
+    coming = signed(replace(block(10), upcoming=(members,)), ())
+    proofs = [change(20, "A", producer="X")], [coming]
+    assert highest_of(Authority.first(honest().genesis), proofs).quorum.since == 11
 
 
 def test_a_chain_loses_the_blocks_that_contradict_a_succession():
@@ -154,6 +159,7 @@ def test_the_proof_survives_a_restart_and_a_backup_and_goes_once_the_chain_has_i
 @pytest.mark.parametrize("field", ["producer", "owner"])
 def test_the_producers_key_alone_ends_no_tenure_on_a_chain_with_members(field):
     genesis, handover = honest().genesis, change(10, "A", **{field: "B"})
-    tenure = Tenure.first(genesis)
-    assert tenure.admits(genesis, handover)
-    assert not tenure._replace(quorum=Quorum(members_named("M0"), 1)).admits(genesis, handover)
+    alone = Authority.first(genesis)
+    assert admitting(alone, handover) is not alone
+    owned = Authority(genesis, (alone.tenure._replace(quorum=Quorum(members_named("M0"), 1)),))
+    assert admitting(owned, handover) is owned

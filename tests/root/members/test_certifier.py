@@ -69,7 +69,7 @@ def test_new_members_certify_once_the_former_ones_have_certified_their_last_bloc
     run.change_rules("A", ("M0", "M1"), members=members_named("N0"), threshold=1)
     run.run_for(3_000)
     stored = run.nodes["A"].machine.role.certifier.certificates
-    (change,) = stored.changes
+    (change,) = stored.authority.changes
     stored.of_handoff(change.number).check(run.genesis.hash, run.genesis.rules.quorum)
     stored.last.check(run.genesis.hash, change.quorum)
 

@@ -25,7 +25,8 @@ from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.following.signed_chain import SignedChain
 from quarkparsec.interfaces.store import prefix_stop
 from quarkparsec.limits import RANGE_BLOCKS_MAX
-from quarkparsec.root.following.tenures import Appointment, Tenures
+from quarkparsec.root.following.authority import Appointment
+from quarkparsec.root.following.tenures import Tenures
 from quarkparsec.root.states import LinkUp
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE

@@ -250,7 +250,8 @@ class Node:
                     finish(tell(_Distant(self._stage, self, url), self, follower.tenure))
             return
         if isinstance(found, Evidence):
-            self._accuse(found)
+            follower.fail(now_ms, url, str(found))
+            self._accuse(found if follower.is_stopped_by(found) else None)
         else:
             self.cluster.master.do(lambda _: follower.take(now_ms, url, request, answer, found))
 

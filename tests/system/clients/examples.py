@@ -193,6 +193,8 @@ def _cluster(scene: Scene) -> list[Example]:
         *_all("qp_getRootBlock", (), ("0x1",)),
         *_all("qp_getMemberChanges", ()),
         *_all("qp_exchangeAttestations", ("0x0", [])),
+        *_all("qp_exchangeLandmarkSignatures", ([],)),
+        *_all("qp_getCertifiedLandmarks", ("0x1", "0x0")),
         *_all("qp_getLandmarks", ("0x0", "0x0")),
         *_all("qp_getState", (scene.last["blockNumber"], scene.shard_id)),
         *_all("qp_getArrivals", ({},)),

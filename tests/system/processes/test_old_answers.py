@@ -39,7 +39,7 @@ NOT_ABOUT_OLD_BLOCKS: Final = {
         eth_uninstallFilter eth_subscribe eth_unsubscribe qp_subscribe qp_unsubscribe qp_getArrivals""",
     "is for followers, which check it against the blocks": """qp_getSignedBlocks qp_getSignedRoot qp_getProducers
         qp_getLandmarks qp_getState qp_getTenure qp_showSuccession qp_getRootBlock qp_getCertificate
-        qp_getMemberChanges qp_exchangeAttestations""",
+        qp_getMemberChanges qp_exchangeAttestations qp_exchangeLandmarkSignatures qp_getCertifiedLandmarks""",
     "is eth_getLogs with a filter that only one cluster has": "eth_getFilterLogs",
     "is about the pool": "txpool_status txpool_content txpool_contentFrom txpool_inspect",
     "is about the latest block": """eth_blockNumber eth_capabilities eth_gasPrice eth_maxPriorityFeePerGas

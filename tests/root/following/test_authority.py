@@ -6,8 +6,9 @@ import pytest
 
 from quarkparsec.chain.members.attestations import Certificate, Statement, split_signatures
 from quarkparsec.errors import InvalidInput
-from quarkparsec.following.quorums import Quorums
+from quarkparsec.root.following.authority import Authority, check_trust
 from tests.simulation.clusters.consortium import Consortium, members_named, signed_by
+from tests.simulation.clusters.node import address_of
 
 FORMER, LATER = ("M0", "M1"), ("N0", "N1")
 
@@ -29,19 +30,17 @@ def certificate(signers=FORMER, **changes):
     return Certificate(statement, split_signatures(signatures))
 
 
-def after(encoded_certificate):
+def after(proof):
     genesis, block = chain()
-    quorums = Quorums(genesis, genesis.rules.quorum)
-    quorums.take(block.encode(), encoded_certificate)
-    return quorums
+    return Authority.first(genesis).after(block, proof)
 
 
 def test_after_a_certified_change_only_the_new_members_certify_later_blocks():
-    quorums, since = after(certificate().encode()), chain()[1].number + 1
-    assert quorums.check(certificate(LATER, since=since, number=since)) == quorums.last
-    assert quorums.check(certificate()).since == 0
+    authority, since = after(certificate()), chain()[1].number + 1
+    authority.check_certificate(certificate(LATER, since=since, number=since))
+    authority.check_certificate(certificate())
     with pytest.raises(InvalidInput, match="by other members"):
-        quorums.check(certificate(number=since))
+        authority.check_certificate(certificate(number=since))
 
 
 @pytest.mark.parametrize(
@@ -56,9 +55,19 @@ def test_after_a_certified_change_only_the_new_members_certify_later_blocks():
 )
 def test_any_other_certificate_changes_no_members(changes, words):
     with pytest.raises(InvalidInput, match=words):
-        after(certificate(**changes).encode())
+        after(certificate(**changes))
 
 
 def test_a_change_needs_a_certificate():
     with pytest.raises(InvalidInput, match="without a certificate"):
-        after(b"")
+        after(None)
+
+
+def test_members_from_before_a_trusted_block_certify_nothing():
+    with pytest.raises(InvalidInput, match="by other members"):
+        Authority.at(*chain()).check_certificate(certificate())
+
+
+def test_a_trusted_address_cannot_replace_the_producer_of_the_genesis_file():
+    with pytest.raises(InvalidInput, match="leave out --trust"):
+        check_trust(chain()[0], address_of("B"))

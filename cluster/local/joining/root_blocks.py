@@ -1,0 +1,116 @@
+"""Snap sync's requests for root blocks. quarkparsec/following/root_download.py decides."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from cluster.following.fetching import learn_producers
+from cluster.following.proving import Prover, Uncertified
+from cluster.following.source_client import SourceClient
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS
+from quarkparsec.codec.quantities import quantity
+from quarkparsec.errors import Unavailable
+from quarkparsec.following.block_proof import BlockProof, Proven
+from quarkparsec.following.root_download import Landmarks, RootDownload, pack_certified
+from quarkparsec.following.tenure_exchange import pack_succession
+from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, PRUNED_HISTORY, RpcError
+
+SUMMARIES_AT_ONCE: Final = 100
+"""A batch of requests for root blocks has about so many shards' summaries."""
+
+UNPROVED: Final = (
+    "the sources have pruned under release 0.9.0, so only the producer vouches for the list of contracts and for the "
+    "hashes of earlier blocks. The members and the state are proved. Once the producer and the members are upgraded, "
+    "`quarkparsec audit` checks the rest"
+)
+
+
+class NothingCertified(Exception):
+    """The members of the genesis file have certified no block, so no source has pruned any."""
+
+
+class RootFetcher:
+    """Fetches the root chain from one source at a time. Errors are RpcError, Unavailable and InvalidInput."""
+
+    def __init__(
+        self, prover: Prover, download: RootDownload, show: Callable[[int, int], None]
+    ) -> None:
+        """`show` gets the progress: a block, and the pivot."""
+        self._prover, self._download, self._show = prover, download, show
+        self._passed_over: Final[set[SourceClient]] = set()
+
+    async def fetch(self, source: SourceClient) -> None:
+        """Complete the download. Raises NothingCertified, too."""
+        authority, _ = await learn_producers(source, self._prover.first)
+        if not authority.has_members:
+            await self._fetch_without_members(source)
+            return
+        try:
+            proof, pivot = await self._prover.prove(source, None)
+        except Uncertified as error:
+            self._try_others_first(source, error)
+            if authority.introduction is None:
+                raise NothingCertified from error
+            proof, pivot = await self._prover.prove(source, authority.introduction.number)
+        if pivot.certificate is None:  # the last block without members
+            self._try_others_first(source, Uncertified("the members haven't certified any block"))
+            await self._fetch_signed(source, proof, pivot)
+            return
+        try:
+            while not self._download.is_done:
+                self._download.take_certified(await self._page(source, pivot.block), proof, pivot)
+                self._show(*reversed(self._download.place))
+        except RpcError as error:
+            if error.code != PRUNED_HISTORY:
+                raise
+            lack = Unavailable(
+                "it has pruned, and the members haven't certified its landmarks yet"
+            )
+            if pivot.block.revision >= CERTIFIED_LANDMARKS:
+                raise lack from error
+            self._try_others_first(source, lack)
+            await self._fetch_signed(source, proof, pivot)
+            self._prover.warn(UNPROVED)
+
+    def _try_others_first(self, source: SourceClient, lack: Unavailable) -> None:
+        """Raise an error the first time that a source can prove less than another might."""
+        if source not in self._passed_over:
+            self._passed_over.add(source)
+            raise lack
+
+    async def _page(self, source: SourceClient, pivot: RootBlock) -> bytes:
+        first = self._download.place[1]
+        try:
+            return await source.call(bytes, "qp_getCertifiedLandmarks", pivot.number, first)
+        except RpcError as error:
+            if error.code != METHOD_NOT_FOUND:
+                raise
+        # Release 0.9.0 can only prove its landmarks by all its root blocks.
+        if self._prover.first.genesis.first_block:
+            raise RpcError(PRUNED_HISTORY, "the blocks before a migration can't be checked")
+        stop = min(pivot.number, first + (SUMMARIES_AT_ONCE - 1) // pivot.shard_count) + 1
+        calls = [("qp_getRootBlock", [quantity(each)]) for each in range(first, stop)]
+        blocks = [each.value(bytes) for each in await source.batch(calls)] if calls else []
+        return pack_certified(Landmarks(pivot.number, first, stop, blocks, []), b"")
+
+    async def _fetch_signed(self, source: SourceClient, proof: BlockProof, pivot: Proven) -> None:
+        download = self._download
+        while not download.is_done:
+            packed = await source.call(
+                bytes, "qp_getLandmarks", pivot.block.number, download.place[1]
+            )
+            download.take_signed(packed, proof, pivot.authority, pivot.block)
+            self._show(*reversed(download.place))
+
+    async def _fetch_without_members(self, source: SourceClient) -> None:
+        download, highest = self._download, await self._prover.highest()
+        while not download.is_done:
+            packed = await source.call(bytes, "qp_getLandmarks", *download.place)
+            # The pivot may be after a new succession.
+            authority, successions = await learn_producers(source, self._prover.first)
+            authority.check_is_current(highest)
+            proof = BlockProof(list(map(pack_succession, successions)))
+            download.take_signed(packed, proof, authority, None)
+            self._show(*reversed(download.place))

@@ -1,0 +1,98 @@
+"""Is a stored root chain what its members have signed? Snap sync, restores and audits ask that in the same way.
+
+Two things are checked without believing any producer:
+
+- the members, by the proof of each change, and all stored certificates;
+- what is kept of pruned blocks: by a certificate of landmarks (`root.members.landmarks`), and from there by the root
+  blocks in a row. A young chain has all its root blocks instead.
+
+The functions raise InvalidInput, and Corrupt for rows that are missing or malformed.
+"""
+
+from __future__ import annotations
+
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.members.attestations import Certificate
+from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.chain.signed import is_appointed, rules_after
+from quarkparsec.errors import InvalidInput
+from quarkparsec.following.block_range import check_uncovered, whole_root
+from quarkparsec.interfaces.store import Reader
+from quarkparsec.root.following.authority import Authority
+from quarkparsec.root.following.tenures import successions_of
+from quarkparsec.root.members.certificates import Certificates, checkpoint_rows
+from quarkparsec.root.members.landmarks import LandmarkScan, can_link_all, stored_certificate
+from quarkparsec.root.store import RootStore
+
+
+def check_certified(genesis: Genesis, reader: Reader) -> None:
+    """Check all that the members of a chain have signed, if it has any."""
+    authority, chain = check_members(genesis, reader), RootStore(reader)
+    if authority.has_members and has_provable_landmarks(genesis, chain):
+        check_landmarks(authority, chain)
+
+
+def check_members(genesis: Genesis, reader: Reader) -> Authority:
+    """Check the successions and the certificates of a chain. Returns who signs it."""
+    chain, stored = RootStore(reader), Certificates(genesis, reader)
+    authority, rules = Authority.first(genesis), rules_after(genesis, chain.head())
+    if not rules.members and stored.authority.quorums == [Quorum()]:
+        return stored.authority
+    for block in successions_of(genesis, reader):
+        if authority.has_members and is_appointed(block):
+            authority = authority.after(block, None)
+        is_handoff = (
+            authority.has_members and rules_after(genesis, block).quorum != authority.tenure.quorum
+        )
+        if is_handoff and block.number <= stored.certified:
+            authority = authority.after(block, stored.of_handoff(block.number))
+        else:  # the members after a later handoff certify nothing until that has a certificate
+            authority = authority.after_valid(block)
+    if not rules.members or authority.tenure[:3] != (rules.producer, rules.owner, rules.quorum):
+        raise InvalidInput("no successions lead to the last block's producer and members")
+    checkpoints = map(Certificate.decode, checkpoint_rows(reader).values())
+    for certificate in filter(None, (*checkpoints, stored.last)):
+        authority.check_certificate(certificate)
+        found = chain.hash_of(certificate.number)
+        if found != certificate.statement.block_hash and (found or certificate is stored.last):
+            raise InvalidInput(f"the members have certified another block {certificate.number}")
+    return authority
+
+
+def has_provable_landmarks(genesis: Genesis, chain: RootStore) -> bool:
+    """Whether `check_landmarks` can tell. Release 0.9.0 has pruned without a certificate of landmarks."""
+    return bool(chain.landmark_certificate()) or can_link_all(genesis, chain)
+
+
+def check_landmarks(authority: Authority, chain: RootStore) -> None:
+    """Check that all that a chain has of pruned blocks belongs to its oldest kept one, and lacks no landmark."""
+    first, scan = 0, LandmarkScan()
+    if (certificate := stored_certificate(chain)) is not None:
+        authority.check_certificate(certificate)
+        first = certificate.number
+        while scan.stop <= first:
+            scan = scan.towards(chain, first)
+        if scan.digest(chain) != certificate.statement.block_hash:
+            raise InvalidInput(f"the members have certified other landmarks up to block {first}")
+    parent = whole_root(chain.require(first).encode())
+    if not first and (parent.participants or parent.demand):
+        raise InvalidInput("block 0 has participants, or a demand")
+    for number in range(first + 1, chain.oldest() + 1):
+        block = whole_root(chain.require(number).encode())
+        if block.header.parent_hash != parent.hash:
+            raise InvalidInput(f"block {number} doesn't follow the one before it")
+        check_uncovered(block, parent)
+        parent = block
+
+
+def certified_part(genesis: Genesis, reader: Reader) -> str:
+    """For people: how much of a checked chain its members vouch for; "" if it has none."""
+    chain, stored = RootStore(reader), Certificates(genesis, reader)
+    if not stored.has_members:
+        return ""
+    if stored.last is None or stored.certified < chain.oldest():
+        return "no certificate of the members vouches for any of its blocks"
+    words = f"the members have certified its blocks up to {stored.certified:,}"
+    if not has_provable_landmarks(genesis, chain) and chain.oldest():
+        words += ", but not what it keeps of pruned blocks"
+    return words

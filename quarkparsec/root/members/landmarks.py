@@ -1,0 +1,212 @@
+"""Landmark certificates: the members' word on what a pruned chain keeps of its root blocks.
+
+A block's hash covers all earlier blocks, but only those blocks can show that. Without them, nothing ties the
+landmarks and the hashes that contracts can read to a certified block, or shows that no landmark is left out. So at
+each checkpoint, the members also sign a digest of these:
+
+    QuarkParsec chain 0x…, members of block 0: the landmarks up to block 1024 are 0x…
+
+A cluster keeps every root block from its last such certificate on, even if it prunes. So it can prove all that snap
+sync needs for any later block (`following.certified_chain`). The digest is of certified blocks, so no member can sign
+two by accident.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+from itertools import islice
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.load import record_of
+from quarkparsec.chain.members.attestations import Attestation, Certificate, Statement
+from quarkparsec.codec.quantities import data
+from quarkparsec.crypto.keccak import keccak
+from quarkparsec.crypto.signatures import signer_of_text
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import Reader, WriteBatch
+from quarkparsec.root.block_rows import is_landmark
+from quarkparsec.root.members.certificates import Certificates
+from quarkparsec.root.store import LINKED_ROW, SCANNED_ROW, RootStore, linked_batch
+from quarkparsec.types import Demand, Epoch, Hash32, Recipient
+from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
+
+LANDMARK_SCAN_MAX: Final = 8_192
+"""Root blocks that are looked at in one go. That takes 10 ms, or a second if they aren't true blocks."""
+
+Signed = tuple[Attestation, Recipient]
+"""One member's signature of a LandmarkStatement, and its signer."""
+
+
+class LandmarkStatement(Statement):
+    """What members sign about the landmarks up to a block. It has their digest in place of the block's hash."""
+
+    def text(self, genesis_hash: Hash32) -> str:
+        return (
+            f"QuarkParsec chain {data(genesis_hash)}, members of block {self.since}: "
+            f"the landmarks up to block {self.number} are {data(self.block_hash)}"
+        )
+
+
+class LandmarkScan(NamedTuple):
+    """The hash of all landmarks before a block."""
+
+    stop: int = 0
+    landmarks: bytes = bytes(32)
+
+    def towards(self, chain: RootStore, last: int) -> LandmarkScan:
+        """This scan, some blocks nearer to the end of block `last`. Raises Corrupt, InvalidInput."""
+        stop, found = self if self.stop <= last + 1 else LandmarkScan()
+        rows = chain.rows(stop, last + 1)
+        for number, row in islice(rows, LANDMARK_SCAN_MAX):
+            if is_landmark(row):
+                found = keccak(found + _whole_hash(chain.require(number)))
+        return LandmarkScan(next(rows, (last + 1,))[0], found)
+
+    def digest(self, chain: RootStore) -> Hash32:
+        """The hash of all that a chain keeps which is pruned up to the last scanned block. Raises Corrupt."""
+        last = self.stop - 1
+        base = chain.base_of(last)
+        blocks = map(chain.require, (last if base is None else base, last))
+        hashes = *map(_whole_hash, blocks), *chain.hashes_seen_after(last)
+        return keccak(self.landmarks + b"".join(hashes))
+
+
+class LandmarkCertifier:
+    """Collects the members' signatures of landmarks in one leading master."""
+
+    def __init__(self, reader: Reader, certificates: Certificates, effects: Effects[Any]) -> None:
+        self._reader: Final = reader
+        self._chain: Final = RootStore(reader)
+        self._certificates: Final = certificates
+        self._effects: Final = effects
+        self.certificate = stored_certificate(self._chain)
+        row = reader.get(SCANNED_ROW)
+        self.scan = (
+            LandmarkScan(int.from_bytes(row[32:], "big"), row[:32]) if row else LandmarkScan()
+        )
+        """How far this cluster's members have hashed the landmarks."""
+        self._is_linked = reader.get(LINKED_ROW) is not None
+        self._held: Final[dict[Recipient, Attestation]] = {}
+        """The last signature of each member."""
+        self._asked = 0
+        """The block for which the producer wants its first certificate."""
+
+    def batch(self) -> WriteBatch:
+        """What to write with a new block, so that pruning leaves the root blocks that no certificate covers."""
+        if self._is_linked or not (self._certificates.has_members and self._is_upgraded):
+            return {}
+        self._is_linked = True
+        return linked_batch(self._chain.oldest(), b"")
+
+    def wanted(self, *, produces: bool) -> int:
+        """The block up to which the landmarks are to be certified next; 0 if there is none.
+
+        That is the last certified checkpoint. A producer without any certificate may have pruned that one, and the
+        next one may be far away, so it chooses the block.
+        """
+        certificates = self._certificates
+        if certificates.last is None:
+            return 0
+        since, last, _ = certificates.last.statement
+        needs_one = certificates.checkpoint or not can_link_all(
+            certificates.authority.genesis, self._chain
+        )
+        is_stale = self._asked < max(1, since, self._chain.first_linked())
+        if produces and self.certificate is None and needs_one and is_stale:
+            self._asked = last
+        number = max(certificates.checkpoint, self._asked)
+        return number if number > self._certified else 0
+
+    def signers(self, number: int, keys: Iterable[Recipient]) -> list[Recipient]:
+        """Which of this cluster's keys should sign the landmarks up to a wanted block."""
+        if number < max(1, self._chain.first_linked()):
+            return []
+        members = filter(self._certificates.authority.quorum_of(number).member, keys)
+        return [each for each in members if self._last_of(each) < number]
+
+    def statement(self, number: int, digest: Hash32) -> LandmarkStatement:
+        """What the members sign about the landmarks up to a block."""
+        since = self._certificates.authority.quorum_of(number).since
+        return LandmarkStatement(since, Epoch(number), digest)
+
+    def keep(self, scan: LandmarkScan) -> None:
+        """Store a scan, so that the next one needn't read the whole chain."""
+        self.scan = scan
+        if self._is_upgraded:
+            row = scan.landmarks + scan.stop.to_bytes(8, "big")
+            self._effects.persist({SCANNED_ROW: row}, sync=False)
+
+    def shown(self) -> list[bytes]:
+        """The encoded signatures that other clusters get: those of the certificate, and later ones."""
+        certified = self.certificate.attestations if self.certificate else []
+        later = (it for it in self._held.values() if it.statement.number > self._certified)
+        return [each.encode() for each in (*certified, *later)]
+
+    def take(self, signed: Iterable[Signed], asked: int = 0) -> None:
+        """Count signatures. Those of others than members are ignored. `asked`: the block that a source wants."""
+        authority, certified = self._certificates.authority, self._certificates.certified
+        if self._asked < asked <= certified:
+            self._asked = asked
+        found: dict[Statement, dict[Recipient, bytes]] = {}
+        for attestation, signer in (*((it, by) for by, it in self._held.items()), *signed):
+            since, number, _ = statement = attestation.statement
+            quorum = authority.quorum_of(number)
+            if since == quorum.since and quorum.member(signer) and number <= certified:
+                found.setdefault(statement, {})[signer] = attestation.signature
+                if self._last_of(signer) < number:
+                    self._held[signer] = attestation
+        for statement, signatures in found.items():
+            if len(signatures) >= authority.quorum_of(statement.number).threshold:
+                self._store(
+                    Certificate(statement, tuple([signatures[it] for it in sorted(signatures)]))
+                )
+
+    def _store(self, certificate: Certificate) -> None:
+        number = certificate.number
+        if self._is_upgraded and number > self._certified and number >= self._chain.first_linked():
+            self.certificate, self._is_linked = certificate, True
+            self._effects.persist(linked_batch(number, certificate.encode()), sync=False)
+
+    def _last_of(self, member: Recipient) -> int:
+        return self._held[member].statement.number if member in self._held else 0
+
+    @property
+    def _certified(self) -> int:
+        return self.certificate.number if self.certificate else 0
+
+    @property
+    def _is_upgraded(self) -> bool:
+        """A master of an earlier release would prune its copy of the chain, whatever the rows say."""
+        return self._reader.get(FORMAT_ROW) == FORMAT_MARK
+
+
+def can_link_all(genesis: Genesis, chain: RootStore) -> bool:
+    """Whether a chain can prove its landmarks without a certificate, by all its root blocks."""
+    return not (chain.first_linked() or genesis.first_block)
+
+
+def stored_certificate(chain: RootStore) -> Certificate | None:
+    """A chain's last certificate of landmarks. Raises InvalidInput."""
+    return read_certificate(encoded) if (encoded := chain.landmark_certificate()) else None
+
+
+def read_certificate(encoded: bytes) -> Certificate:
+    """A certificate of landmarks, or one signature, as it has travelled. Raises InvalidInput."""
+    statement, signatures = Certificate.decode(encoded)
+    return Certificate(LandmarkStatement(*statement), signatures)
+
+
+def landmark_signers(genesis_hash: Hash32, encoded: Iterable[bytes]) -> list[Signed]:
+    """Signatures of landmarks as they have travelled, each with its signer. Raises InvalidInput."""
+    found = (read_certificate(each).attestations[0] for each in encoded)
+    return [(it, signer_of_text(it.statement.text(genesis_hash), it.signature)) for it in found]
+
+
+def _whole_hash(block: RootBlock) -> Hash32:
+    """Clusters may differ in a demand that the header doesn't state, so that is left out."""
+    return keccak(
+        (block if record_of(block.header) else replace(block, demand=Demand.MET)).encode()
+    )
