@@ -34,6 +34,7 @@ from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.limits import FRAME_BYTES_MAX, RANGE_UNSIGNED_MAX, SHARDS_MAX
 from quarkparsec.root.block_rows import header_in
 from quarkparsec.root.following.authority import Authority
+from quarkparsec.root.following.successor import has_open_demand
 from quarkparsec.types import Demand, Recipient
 
 ROOT_BYTES_MAX: Final = 2**21
@@ -204,7 +205,7 @@ def check_uncovered(block: RootBlock, parent: RootBlock) -> None:
     try:
         base_fee, rules = block.header.base_fee, parent.next_rules or block.rules
         fits = (base_fee_after(replace(parent, demand=each), rules) == base_fee for each in Demand)
-        if base_fee_after(parent, rules) != base_fee and any(fits):
+        if base_fee_after(parent, rules) != base_fee and not has_open_demand(parent) and any(fits):
             raise InvalidInput(
                 f"block {parent.number} has another demand than its successor shows"
             )

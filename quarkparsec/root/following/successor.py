@@ -14,8 +14,11 @@ and the genesis file has the hash of that block.
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import ListRoots
+from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
 from quarkparsec.chain.load import record_of
@@ -25,7 +28,7 @@ from quarkparsec.chain.members.scheduling import inheritance_fault
 from quarkparsec.chain.permissions.roles import RESERVE, refills_fault
 from quarkparsec.chain.revisions import APPROVERS
 from quarkparsec.chain.rules import MEMBERS_AND_ROLES, ChainRules, check_change
-from quarkparsec.chain.signed import appointment_fault, is_appointed
+from quarkparsec.chain.signed import is_appointed
 from quarkparsec.errors import InvalidInput, Rejected, ReportFinding
 from quarkparsec.root.blocks import (
     block_load,
@@ -37,7 +40,8 @@ from quarkparsec.root.blocks import (
     undivided,
 )
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
-from quarkparsec.types import Epoch, Wei
+from quarkparsec.root.following.authority import Authority
+from quarkparsec.types import Demand, Epoch, Wei
 from quarkparsec.wire.epoch import Round
 
 
@@ -114,7 +118,17 @@ def plan_of(block: RootBlock, parent: RootBlock) -> EpochPlan:
     """What the master must have decided when it opened the epoch."""
     epoch_round = Round(Epoch(parent.number + 1), 0, 0)
     plan = plan_epoch(parent, epoch_round, block.participants, {}, block.header.timestamp * 1_000)
+    base_fee = block.header.base_fee
+    if base_fee != plan.base_fee and has_open_demand(parent):
+        fees = (base_fee_after(replace(parent, demand=each)) for each in Demand)
+        plan = plan._replace(base_fee=base_fee) if base_fee in fees else plan
     return plan.under(block.rules, parent)
+
+
+def has_open_demand(block: RootBlock) -> bool:
+    """Whether the next base fee may follow from any demand. Members certify only a block's hash, so they may have
+    been shown different demands unless the header states one."""
+    return bool(block.next_rules and block.next_rules.members) and record_of(block.header) is None
 
 
 def _check_rules(
@@ -126,7 +140,7 @@ def _check_rules(
     if due and rules and is_first_true:  # the hash of the genesis file doesn't cover it
         due = due._replace(base_fee_doubling_s=rules.base_fee_doubling_s)
     if due and rules and rules.producer and is_appointed(block):
-        if fault := appointment_fault(genesis, rules, parent.hash, due.owner, due.quorum):
+        if fault := Authority.at(genesis, parent).appointment_fault(rules, parent.hash):
             report(fault)
         quorum = rules.quorum if due.members else None
         due = due.appointed(block.number, rules.producer, rules.appointment, quorum)
