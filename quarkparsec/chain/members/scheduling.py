@@ -1,13 +1,11 @@
 """Keeps scheduled changes from holding against the members' will.
 
 Until a chain has members, its producer schedules what it likes. So nothing may stay scheduled beyond their first
-block. Producers of revision 4 didn't withdraw such changes, and their chains stay valid unless one of them concerns
-who signs, or the revision. The members can withdraw any other by a proposal, and all at once by an appointment.
+block. Producers of revision 4 didn't withdraw such changes, and their chains stay valid: the members can withdraw any
+by a proposal, and all at once by an appointment. Only one that would replace the members themselves isn't imported.
 """
 
 from __future__ import annotations
-
-from typing import Final
 
 from quarkparsec.chain.members.quorum import has_approvers
 from quarkparsec.chain.revisions import APPROVED_SCHEDULES, APPROVERS, EXPIRIES
@@ -15,8 +13,6 @@ from quarkparsec.chain.rules import ChainRules, RuleChange, with_change
 from quarkparsec.errors import Rejected
 
 Changes = tuple[RuleChange, ...]
-
-_NEVER_INHERITED: Final = ("members", "threshold", "producer", "next_revision")
 
 
 def scheduled(rules: ChainRules, upcoming: Changes, wanted: RuleChange) -> Changes:
@@ -52,7 +48,7 @@ def inheritance_fault(number: int, rules: ChainRules, upcoming: Changes) -> str:
     if rules.members or not (upcoming and upcoming[0].members and upcoming[0].block == number + 1):
         return ""
     for change in upcoming[1:]:
-        if rules.revision >= APPROVED_SCHEDULES or change.values.keys() & _NEVER_INHERITED:
+        if rules.revision >= APPROVED_SCHEDULES or change.members or change.threshold:
             return (
                 f"the chain has members from block {number + 1} on, but a change for block {change.block} "
                 "stays scheduled without the members' approval"

@@ -22,6 +22,7 @@ from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import EMPTY_LISTS, ListRoots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
+from quarkparsec.chain.members.scheduling import inheritance_fault
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_bound
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
@@ -168,6 +169,8 @@ def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
         check_successor(block, parent, genesis, found.append)
     except InvalidInput as error:
         found.append(str(error))
+    if block.rules and not found:
+        return inheritance_fault(block.number, block.rules, block.upcoming)
     return found[0] if found else ""
 
 

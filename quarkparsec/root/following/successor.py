@@ -26,7 +26,7 @@ from quarkparsec.chain.members.proposals import approved_in, expiry_fault, recor
 from quarkparsec.chain.members.quorum import has_approvers
 from quarkparsec.chain.members.scheduling import inheritance_fault
 from quarkparsec.chain.permissions.roles import RESERVE, refills_fault
-from quarkparsec.chain.revisions import APPROVERS
+from quarkparsec.chain.revisions import APPROVED_SCHEDULES, APPROVERS
 from quarkparsec.chain.rules import MEMBERS_AND_ROLES, ChainRules, check_change
 from quarkparsec.chain.signed import is_appointed
 from quarkparsec.errors import InvalidInput, Rejected, ReportFinding
@@ -173,7 +173,9 @@ def _approval_fault(
     if not rules.members:
         if any(it.approval or it.signatures or it.expires is not None for it in block.upcoming):
             return "a chain without members records an approval"
-        return inheritance_fault(block.number, rules, block.upcoming)
+        # An audit must pass all that release 0.9.0 has stored. `root_fault` is stricter with those blocks.
+        is_checked = rules.revision >= APPROVED_SCHEDULES
+        return inheritance_fault(block.number, rules, block.upcoming) if is_checked else ""
     due = () if is_appointed(block) else still_upcoming(parent)
     try:
         if (wanted := approved_in(block.upcoming)) is not None:

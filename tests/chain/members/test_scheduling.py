@@ -10,7 +10,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.jsonrpc.views.rules import member_view
 from quarkparsec.root.following.importer import root_fault
-from quarkparsec.root.following.successor import plan_of
+from quarkparsec.root.following.successor import check_successor, plan_of
 from quarkparsec.root.rule_changes import RuleChanges
 from tests.root.idle_chain import IdleChain
 from tests.simulation.clusters.consortium import members_named, with_approvers
@@ -53,11 +53,18 @@ def test_a_producer_schedules_nothing_beyond_the_first_members_in_either_order(v
 @pytest.mark.parametrize("revision", [4, 5])
 def test_a_follower_refuses_what_the_first_members_would_inherit(values, revision):
     found = faults(chain(7, [(4, BANKS), (6, values)], revision))
-    if revision == 4 and values in OTHERS:
+    if revision == 4 and values.keys().isdisjoint(BANKS):
         assert found == {}
     else:
         assert list(found) == [3]
         assert "without the members' approval" in found[3]
+
+
+@pytest.mark.parametrize(("revision", "count"), [(4, 0), (5, 1)])
+def test_an_audit_passes_whatever_release_0_9_has_scheduled(revision, count):
+    made, found = chain(3, [(4, BANKS), (6, SIGNERS[0])], revision), []
+    check_successor(made.blocks[3], made.blocks[2], made.genesis, found.append)
+    assert len(found) == count
 
 
 @pytest.mark.parametrize(("head", "kept"), [(1, [4]), (2, [4]), (3, [6]), (4, [6])])
