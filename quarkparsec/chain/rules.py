@@ -302,7 +302,9 @@ class ChainRules(NamedOnly, _RulesTuple):
         match item:
             case [*_, [b"revision", number]] if rlp.scalar(number, bits=64) > LATEST_REVISION:
                 raise UnknownRules(upgrade_advice(rlp.scalar(number), LATEST_REVISION))
-        item, named = split_named(item, _FIELDS[cls])
+        revision = split_named(item, _FIELDS[cls][-1:])[1].get("revision", 0)
+        item, named = split_named(item, _fields_of(revision))
+        named.setdefault("direct_mints", revision >= DIRECT_MINTS)
         return cls._from_positions(item)._replace(**named)
 
     @classmethod
@@ -389,7 +391,8 @@ class RuleChange(NamedOnly, _ChangeTuple):
         """
         keys = encode_keys(self.producer, self.owner)
         rest = encode_permissions(*self[5:8]) if keys or self[5:8] != (None, None, None) else b""
-        return rlp.wrap_list(encode_first_fields(*self[:5]) + rest + keys + _encode_named(self))
+        named = encode_named(self, _FIELDS[RuleChange])
+        return rlp.wrap_list(encode_first_fields(*self[:5]) + rest + keys + named)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> RuleChange:
@@ -580,11 +583,13 @@ def _encode_rules(rules: ChainRules) -> bytes:
         rest += keys + rlp.encode_bytes(rules.appointment)
     if rules.shares_gas:
         rest += b"\1"
-    rest += _encode_named(rules)
+    rest += encode_named(rules, _fields_of(rules.revision))
     return rlp.wrap_list(
         encode_first_fields(*rules[:5]) + rlp.encode_scalar(rules.history_since) + rest
     )
 
 
-def _encode_named(values: ChainRules | RuleChange) -> bytes:
-    return encode_named(values, _FIELDS[type(values)])
+def _fields_of(revision: int) -> list[NamedField]:
+    """The named fields of rules. From their revision on, direct mints are the default."""
+    usual = {"direct_mints": revision >= DIRECT_MINTS}
+    return [it._replace(default=usual.get(it.name, it.default)) for it in _FIELDS[ChainRules]]

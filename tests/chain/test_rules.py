@@ -166,3 +166,12 @@ def test_a_later_rule_can_be_set_and_taken_back_from_its_revision_on(name, revis
 def test_rules_of_revision_3_that_contradict_each_other_are_refused(values, words):
     with pytest.raises(Rejected, match=words):
         with_change(CANCUN.revised(1), [], RuleChange(5, **values))
+
+
+def test_only_a_chain_that_has_kept_the_minters_call_names_direct_mints():
+    new, upgraded = CANCUN.revised(1), CANCUN.revised(2)
+    assert (b"direct_mints" in new.encode(), rlp.decode(upgraded.encode())[-2]) == (
+        False,
+        [b"direct_mints", b""],
+    )
+    assert [decode_rules(it.encode()).direct_mints for it in (new, upgraded)] == [True, False]
