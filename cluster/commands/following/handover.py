@@ -18,6 +18,7 @@ from cluster.command_line.private_keys import (
     password_option,
     read_key,
 )
+from cluster.commands.following.pause import set_paused
 from cluster.commands.members.approving import read_signature, write_proposal
 from cluster.commands.members.consequences import next_rules
 from cluster.commands.members.options import edited_members, member_edits
@@ -34,6 +35,11 @@ TAKEOVER_WAIT_S: Final = 30.0
 """How long the command waits for the follower to produce."""
 
 _POLL_S: Final = 0.1
+
+_PAUSED: Final = (
+    "This cluster is paused until then, so the message stays the same. Each member must run `quarkparsec pause`, "
+    "too, and sign only if it has signed no later block. To give up, run `quarkparsec pause --resume`."
+)
 
 
 @click.command(cls=Command)
@@ -78,7 +84,8 @@ _POLL_S: Final = 0.1
 @click.option(
     "--force",
     is_flag=True,
-    help="With --appoint: even if other clusters have later blocks, whose receipts are lost.",
+    help="With --appoint: even if other clusters have later blocks, whose receipts are lost. "
+    "If more may come, this cluster is paused.",
 )
 @click.option(
     "--resume",
@@ -169,6 +176,19 @@ async def _has_taken_over(url: str) -> bool:
 
 
 def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
+    """The message names this cluster's last block. So that must stand still, even if a thief makes more."""
+    network = ask_admin(data_dir, "admin_status")["network"]
+    may_go_on = network.get("certification") or any(not it["trouble"] for it in network["sources"])
+    is_running = network["role"] == "follower" and network.get("paused") is False
+    with contextlib.ExitStack() as undo:
+        if options["force"] and may_go_on and is_running:
+            undo.callback(set_paused, data_dir, False)
+            set_paused(data_dir, True)
+        _appoint_at_head(data_dir, options, yes=yes)
+        undo.pop_all()
+
+
+def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
     status = ask_admin(data_dir, "admin_status")
     rules = next_rules(status)  # the head may still name a key that the next block removes
     # A master of an earlier release refuses further arguments.
@@ -182,9 +202,10 @@ def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
         )
     if not signatures:
         who = f"{int(rules['threshold'], 16)} members" if rules.get("members") else "The owner"
+        state = _PAUSED if status["network"].get("paused") else "Nothing was changed."
         click.echo(
             f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
-            "Then run this command again, with the same options and --signature. Nothing was changed."
+            f"Then run this command again, with the same options and --signature. {state}"
         )
         if summary := appointment_summary(text, int(rules["revision"], 16)):
             click.echo(f"\nA hardware wallet can sign this summary instead:\n\n{summary}")

@@ -449,7 +449,8 @@ class Role:
         if missed is not None and self._lacks_certified(head):
             raise Rejected(
                 f"the members have certified a block {missed.number} that this cluster lacks, and nothing may drop "
-                "it. Follow a cluster that has it, or let that one produce"
+                "it. Follow a cluster that has it, or let that one produce. If blocks still come, the members must "
+                "first run `quarkparsec pause`"
             )
 
     def _check_is_idle(self) -> None:
