@@ -1,0 +1,145 @@
+"""No sequence of a few steps lets the keys of the producer, and one liar of four, get past the members.
+
+QUARKPARSEC_THEFT_STEPS=4 tries all sequences of that length.
+"""
+
+import pytest
+
+from quarkparsec.chain.signed import appointment_fault
+from quarkparsec.following import root_download
+from quarkparsec.following.follower import Follower
+from quarkparsec.root.following import importer, role, successor
+from quarkparsec.root.following.authority import Authority
+from quarkparsec.root.following.role import Role
+from tests.serializability.violation import Violation
+from tests.settings import amount
+from tests.simulation.theft import joining, live
+from tests.simulation.theft.blocks import PRESENT
+
+pytestmark = pytest.mark.slow
+
+STEPS = amount("THEFT_STEPS", 2, gate=1)
+
+
+def test_running_clusters_lose_nothing_and_can_appoint_a_producer():
+    _, states = live.explore(STEPS)
+    assert states > 20
+
+
+def test_the_same_holds_once_a_running_chain_has_got_members():
+    _, states = live.explore(1 + STEPS, late=True)
+    assert states > 10
+
+
+@pytest.mark.parametrize("young", [False, True], ids=["pruned", "young"])
+def test_whoever_joins_gets_the_truth_or_nothing(young):
+    true = joining.truth(young)
+    assert joining.check(true, true) == 4  # all ways in take the true chain
+    assert joining.explore(STEPS, young) >= len(joining.LIES)
+
+
+def _nothing(*_):
+    return {}
+
+
+def _believes_the_whole_block(authority, block, proof, after=Authority.after):
+    return after(authority, block, proof)._handed_over(block)
+
+
+def _asks_the_last_members(authority, rules, parent_hash):
+    return appointment_fault(authority.genesis, rules, parent_hash, None, authority.tenure.quorum)
+
+
+def _needs_a_signature(it, head, quorum=None, appointment=Role.appointment):
+    it._check_is_vouched_for(head)
+    return appointment(it, head, quorum)
+
+
+def _running():
+    live.explore(1)
+
+
+def _joining():
+    joining.explore(1, young=False)
+
+
+PLANTED = {
+    "snap sync takes members from a landmark": (
+        [
+            (root_download, "check_landmarks", _nothing),
+            (root_download.RootDownload, "_proved", _nothing),
+        ],
+        _joining,
+        "snap sync takes other signers",
+    ),
+    "a change from before the members needs no approval": (
+        [(each, "inheritance_fault", lambda *_: "") for each in (importer, successor)],
+        lambda: live.explore(2, late=True),
+        "an unapproved rule holds",
+    ),
+    "a replaced key stops the producer": (
+        [(Authority, "is_retired", lambda *_: False)],
+        _running,
+        "a retired key has power",
+    ),
+    "an appointed key names its own members": (
+        [
+            (Authority, "after", _believes_the_whole_block),
+            (Authority, "appointment_fault", _asks_the_last_members),
+        ],
+        _running,
+        "the appointed producer's block isn't finalized",
+    ),
+    "the text of an appointment moves with the head": (
+        [(Role, "is_paused", False)],
+        _running,
+        "the members can't appoint a producer",
+    ),
+    "evidence against a replaced key stops a follower": (
+        [(Follower, "is_stopped_by", lambda *_: True)],
+        _running,
+        "the appointed producer's block isn't finalized",
+    ),
+    "an appointment needs the thief's signature": (
+        [(Role, "appointment", _needs_a_signature)],
+        _running,
+        "the members can't appoint a producer",
+    ),
+    "snap sync takes any contracts and hashes": (
+        [(root_download, "check_landmarks", _nothing)],
+        _joining,
+        "snap sync stores other blocks",
+    ),
+    "a restore takes any members": (
+        [(joining, "check_certified", _nothing)],
+        _joining,
+        "a restore takes other signers",
+    ),
+    "a restore takes the certificate of any missed block": (
+        [(role, "restored_certificates", _nothing)],
+        _joining,
+        "a restore takes a false certificate",
+    ),
+    "a refused download stays": (
+        [(root_download, "clear", _nothing), (root_download, "LANDMARK_SCAN_MAX", 4)],
+        _joining,
+        "a refused download leaves a trace",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", PLANTED)
+def test_a_planted_bug_about_the_producers_keys_is_found(name, monkeypatch):
+    patches, explore, reason = PLANTED[name]
+    joining.truth(False)
+    for each in patches:
+        monkeypatch.setattr(*each)
+    with pytest.raises(Violation, match=reason):
+        explore()
+
+
+def test_members_that_were_shown_two_demands_of_one_block_go_on():
+    few, most = live.TARGETS
+    live.after(
+        [("send", PRESENT, "goes on", few), ("send", PRESENT, "claims demand", most)]
+    ).check()
