@@ -230,6 +230,7 @@ class Follower:
         self._sources.tick(
             now_ms, head.number, clock_ms - head.header.timestamp * 1_000, is_idle=is_idle
         )
+        self._role.certifier.source_head = self._sources.highest if self._role.follows else 0
 
     def status(self, now_ms: int) -> NetworkStatus:
         """What gateways show."""

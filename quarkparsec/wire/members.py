@@ -13,9 +13,9 @@ class MemberProgress(msgspec.Struct, frozen=True, array_like=True):
     address: bytes
     label: str
     signed: int
-    """The last block that it has signed; 0 if none is known."""
+    """The last block of this cluster that it has signed; 0 if none is known."""
     is_missing: bool | None
-    """None if this cluster can't tell, because it gets no news itself."""
+    """None if this cluster can't tell, because it is behind or gets no news itself."""
     is_astray: bool
     """Whether it has signed a block of another history than this cluster's."""
     is_accused: bool

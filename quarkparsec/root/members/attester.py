@@ -135,7 +135,11 @@ class Attester:
 
     def _conflict(self, address: Recipient) -> str:
         certifier = self._certifier
-        known = (self._signed.get(address), *certifier.strays(address), certifier.last_of(address))
+        known = (
+            self._signed.get(address),
+            *certifier.strays(address),
+            *certifier.ahead(address)[-1:],
+        )
         for statement in filter(None, known):
             if certifier.contradicts(statement):
                 return (

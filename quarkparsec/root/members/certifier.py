@@ -50,6 +50,8 @@ class Certifier:
         self._chain: Final = RootStore(reader)
         self._effects: Final = effects
         self.head = self._chain.head_number()
+        self.source_head = 0
+        """The last block that a follower's source claims to have."""
         self._hashes: Final[Cache[int, Hash32]] = Cache(_CACHED_HASHES_MAX)
         self._due: Final[deque[tuple[int, Epoch]]] = deque()
         """What the members have had to sign lately, and since when."""
@@ -135,16 +137,21 @@ class Certifier:
             member = quorum.member(signer) if statement.number >= statement.since else None
             if member is None:
                 continue
-            if self.pool.add(signer, attestation, is_for_sources=is_for_sources):
+            if self.pool.add(signer, attestation, is_for_sources=is_for_sources, head=self.head):
                 self._look_for_lie(member)
             signatures = self.pool.signatures(statement)
             if len(signatures) >= quorum.threshold:
                 self._take_certificate(Certificate(statement, tuple(signatures.values())))
 
     def last_of(self, member: Recipient) -> Statement | None:
-        """The highest block that a member is known to have signed, unless this chain has another one there."""
-        fitting = (each for each in self.pool.of(member) if not self.contradicts(each))
+        """The highest block of this chain that a member is known to have signed."""
+        reached = (each for each in self.pool.of(member) if each.number <= self.head)
+        fitting = (each for each in reached if not self.contradicts(each))
         return max(fitting, key=lambda each: each.number, default=None)
+
+    def ahead(self, member: Recipient) -> list[Statement]:
+        """What a member has signed after the head, in order. Such a block may be made up."""
+        return sorted(each for each in self.pool.of(member) if each.number > self.head)
 
     def strays(self, member: Recipient) -> list[Statement]:
         """The blocks of other histories that a member has signed."""
@@ -158,13 +165,20 @@ class Certifier:
         last, found = self.certificates.last, self.certificates.from_block(after + 1)
         if found is not None and found != last:
             return found.attestations
-        latest = [
+        return list(dict.fromkeys([*(last.attestations if last else ()), *self.latest()]))
+
+    def latest(self) -> list[Attestation]:
+        """Each member's last attestation: of this chain, of a later block, and of another history."""
+        return [
             Attestation(statement, self.pool.of(address)[statement].signature)
             for address, _ in self.quorum.members
-            for statement in (self.last_of(address), *self.strays(address)[-1:])
+            for statement in (
+                self.last_of(address),
+                *self.ahead(address)[-1:],
+                *self.strays(address)[-1:],
+            )
             if statement is not None
         ]
-        return list(dict.fromkeys([*(last.attestations if last else ()), *latest]))
 
     def _take_certificate(self, certificate: Certificate) -> None:
         certificates, statement = self.certificates, certificate.statement
@@ -254,7 +268,9 @@ class Certifier:
         for address, label in quorum.members:
             last = self.last_of(address)
             signed = last.number if last else 0
-            is_missing = signed < overdue and overdue >= quorum.since
+            is_missing: bool | None = signed < overdue and overdue >= quorum.since
+            if is_missing and any(each.number <= self.source_head for each in self.ahead(address)):
+                is_missing = None  # this cluster can tell once it has that block
             is_astray = bool(self.strays(address))
             found.append(
                 MemberProgress(address, label, signed, is_missing, is_astray, address in accused)

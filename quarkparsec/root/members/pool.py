@@ -49,14 +49,17 @@ class AttestationPool:
             for statement, (signature, is_for_sources) in held.items():
                 yield member, Attestation(statement, signature), is_for_sources
 
-    def add(self, member: Recipient, attestation: Attestation, *, is_for_sources: bool) -> bool:
-        """Add an attestation. Returns whether it is new."""
+    def add(
+        self, member: Recipient, attestation: Attestation, *, is_for_sources: bool, head: int = 0
+    ) -> bool:
+        """Add an attestation. Returns whether it is new. Later ones don't evict the last one up to `head`."""
         held = self._held.setdefault(member, {})
         if attestation.statement in held:
             return False
         held[attestation.statement] = Held(attestation.signature, is_for_sources)
         if len(held) > KEPT_PER_MEMBER_MAX:
             useful = roundings(max(each.number for each in held), 0)
+            useful += sorted(each.number for each in held if each.number <= head)[-1:]
             del held[min(held, key=lambda each: (each.number in useful, each.number))]
         return True
 

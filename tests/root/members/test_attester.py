@@ -22,7 +22,7 @@ def started(store, chain, effects):
         has=lambda statement: statement in chain,
         contradicts=lambda statement: statement.number < len(chain) and statement not in chain,
         strays=lambda _: [],
-        last_of=lambda _: None,
+        ahead=lambda _: [],
     )
     attester = Attester(store, certifier, effects)
     attester.keys = (MEMBER,)

@@ -2,12 +2,14 @@
 
 import pytest
 
+from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import Rejected
 from quarkparsec.root.members import certificates, certifier
 from quarkparsec.root.members.answers import certification
 from quarkparsec.root.members.certifier import MISSING_AFTER_MS
 from tests.simulation.clusters.consortium import Consortium, members_named
+from tests.simulation.clusters.node import address_of
 
 
 def missing_at(run, name, duration_ms):
@@ -100,3 +102,36 @@ def test_a_member_whose_key_is_gone_says_so():
     assert missing_at(run, "M0", 2 * MISSING_AFTER_MS) == ["M0"]
     role = run.nodes["M0"].machine.role
     assert "is gone" in certification(run.now_ms, role.certifier, role.attester).trouble
+
+
+def show_made_up(run, name, member, number):
+    shown = Attestation(Statement(0, number, bytes(32)), bytes(65)), address_of(member)
+    run.nodes[name].machine.role.certifier.take([shown], is_for_sources=False)
+
+
+@pytest.mark.slow
+def test_a_signature_of_a_made_up_block_is_no_sign_of_life():
+    run = Consortium(0, (3, 2))
+    away(run, *run.honest)
+    run.run_for(1_000)
+    before = run.nodes["A"].chain.head_number()
+    run.add_key("A", "M0")
+    for name in ("M1", "M2"):
+        show_made_up(run, "A", name, 10**6)
+    assert missing_at(run, "A", 2 * MISSING_AFTER_MS) == ["M0", "M1", "M2"]
+    assert all(number <= before for number, _ in run.signed.get(address_of("M0"), ()))
+    with pytest.raises(Rejected, match="too many are missing"):
+        run.nodes["A"].machine.role.certifier.check_can_hand_off(run.now_ms)
+
+
+def test_a_follower_that_is_behind_calls_nobody_missing_who_may_have_signed_a_real_block():
+    run = Consortium(0, (3, 2))
+    run.run_for(1_000)
+    away(run, "M0")
+    found = run.nodes["M0"].machine.role.certifier
+    found.source_head = found.head + 5
+    show_made_up(run, "M0", "M1", found.head + 5)
+    show_made_up(run, "M0", "M2", found.head + 6)
+    found.progress(0)
+    missing = {each.label: each.is_missing for each in found.progress(MISSING_AFTER_MS)}
+    assert (missing["M1"], missing["M2"]) == (None, True)

@@ -15,3 +15,10 @@ def test_a_flood_of_one_member_evicts_only_its_own_attestations():
         pool.add(b"liar", Attestation(Statement(0, number, b""), b""), is_for_sources=True)
     assert (len(pool.of(b"honest")), len(pool.of(b"liar"))) == (1, KEPT_PER_MEMBER_MAX)
     assert set(roundings(999, 0)) <= {each.number for each in pool.of(b"liar")}
+
+
+def test_attestations_of_later_blocks_do_not_evict_the_last_one_that_can_be_checked():
+    pool = AttestationPool()
+    for number in range(1, 100):
+        pool.add(b"m", Attestation(Statement(0, number, b""), b""), is_for_sources=True, head=7)
+    assert min(pool.of(b"m")).number == 7
