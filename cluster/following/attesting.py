@@ -23,6 +23,7 @@ from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.following.attestation_exchange import (
+    RECALL,
     SHOWN_MAX,
     AttestationExchange,
     answer_to,
@@ -184,6 +185,8 @@ class Attesting:
         try:
             while True:
                 await self._until_due(exchange)
+                if self._attester.wants_to_recall(url):
+                    await self._recall(url, client)
                 try:
                     await self._exchange(client, exchange)
                 except QuarkparsecError as error:  # the requests for its blocks report that
@@ -198,13 +201,18 @@ class Attesting:
                 async with asyncio.timeout(left_ms / 1000):
                     await self._changed.wait()
 
+    async def _recall(self, url: str, client: SourceClient) -> None:
+        try:
+            shown = with_signers(self._genesis.hash, (await _ask(client, RECALL)).attestations)
+        except QuarkparsecError:  # the requests for its blocks report that
+            shown = None
+        self._attester.recall(url, shown)
+        self.go_on()
+
     async def _exchange(self, client: SourceClient, exchange: AttestationExchange) -> None:
-        request = exchange.request(now_ms())
-        params = request.after, list(map(data, request.attestations))
-        answer = await client.call(_Shown, "qp_exchangeAttestations", *params)
-        encoded = list(map(parse_data, answer.attestations))
-        signed = with_signers(self._genesis.hash, encoded)
-        exchange.answered(wire.Attestations(int(answer.after, 16), encoded))
+        answer = await _ask(client, exchange.request(now_ms()))
+        signed = with_signers(self._genesis.hash, answer.attestations)
+        exchange.answered(answer)
         self._count(signed, is_for_sources=False)
 
     def _count(
@@ -225,3 +233,9 @@ class Attesting:
     def _read_keys(self) -> None:
         if self._key_file.refresh():
             self._attester.keys = tuple(self._key_file.keys)
+
+
+async def _ask(client: SourceClient, request: wire.Attestations) -> wire.Attestations:
+    params = request.after, list(map(data, request.attestations))
+    answer = await client.call(_Shown, "qp_exchangeAttestations", *params)
+    return wire.Attestations(int(answer.after, 16), list(map(parse_data, answer.attestations)))

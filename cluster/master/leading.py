@@ -27,6 +27,7 @@ from cluster.following.polling import SourcePoller
 from cluster.following.signing import Signing
 from cluster.limits import DISK_LOOK_MS
 from cluster.master.addresses import SlaveAddresses
+from cluster.master.copy_stamp import copied_term
 from cluster.master.etcd_log import Deposed
 from cluster.master.filter_keeper import FilterKeeper
 from cluster.master.health import HealthMonitor
@@ -208,6 +209,9 @@ class Master:
             self._store.write(self._directory.take(block), sync=False)
         self._meter.begin_term()
         self.driver.start()
+        if (copied := copied_term(self._store)) is not None:
+            machine, hold = self.machine, self.machine.role.attester.hold_keys_of_copy
+            self.driver.run(lambda: machine.request(now_ms(), hold, copied, machine.term))
         self._look_around()
 
     async def pause(self, reason: str) -> None:

@@ -19,6 +19,7 @@ from cluster.disk.free_space import wait_for_room
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.pruning import Pruning
 from cluster.gateway.process import serve
+from cluster.master.copy_stamp import CopyStamp
 from cluster.master.etcd import Access, Etcd, load_access
 from cluster.master.etcd_log import Deposed, EtcdLog, LogStore
 from cluster.master.first_roots import first_roots
@@ -90,6 +91,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                 open_root_chain(
                     database, identity.genesis, config.places(), config.replicas, roots
                 )
+                stamp = CopyStamp(identity.folder / name, database)
                 if access is None:
                     check_alone(database)
                     works = [_lead(identity, name, database, meter, begun)]
@@ -99,7 +101,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                         _take_turns(identity, name, database, access, meter, begun, watch),
                         watch.run(access, identity.config.master(name).host),
                     ]
-                await until_one_ends([*works, _prune(database)])
+                await until_one_ends([*works, _prune(database), stamp.run()])
         except DiskFull as full:
             log.error("%s", _standstill(full))
             begun.set()

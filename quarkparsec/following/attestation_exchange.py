@@ -26,6 +26,9 @@ WAITING_MS: Final = 350
 SHOWN_MAX: Final = 8 * MEMBERS_MAX
 """The attestations in one request or answer."""
 
+RECALL: Final = Attestations(2**53 - 1, [])
+"""The request for a source's last certificate and each member's last attestation, however far ahead they are."""
+
 
 class AttestationExchange:
     """The exchanges with one source. The caller has one request at a time under way."""
@@ -57,6 +60,8 @@ class AttestationExchange:
     def request(self, now_ms: int) -> Attestations:
         """What to show the source."""
         offer = self._offer()
+        if self._has_failed:  # the source may have started from an old copy, and must hear what its member has signed
+            offer = list(dict.fromkeys([*self._certifier.latest(), *offer]))[:SHOWN_MAX]
         self._asked_ms, self._shown, self._has_failed = now_ms, set(offer), True
         self._wanted_after = self._certifier.wanted_after
         return Attestations(self._wanted_after, [each.encode() for each in offer])

@@ -65,6 +65,7 @@ class Follower:
         self._exchanges, self._proofs = Pauses(), Pauses()
         self._certified: Final = Pauses()
         self._missing: Final = MissingSignatures(genesis, reader)
+        role.attester.await_sources(role.sources)
 
     def update(self, now_ms: int) -> bool:
         """Follow a change of the role. Returns whether it or `urls` has changed, so that all requests are void."""
@@ -78,6 +79,7 @@ class Follower:
             return False
         self._follows, self._tenure = role.follows, tenure
         self._exchanges, self._proofs = Pauses(), Pauses()
+        role.attester.await_sources(role.sources)
         self.urls, self._sources = urls, Sources(now_ms, urls, self._machine.head.number)
         return True
 

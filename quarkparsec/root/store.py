@@ -14,6 +14,8 @@
     ATTESTED       → the last block that each of this cluster's members' keys has signed (members/attester.py)
     LINKED         → the block from which all root blocks stay, and the certificate of its landmarks
     SCANNED        → how far this cluster's members have hashed the landmarks (members/landmarks.py)
+    HELD_KEYS      → the members' keys that wait for their operator, because the database is a copy
+    STAMP          → how one master tells its database from a copy of the files; no other master gets this row
     KEPT           → the first kept block, if earlier ones are pruned (retention/)
     HEAD           → the last epoch
     TERM           → how often a master has been started here
@@ -73,6 +75,8 @@ CHECKPOINT: Final = b"rx"
 ATTESTED_ROW: Final = b"rm"
 LINKED_ROW: Final = b"ri"
 SCANNED_ROW: Final = b"rj"
+HELD_KEYS_ROW: Final = b"rv"
+STAMP_ROW: Final = b"ry"
 
 _PORTABLE: Final = (
     DEVELOPMENT_ROW,
@@ -413,7 +417,7 @@ def state_rows(reader: Reader) -> dict[bytes, bytes]:
     """The rows that, with the older root blocks, are the whole root chain. The head among them refers to no other."""
     found = {
         key: reader.get(key)
-        for key in (*_PORTABLE, TOPOLOGY_ROW, CLOCK_ROW, ATTESTED_ROW, HEAD_ROW)
+        for key in (*_PORTABLE, TOPOLOGY_ROW, CLOCK_ROW, ATTESTED_ROW, HELD_KEYS_ROW, HEAD_ROW)
     }
     if (head := found[HEAD_ROW]) is not None:
         found[_BLOCK + head] = RootStore(reader).head().encode()

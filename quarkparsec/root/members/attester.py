@@ -6,17 +6,20 @@ rewind, it can't sign another history.
 
 That row is in no backup, and a new database lacks it, too. Such a cluster can't know what the key has signed. So a
 key signs nothing until the operator has let it begin, and nothing while it is shown its own signature of a block that
-this chain lacks.
+this chain lacks. In a copy of the database's files, the row may be old, so its keys wait for the operator, too.
+
+Not every copy can be noticed. So after each start, a follower first *recalls* its keys' last signatures from
+its sources.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from quarkparsec.chain.members.attestations import Statement
+from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.interfaces.effects import Effects
@@ -24,7 +27,7 @@ from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.members.certifier import Certifier
 from quarkparsec.root.members.expiries import Expiries
 from quarkparsec.root.members.pool import roundings
-from quarkparsec.root.store import ATTESTED_ROW
+from quarkparsec.root.store import ATTESTED_ROW, HELD_KEYS_ROW
 from quarkparsec.types import Recipient
 
 ATTEST_MS: Final = 330
@@ -50,7 +53,15 @@ class Attester:
             self._signed: Final = msgspec.msgpack.decode(
                 reader.get(ATTESTED_ROW) or b"\x80", type=dict[Recipient, Statement | None]
             )
-        """For each key that has begun, the highest block that it may have signed."""
+            """For each key that has begun, the highest block that it may have signed."""
+            held = msgspec.msgpack.decode(
+                reader.get(HELD_KEYS_ROW) or b"\x92\0\x90", type=tuple[int, list[Recipient]]
+            )
+        self._held_term, self._held = held
+        """The last term in which a master has held the keys of a copy, and those that haven't begun again."""
+        self._has_answered: dict[str, bool | None] = {}
+        """By source, whether it has said what it has seen. None until its first request has ended."""
+        self._recalled: Final[dict[str, list[tuple[Recipient, Statement]]]] = {}
         self._writing: Final[dict[int, MaySign]] = {}
 
     def has_begun(self, address: Recipient) -> bool:
@@ -71,6 +82,11 @@ class Attester:
             return (
                 f"the key of {data(address)} is gone; `quarkparsec add-key member` brings it back"
             )
+        if address in self._held:
+            return self._conflict(address) or (
+                f"{data(address)} signs nothing, because this data directory is a copy, and the key may have signed "
+                "more since that was made; `quarkparsec add-key member` lets it begin"
+            )
         signed = self._signed.get(address)
         is_known = address in self._signed and (signed is None or self._certifier.has(signed))
         if (conflict := self._conflict(address)) or is_known:
@@ -90,9 +106,32 @@ class Attester:
             self.expiries.accept()
         if conflict := self._conflict(address):
             raise Rejected(conflict)
+        if address in self._held:
+            self._held.remove(address)
+            self._store_held()
         if self._obstacle_of_key(address):  # it is new here, or its last block is pruned
             self._signed[address] = None
         self._store()
+
+    def hold_keys_of_copy(self, copied_term: int, term: int) -> None:
+        """This master's files were copied in `copied_term`. Let all keys wait for `begin`, unless a master has
+        done so since. `term` is the present one."""
+        if self._held_term <= copied_term:
+            self._held_term, self._held = term, list(self._signed)
+            self._store_held()
+
+    def await_sources(self, urls: Iterable[str]) -> None:
+        """Sign no new block until each of these sources has been asked, and one has answered."""
+        self._has_answered = {url: self._has_answered.get(url) for url in urls}
+
+    def wants_to_recall(self, url: str) -> bool:
+        """Whether a source is still to be asked for the keys' last signatures."""
+        return not self._has_answered.get(url, True)
+
+    def recall(self, url: str, shown: Iterable[tuple[Attestation, Recipient]] | None) -> None:
+        """A source has shown the last attestations that it knows; None if it has failed."""
+        self._has_answered[url] = shown is not None
+        self._recalled[url] = [(by, it.statement) for it, by in shown or () if by in self.keys]
 
     def wanted(self, *, produces: bool) -> list[tuple[Recipient, Statement]]:
         """What the keys should sign now."""
@@ -106,6 +145,7 @@ class Attester:
             for address in ready
             if statement not in certifier.pool.of(address)
             and certifier.certificates.authority.quorum_of(statement.number).member(address)
+            and (produces or self._has_recalled or self._is_covered(address, statement))
         ]
 
     def reserve(self, statements: Collection[tuple[Recipient, Statement]]) -> None:
@@ -120,6 +160,16 @@ class Attester:
         """A write batch is durable."""
         if token in self._writing:
             self._effects.announce(self._writing.pop(token))
+
+    @property
+    def _has_recalled(self) -> bool:
+        answers = self._has_answered.values()
+        return not answers or (any(answers) and None not in answers)
+
+    def _is_covered(self, address: Recipient, statement: Statement) -> bool:
+        """Whether a key has vouched for this block already, so that signing it says nothing new."""
+        signed = self._signed.get(address)
+        return signed is not None and statement.number <= signed.number
 
     def _last_to_sign(self, ready: Collection[Recipient], *, produces: bool) -> int:
         certifier = self._certifier
@@ -140,7 +190,8 @@ class Attester:
             *certifier.strays(address),
             *certifier.ahead(address)[-1:],
         )
-        for statement in filter(None, known):
+        recalled = (it for some in self._recalled.values() for by, it in some if by == address)
+        for statement in filter(None, (*known, *recalled)):
             if certifier.contradicts(statement):
                 return (
                     f"{data(address)} has signed block {statement.number} of another history, so it signs nothing "
@@ -149,6 +200,10 @@ class Attester:
             if statement.number > certifier.head:
                 return f"{data(address)} waits for block {statement.number}, which it has signed before"
         return ""
+
+    def _store_held(self) -> None:
+        row = msgspec.msgpack.encode((self._held_term, self._held))
+        self._effects.persist({HELD_KEYS_ROW: row}, sync=True)
 
     def _store(self) -> int:
         return self._effects.persist(

@@ -6,10 +6,15 @@ from types import SimpleNamespace
 import pytest
 
 from quarkparsec.chain.members.attestations import Statement
+from quarkparsec.following.attestation_exchange import AttestationExchange, with_signers
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.members.attester import Attester
 from quarkparsec.root.members.pool import roundings
+from quarkparsec.root.store import ATTESTED_ROW
+from tests.simulation.clusters.consortium import Consortium
+from tests.simulation.clusters.node import address_of
+from tests.simulation.test_members import forked
 
 MEMBER = b"\x11" * 20
 SIGNED = [Statement(0, number, bytes([number]) * 32) for number in range(8)]
@@ -44,3 +49,69 @@ def test_a_rewind_below_the_highest_signed_block_stops_the_key(numbers, at_once)
     assert started(store, SIGNED, effects).obstacle(MEMBER) == ""
     assert "waits for block 7" in started(store, rewound, effects).obstacle(MEMBER)
     assert "block 7 of another history" in started(store, forked, effects).obstacle(MEMBER)
+
+
+def test_the_keys_of_a_copy_wait_for_their_operator_once_whichever_master_leads():
+    store, effects = MemoryStore(), Effects()
+
+    def leads(term, copied_term=None):
+        for write in effects.take():
+            store.write(write.batch, sync=True)
+        attester = started(store, SIGNED, effects)
+        if copied_term:
+            attester.hold_keys_of_copy(copied_term, term)
+        return attester
+
+    leads(1).begin(MEMBER)
+    assert "is a copy" in leads(2, copied_term=1).obstacle(MEMBER)
+    assert "is a copy" in leads(3).obstacle(MEMBER)
+    leads(4, copied_term=1).begin(MEMBER)
+    assert leads(5, copied_term=1).obstacle(MEMBER) == ""
+    assert "is a copy" in leads(6, copied_term=5).obstacle(MEMBER)
+
+
+def test_a_key_signs_a_new_block_once_all_sources_were_asked_and_one_has_answered():
+    run = Consortium(0, (3, 2))
+    role = run.nodes["M0"].machine.role
+    run.run_for(1_000)
+    run.run(role.to_attest)
+    role.attester.await_sources("xy")
+    found = []
+    for url, shown in ("x", []), ("x", None), ("y", None), ("y", []):
+        role.attester.recall(url, shown)
+        found.append(bool(role.to_attest()))
+    assert found == [False, False, False, True]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_restarted", [False, True])
+def test_a_source_stops_a_member_whose_disk_has_gone_back_unnoticed(has_restarted):
+    run = forked(0)
+    run.back_up("M0")
+    row = run.clusters["M0"].master.disk.get(ATTESTED_ROW)
+    for name in ("M0", "M1") if has_restarted else ("M0",):
+        run.connect(name, "A")
+    run.run_for(3_000)
+    run.connect("M0", "M0")
+    if has_restarted:  # it has only its certificate left
+        run.connect("M1", "M1")
+        run.run_for(1_000)
+        run.connect("A")
+    run.restore("M0")
+    run.connect("M0", "thief")
+    run.run_for(2_000)
+    run.clusters["M0"].master.disk.write({ATTESTED_ROW: row}, sync=True)
+    run.connect("M0", "thief", "A")
+    run.run_for(3_000)
+    assert " has signed " in run.nodes["M0"].machine.role.attester.obstacle(address_of("M0"))
+
+
+def test_a_source_that_was_away_is_shown_what_all_members_have_signed():
+    run = Consortium(0, (3, 2))
+    run.run_for(2_000)
+    exchange = AttestationExchange(run.nodes["M0"].machine.role.certifier)
+    usual, after_failure = (
+        {by for _, by in with_signers(run.genesis.hash, exchange.request(0).attestations)}
+        for _ in range(2)
+    )
+    assert (usual, after_failure) == ({address_of("M0")}, set(map(address_of, run.honest)))

@@ -4,7 +4,12 @@ from functools import partial
 
 from quarkparsec.chain.members.attestations import Attestation
 from quarkparsec.crypto.signatures import sign_text
-from quarkparsec.following.attestation_exchange import AttestationExchange, answer_to, with_signers
+from quarkparsec.following.attestation_exchange import (
+    RECALL,
+    AttestationExchange,
+    answer_to,
+    with_signers,
+)
 from quarkparsec.root.members.attester import ATTEST_MS
 
 TIMEOUT_MS = 1_000
@@ -30,6 +35,8 @@ class Attesting:
             exchange = self._exchanges.setdefault(url, AttestationExchange(role.certifier))
             if max(exchange.due_ms(now_ms), self._asked.get(url, 0)) <= now_ms:
                 self._asked[url] = now_ms + TIMEOUT_MS
+                if role.attester.wants_to_recall(url):
+                    role.attester.recall(url, self._last_seen_by(url))
                 self._node.carry(
                     self._node.name, url, partial(self._ask, url, exchange.request(now_ms))
                 )
@@ -47,6 +54,13 @@ class Attesting:
     def count(self, encoded, *, is_for_sources):
         signed = with_signers(self._stage.genesis.hash, encoded)
         self._do(lambda it: it.hear(self._stage.now_ms, it.role.hear, signed, is_for_sources))
+
+    def _last_seen_by(self, url):
+        source = self._stage.nodes[url].machine
+        if source is None or self._stage.network.is_lost(self._node.name, url):
+            return None
+        answer = answer_to(source.role.certifier, RECALL.after)
+        return with_signers(self._stage.genesis.hash, answer.attestations)
 
     def _ask(self, url, request):
         source = self._stage.nodes[url]
