@@ -136,7 +136,8 @@ def follow_options(command: Callable[..., None]) -> Callable[..., None]:
         "--follow",
         type=Url(),
         multiple=True,
-        help="Follow the chain from this node, and check every block. Can be repeated.",
+        help="Follow the chain from this node, and check every block. Can be repeated. "
+        "With `URL#token-file=PATH`, its token comes from that file, and can be renewed there.",
         show_default="as before, or produce",
     )
     trust_option = click.option(

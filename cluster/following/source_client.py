@@ -2,7 +2,7 @@
 
 Every answer has a limit of size and of time, and is decoded straight into the type that is expected. Redirects aren't
 followed, and nothing is inflated. HTTP_PROXY and HTTPS_PROXY count, except for this machine's own addresses.
-A source gets no login but the one in its URL, and no error repeats a secret of that URL.
+A source gets only the login or the token that its URL names, and no error repeats a secret of that URL.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import ssl
 from collections.abc import Sequence
 from contextlib import suppress
 from http import HTTPStatus
+from pathlib import Path
 from typing import Final, TypeVar
 from urllib.parse import SplitResult, urlsplit
 from urllib.request import proxy_bypass
@@ -22,9 +23,10 @@ from aiohttp.helpers import proxies_from_env
 
 from cluster.access.rpc_client import Call, encode_batch, encode_call, post, refused_certificate
 from cluster.access.trust import usual_trust
+from cluster.following.token_file import TokenFile
 from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, read_typed_json
 from quarkparsec.errors import MALFORMED, Unavailable
-from quarkparsec.following.urls import HTTP_SCHEMES, shown_url, without_secrets
+from quarkparsec.following.urls import HTTP_SCHEMES, shown_url, token_file_of, without_secrets
 from quarkparsec.jsonrpc.policy import is_loopback
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, UNAUTHORIZED, RpcError
 
@@ -89,7 +91,12 @@ class SourceClient:
         self._tls: Final = tls
         parts = urlsplit(url)
         self.name: Final = shown_url(url)
-        self._url: Final = parts._replace(scheme=HTTP_SCHEMES[parts.scheme])
+        self._url = self._former_url = parts._replace(
+            scheme=HTTP_SCHEMES[parts.scheme], fragment=""
+        )
+        self._path: Final = parts.path.rstrip("/")
+        token_file = token_file_of(url)
+        self._token: Final = None if token_file is None else TokenFile(Path(token_file))
         self._is_socket: Final = parts.scheme.startswith("ws")
         self._session: aiohttp.ClientSession | None = None
         self._socket: aiohttp.ClientWebSocketResponse | None = None
@@ -142,8 +149,24 @@ class SourceClient:
         if reply.error is not None:
             if reply.error.code == UNAUTHORIZED and isinstance(reply.error.data, str):
                 reply.error.message += f": {reply.error.data}"
-            reply.error.message = without_secrets(reply.error.message, self._url.geturl())
+            reply.error.message = self._without_secrets(reply.error.message)
         return reply
+
+    def _without_secrets(self, text: str) -> str:
+        """A request may have been under way while the token was renewed."""
+        return without_secrets(
+            without_secrets(text, self._url.geturl()), self._former_url.geturl()
+        )
+
+    async def _renew_token(self) -> None:
+        if self._token is None:
+            return
+        url = self._url._replace(path=f"{self._path}/token/{self._token()}/")
+        if url != self._url:
+            self._former_url, self._url = self._url, url
+            socket, self._socket = self._socket, None
+            if socket is not None:  # the source would close it when the former token expires
+                await socket.close()
 
     async def _ask(
         self,
@@ -166,6 +189,7 @@ class SourceClient:
                     proxy=_proxy_for(self._url),
                 )
             async with asyncio.timeout((wait_ms + ANSWER_TIMEOUT_MS) / 1000):
+                await self._renew_token()
                 if over_socket:
                     return await self._exchange(self._session, body)
                 return await self._post(self._session, body, path, bytes_max)
@@ -188,7 +212,7 @@ class SourceClient:
         except JsonPastLimit as error:
             raise Unavailable(f"its answer has more than {bytes_max:,} bytes") from error
         if status != HTTPStatus.OK and (said := _http_refusal(answer)) is not None:
-            text = printable(without_secrets(said, self._url.geturl()))
+            text = printable(self._without_secrets(said))
             raise Unavailable(f"it answers with HTTP status {status} {text}".strip())
         return answer
 

@@ -34,6 +34,14 @@ def check_url(url: str) -> None:
             f"{shown_url(url)[:100]!r} is no URL such as https://rpc.example or ws://127.0.0.1:8545. "
             "In a password or a path, write spaces and signs such as / as %20 and %2F"
         )
+    if (path := token_file_of(url)) is not None and not path.startswith("/"):
+        raise InvalidInput(f"#token-file= after {shown_url(url)[:100]} needs an absolute path")
+
+
+def token_file_of(url: str) -> str | None:
+    """The file with a source's token, if its URL ends with `#token-file=PATH`. No server is sent that part."""
+    name, _, path = url.partition("#")[2].partition("=")
+    return unquote(path) if name == "token-file" else None
 
 
 def shown_url(url: str) -> str:

@@ -182,3 +182,24 @@ def trusting(path):
     context = client_context(path)
     context.check_hostname = False  # `localhost` may also mean ::1, where no server is
     return context
+
+
+@pytest.mark.parametrize("scheme", ["http", "ws"])
+def test_each_request_has_the_last_valid_token_of_the_file(scheme, tmp_path):
+    paths, file = [], tmp_path / "token"
+
+    async def handle(request):
+        paths.append(request.path)
+        return await recording([])(request)
+
+    async def ask(client):
+        with pytest.raises(Unavailable, match="token file can't be read"):
+            await client.poll(int, 0, "method")
+        for text in ("a.b.c\n", "", "0x" + "11" * 32, "dd.e.f"):
+            file.write_text(text)
+            assert await client.poll(int, 0, "method") == 7
+        await client.close()
+
+    with serving(handle) as port:
+        run_steadily(ask(SourceClient(f"{scheme}://127.0.0.1:{port}/rpc#token-file={file}")))
+    assert list(dict.fromkeys(paths)) == ["/rpc/token/a.b.c/", "/rpc/token/dd.e.f/"]
