@@ -180,7 +180,8 @@ class TableAudit:
             self._balances += account.balance if self._place.owns(account.shard_key) else 0
             self._check_swept(recipient, account)
             storage_root = storage_roots.pop(recipient, EMPTY_TRIE_ROOT)
-            if account.storage_root != storage_root:
+            is_discarded = recipient in self._garbage and not self._place.owns(account.shard_key)
+            if account.storage_root != storage_root and not is_discarded:
                 self._report(
                     f"the slots of {recipient.hex()} give storage root {storage_root.hex()}, "
                     f"not {account.storage_root.hex()}"

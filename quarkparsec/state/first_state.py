@@ -20,6 +20,7 @@ from quarkparsec.interfaces.store import Reader, Store, prefix_stop, write_in_pi
 from quarkparsec.state.account import is_portable
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.history import table_as_of
+from quarkparsec.state.place import Place
 from quarkparsec.state.stored import StateHead, decode_account, decode_word
 from quarkparsec.state.tables import (
     ACCOUNT,
@@ -102,7 +103,8 @@ def settle_state(store: Store, epoch: Epoch, last_block: Epoch) -> Hash32:
     accounts, codes = list(store.scan(ACCOUNT, prefix_stop(ACCOUNT))), set()
     for key, encoded in accounts:
         account, name = decode_account(encoded), key[len(ACCOUNT) :].hex()
-        if account.storage_root != roots.pop(key, EMPTY_TRIE_ROOT):
+        is_whole = account.storage_root == roots.pop(key, EMPTY_TRIE_ROOT)
+        if not is_whole and store.get(GARBAGE_STORAGE + key[len(ACCOUNT) :]) is None:
             raise Corrupt(f"the storage of {name} after block {epoch} isn't whole")
         if account.has_code:
             codes.add(code_key(account.code_hash))
@@ -122,6 +124,18 @@ def settle_state(store: Store, epoch: Epoch, last_block: Epoch) -> Hash32:
     head = {HEAD_KEY: StateHead(last_block, root).encode(), OLDEST_KEY: encode_epoch(epoch)}
     store.write({**head, SWEEP_KEY: b""}, sync=False)
     return root
+
+
+def discard_foreign_storage(store: Store, place: Place) -> None:
+    """List as garbage the storage that a sweep has still to reach. No block reads it, so a source may lack it."""
+    rows = store.snapshot().scan(ACCOUNT, prefix_stop(ACCOUNT))
+    accounts = ((key[len(ACCOUNT) :], decode_account(encoded)) for key, encoded in rows)
+    listed = (
+        (GARBAGE_STORAGE + recipient, b"")
+        for recipient, account in accounts
+        if account.storage_root != EMPTY_TRIE_ROOT and not place.owns(account.shard_key)
+    )
+    write_in_pieces(store, listed)
 
 
 def garbage_in(reader: Reader) -> Callable[[bytes], bool]:
