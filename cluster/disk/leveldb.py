@@ -189,9 +189,9 @@ class LevelDBStore(LevelDBReader):
         self._cursor.retire()
         self._ranges = RangeCache(super().scan)
 
-    def size_bytes(self) -> int:
-        """The approximate size of the database on disk, perhaps without the latest writes."""
-        return int(self._source.approximate_size(b"", b"\xff"))
+    def size_bytes(self, start: bytes = b"", stop: bytes = b"\xff") -> int:
+        """The approximate size on disk of the database, or of some keys, perhaps without the latest writes."""
+        return int(self._source.approximate_size(start, stop))
 
     def flush(self) -> None:
         """Write everything that is only in the log to a table. Other writes wait meanwhile.

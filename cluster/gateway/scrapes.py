@@ -112,6 +112,8 @@ class Scrapes:
         if is_led:
             with contextlib.suppress(Unavailable):
                 yield from measure_network(self._root.network, self._root.head().number)
+            if self._root.network.certification is not None:
+                yield Metric.UNFINALIZED_BYTES.at(self._root.member_status.unfinalized_bytes)
 
 
 def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:

@@ -86,6 +86,16 @@ groups:
           description: >-
             Blocks go on, but bridges and exchanges wait. MemberMissing and `quarkparsec status` say who doesn't sign.
 
+      - alert: UnfinalizedBlocksTakeDisk
+        expr: max without (instance) (quarkparsec_unfinalized_bytes) > 2^30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Blocks and states that aren't finalized take {{ $value | humanize1024 }}B in each replica"
+          description: >-
+            Nothing after the finalized block is pruned. Bring the missing members back, or enlarge the disks. See
+            docs/how-to/members.md.
+
       - alert: MemberMissing
         expr: max without (instance) (quarkparsec_member_signing) == 0
         for: 30s

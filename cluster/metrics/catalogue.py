@@ -65,6 +65,7 @@ class Metric(Enum):
 
     # --- the members, on a chain that has some
     FINALIZED_BLOCK = "gauge", "", "The last block that the members have certified."
+    UNFINALIZED_BYTES = "gauge", "", "Estimated size of later blocks and states, in one replica."
     MEMBERS_THRESHOLD = "gauge", "", "How many members must sign a block."
     MEMBER_SIGNING = "gauge", "member", "0 if a member hasn't signed a block within five seconds."
     MEMBER_LIED = (

@@ -18,7 +18,7 @@ from cluster.metrics.slave_meter import SlaveMeter
 from cluster.runtime.driver import Driver, clock_ahead_ms, now_ms
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.interfaces.effects import Tick
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.queries.shard import Shard
@@ -27,6 +27,7 @@ from quarkparsec.replication.leader import Regrouped, lead
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.blocks.unfinalized import unfinalized_bytes
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.events import (
     BlockCommitted,
@@ -152,7 +153,13 @@ class LeaderShard(OpenShard):
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
         starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
         epoch = max(self.complete_until, self.machine.coming_head.epoch)
-        return ReplicaReport(self.shard_id, ReplicaStage.LEADING, epoch, "", starving)
+        held_bytes = 0
+        if head.rules is not None and head.rules.members:
+            with contextlib.suppress(
+                Corrupt, Unavailable
+            ):  # the shard's machine reports a bad disk
+                held_bytes = unfinalized_bytes(self.store.snapshot(), self.store.size_bytes)
+        return ReplicaReport(self.shard_id, ReplicaStage.LEADING, epoch, "", starving, held_bytes)
 
     def close(self) -> None:
         if isinstance(state := self.machine.state, Crossing):

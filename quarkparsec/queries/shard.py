@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Elsewhere, PrunedHistory
+from quarkparsec.errors import Elsewhere
 from quarkparsec.index.progress import IndexProgress, read_progress
 from quarkparsec.interfaces.store import Reader, Source
 from quarkparsec.limits import CHANGED_BLOCKS_MAX, CHANGED_KEYS_BYTES_MAX
@@ -106,9 +106,8 @@ class Shard:
         Raises PrunedHistory.
         """
         snapshot = self._store.snapshot()
-        if StateView(snapshot, epoch).place.shard_count != shard_count:
-            raise PrunedHistory(f"the shards have been split since block {epoch}")
-        return state_page(snapshot, epoch, start)
+        is_split = StateView(snapshot, epoch).place.shard_count != shard_count
+        return state_page(snapshot, epoch, start, is_split=is_split)
 
     def oldest_state(self) -> Epoch:
         """The oldest epoch whose state is still kept."""

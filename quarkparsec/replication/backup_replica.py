@@ -23,6 +23,7 @@ from quarkparsec.replication.applied_position import applied_position_after, rea
 from quarkparsec.shard.blocks.rows import FOLLOWED, SEALED
 from quarkparsec.shard.blocks.sealed_record import round_of
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
+from quarkparsec.state.tables import OLDEST_KEY
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import Round
 from quarkparsec.wire.replication import (
@@ -57,6 +58,7 @@ class BackupReplica:
         """`term`: that of the present leader. Raises Corrupt."""
         self._shard_id: Final = shard_id
         self._term: Final = term
+        self._reader: Final = reader
         self._applied_position = read_applied_position(reader)
         self.applied = self._applied_position
         """The applied position of what this disk has."""
@@ -149,6 +151,9 @@ class BackupReplica:
                 del batch[SEALED]
             else:
                 self._sealed = offered
+        # A leader that has replayed blocks didn't know what was finalized, and may have kept more states.
+        if (oldest := batch.get(OLDEST_KEY)) is not None:
+            batch[OLDEST_KEY] = max(oldest, self._reader.get(OLDEST_KEY) or b"")
         batch[FOLLOWED] = encode_reached(Reached(self._written.stream, self._next))
         self._writing[self._effects.persist(batch, sync=sync)] = number, self._applied_position
 

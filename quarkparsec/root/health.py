@@ -87,6 +87,7 @@ class HealthTracker:
                 None,
                 each.reason,
                 each.starving,
+                each.unfinalized_bytes,
             )
             for each in replicas
         }

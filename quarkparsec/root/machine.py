@@ -381,7 +381,8 @@ class RootMachine:
             member.begin_join_attempt(event.join_attempt)
             now = self._lose_place(now, member, sealed)
         if sealed is None or not is_undecided(now, sealed):
-            self._welcome(member, event)
+            self._members.include(member)
+            self._orders.welcome(self._now_ms, member, event)
         return now
 
     def _lose_place(self, now: State, member: Member, sealed: Sealed | None) -> State:
@@ -391,10 +392,6 @@ class RootMachine:
         if isinstance(now, AwaitingSeals) and sealed and sealed.round == now.plan.round:
             return self._count_sealed(now, member, sealed)
         return self._abort(now)
-
-    def _welcome(self, member: Member, join: Join) -> None:
-        self._members.include(member)
-        self._orders.welcome(self._now_ms, member, join)
 
     def _exclude(self, now: State, member: Member, reason: str) -> State:
         """Continue without a shard until it joins again; rule 2."""
@@ -520,6 +517,7 @@ class RootMachine:
         batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
         is_whole, last = not self._members.away, self.role.certifier.certificates.last_prunable
         batch |= self._window.batch(self._now_ms, block, is_whole=is_whole, rows=batch, last=last)
+        batch |= self.role.certifier.batch()
         batch = self._rule_changes.keep_mark(batch | self.role.batch(self._head, block))
         if splits:
             return self._rearrangement.divide(batch)
@@ -533,7 +531,8 @@ class RootMachine:
         self._schedule.committed(self._now_ms, self._head)
         self.importer.committed(self._head)
         self.role.certifier.committed(self._head)
-        self._orders.commit(self._now_ms, self._head, writing.skipped, self.topology)
+        finalized = self.role.certifier.durably_certified
+        self._orders.commit(self._now_ms, self._head, writing.skipped, self.topology, finalized)
         self._members.grow(self._head.shard_count)
         self._effects.announce(EpochCommitted(self._head))
         return Between()

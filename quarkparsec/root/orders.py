@@ -66,6 +66,7 @@ def commit_order(
     shard_id: ShardId,
     first_kept: int = 0,
     skipped: tuple[Hash32, ...] = (),
+    finalized: int | None = None,
 ) -> wire.Commit:
     """The message that lets a shard commit. `head` is durable, and so are the `skipped` blocks before it."""
     return wire.Commit(
@@ -79,6 +80,7 @@ def commit_order(
         encode_rules(head.next_rules),
         first_kept,
         skipped,
+        finalized,
     )
 
 
@@ -108,6 +110,7 @@ class Orders:
         self, chain: RootStore, term: int, members: Membership, effects: Effects[Any]
     ) -> None:
         self._chain: Final = chain
+        self._finalized: int | None = None
         self._head = chain.head()
         self._hashes: Final = RecentHashes(chain)
         self._term: Final = term
@@ -146,10 +149,16 @@ class Orders:
             self._members.request(now_ms, self._commit_order(member))
 
     def commit(
-        self, now_ms: int, head: RootBlock, skipped: tuple[Hash32, ...], topology: Topology
+        self,
+        now_ms: int,
+        head: RootBlock,
+        skipped: tuple[Hash32, ...],
+        topology: Topology,
+        finalized: int | None,
     ) -> None:
         """Announce a durable root block, and the `skipped` ones before it."""
         parent, self._head, members = self._head, head, self._members
+        self._finalized = finalized
         self._hashes.follow(head, skipped)
         told, first_kept = (self._opened.union(_due(parent, head)), self._chain.first_kept())
         self._opened.clear()
@@ -165,7 +174,7 @@ class Orders:
                 members.wake(shard_id)
                 members.request(now_ms, self._commit_order(members[shard_id], first_kept))
         if len(members.awake) < len(members):
-            commit = commit_order(head, self._term, ShardId(0), first_kept, skipped)
+            commit = commit_order(head, self._term, ShardId(0), first_kept, skipped, finalized)
             self._effects.announce(wire.HeadAdvanced(commit, head.participants))
 
     def repeat(self, now_ms: int, now: State, member: Member) -> bool:
@@ -209,7 +218,9 @@ class Orders:
         skipped = self._hashes.skipped
         if member.was_dormant and member.applied is not None:
             skipped = self._hashes.between(member.applied)
-        return commit_order(self._head, self._term, member.shard_id, first_kept, skipped)
+        return commit_order(
+            self._head, self._term, member.shard_id, first_kept, skipped, self._finalized
+        )
 
 
 def _due(parent: RootBlock, head: RootBlock) -> Iterable[ShardId]:

@@ -34,6 +34,7 @@ from quarkparsec.shard.lanes.opening import open_block, open_block_again
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state.history_contract import HistoryContract, oldest_in_history
 from quarkparsec.state.shard_state import ShardState
+from quarkparsec.state.tables import FINALIZED_KEY, encode_epoch
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 from quarkparsec.wire import epoch as wire
@@ -59,6 +60,9 @@ class RootHead(NamedTuple):
     first_kept: int = 0
     """The block before which blocks may be pruned. 0 says nothing."""
 
+    finalized: int | None = None
+    """The block from which on all states stay readable. None says nothing."""
+
     @property
     def next_epoch(self) -> Epoch:
         """The first epoch that can include a transaction that arrives now."""
@@ -78,6 +82,7 @@ class RootHead(NamedTuple):
             None,
             rules,
             first_kept,
+            message.finalized if isinstance(message, Commit) else None,
         )
 
 
@@ -184,6 +189,8 @@ class ShardChain:
         goes_on = last.since_ms is not None and last.epoch + len(root_hashes) == head.epoch
         batch = commit_batch(self._store, head.epoch, root_hashes, built, goes_on)
         batch |= kept_batch(self._store, head.first_kept)
+        if built is not None and head.finalized is not None:  # only a block makes states old
+            batch[FINALIZED_KEY] = encode_epoch(head.finalized)
         return batch if head.rules == self.root_head.rules else batch | rules_batch(head.rules)
 
     def follow(self, head: RootHead, built: BuiltBlock | None) -> None:

@@ -40,6 +40,7 @@ from quarkparsec.state.stored import (
     decode_account,
     decode_word,
     read_code,
+    read_finalized,
     read_head,
     read_place,
     read_sweep,
@@ -240,8 +241,18 @@ class ShardState:
         """The entries that the next epoch sweeps."""
         return next_piece(self._store, self.place, self.sweep)
 
-    def seal(self, working: WorkingState, epoch: Epoch, piece: Piece | None = None) -> SealedState:
-        """The state after the changes of `working` and the sweep of `piece`. Has no side effects."""
+    def seal(
+        self,
+        working: WorkingState,
+        epoch: Epoch,
+        piece: Piece | None = None,
+        *,
+        has_members: bool = False,
+    ) -> SealedState:
+        """The state after the changes of `working` and the sweep of `piece`. Has no side effects.
+
+        On a chain that `has_members`, the finalized state and all later ones stay, however old they are.
+        """
         invariant(epoch > self.head, "epochs only go up", epoch=epoch, head=self.head)
         piece = piece or no_piece(self.sweep)
         changes = working.changes()
@@ -256,7 +267,8 @@ class ShardState:
             batch[code_key(code_hash)] = code
         batch.update(history.record(sealing.before, epoch))
         if self._history is not None and epoch > self._history:
-            batch.update(history.prune(self._store, Epoch(epoch - self._history)))
+            finalized = (read_finalized(self._store) or 0) if has_members else epoch
+            batch.update(history.prune(self._store, Epoch(min(epoch - self._history, finalized))))
         batch[HEAD_KEY] = StateHead(epoch, root).encode()
         if piece.cursor != self.sweep:
             batch[SWEEP_KEY] = piece.cursor

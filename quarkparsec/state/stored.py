@@ -11,6 +11,7 @@ from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
 from quarkparsec.state.tables import (
     EPOCH_BYTES,
+    FINALIZED_KEY,
     GENESIS_KEY,
     HEAD_KEY,
     JOINED_KEY,
@@ -79,6 +80,12 @@ def read_oldest(reader: Reader) -> Epoch:
 def read_first_kept(reader: Reader) -> Epoch:
     """The first block that isn't pruned; 0 if none is."""
     return decode_epoch(reader.get(KEPT_KEY) or b"")
+
+
+def read_finalized(reader: Reader) -> Epoch | None:
+    """A block that the members have certified; None if no master has named one."""
+    encoded = reader.get(FINALIZED_KEY)
+    return None if encoded is None else decode_epoch(encoded)
 
 
 def read_joined(reader: Reader, epoch: Epoch) -> tuple[bytes, ...]:

@@ -1,7 +1,7 @@
 """The layout of a shard's database: every key that is ever written.
 
     table  rest of the key              value
-    m      name                         data format, genesis hash, place, head, oldest and kept epoch, sweep, joined
+    m      name                         data format, genesis hash, place, head, sweep, joined, and epochs to keep
     a      recipient                    account, RLP
     s      recipient ‖ slot             storage word, big endian without leading zeros, never 0
     c      code hash                    code
@@ -47,6 +47,8 @@ OLDEST_KEY: Final = b"m:oldest"
 """The oldest epoch whose state can be read, 8 bytes."""
 KEPT_KEY: Final = b"m:kept"
 """The first block that is kept, 8 bytes; missing if all are. Earlier blocks and their diffs are being deleted."""
+FINALIZED_KEY: Final = b"m:finalized"
+"""On a chain with members: what they had certified at the shard's last block, 8 bytes. That state stays."""
 
 PLACE_KEY: Final = b"m:shard"
 """Which shard the database belongs to."""

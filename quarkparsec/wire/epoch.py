@@ -298,7 +298,7 @@ class Seal(Struct, frozen=True, tag=True):
     """The outlines of all participants with transactions in a true block, if this shard is one of them."""
 
 
-class Commit(Struct, frozen=True, tag=True):
+class Commit(Struct, frozen=True, tag=True, omit_defaults=True):
     """Root block `epoch` is durable: make this shard's block visible if it has one, and drop other sealed blocks."""
 
     shard_id: ShardId
@@ -321,6 +321,9 @@ class Commit(Struct, frozen=True, tag=True):
     skipped: tuple[HashField, ...] = ()
     """The hashes of the root blocks just before this one that had no Commit of their own: the shard was dormant, or
     a follower has committed them together with this one."""
+
+    finalized: CountField | None = None
+    """On a chain with members, the last block whose certificate is durable. Its state must stay readable."""
 
 
 class HeadAdvanced(Struct, frozen=True, tag=True):

@@ -59,6 +59,8 @@ class ReplicaReport(Struct, frozen=True, array_like=True, rename={"reason": "wor
     """What it waits for, if anything."""
     starving: Starving | None = None
     """If it leads: the transaction of its pool that has starved longest."""
+    unfinalized_bytes: CountField = 0
+    """If it leads: the disk space that it can't free until the members certify more blocks."""
 
 
 class Condition(Struct, frozen=True, array_like=True):
@@ -99,6 +101,7 @@ class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words
     reason: str
     """The reason, if it is known."""
     starving: Starving | None = None
+    unfinalized_bytes: int = 0
 
 
 class ProcessView(Struct, frozen=True, array_like=True):
@@ -126,6 +129,11 @@ class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
     replicas: list[list[ReplicaView]]
     time_ms: int = 0
     """For a standby: the leading master's time, in milliseconds since 1970; 0 if it isn't sure of it."""
+
+    @property
+    def unfinalized_bytes(self) -> int:
+        """The disk space that waits for certificates, in one replica of each shard."""
+        return sum(max((it.unfinalized_bytes for it in some), default=0) for some in self.replicas)
 
 
 class ReadMeasurements(BusMessage, frozen=True):

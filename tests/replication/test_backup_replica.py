@@ -14,7 +14,7 @@ from quarkparsec.replication.stream import WRITE_PART_BYTES, WriteStream
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit
 from quarkparsec.state.place import Place
-from quarkparsec.state.tables import PLACE_KEY
+from quarkparsec.state.tables import OLDEST_KEY, PLACE_KEY, encode_epoch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.replication import (
     Attached,
@@ -42,6 +42,16 @@ def test_a_write_that_waits_for_a_division_is_not_confirmed_with_it() -> None:
     assert isinstance(waiting, Persist)
     assert confirmed(backup.step(0, DatabaseSplit(CHILD))) == 1
     assert confirmed(backup.step(0, Persisted(waiting.token))) == 2
+
+
+@pytest.mark.parametrize(("offered", "kept"), [(4, 5), (6, 6)])
+def test_a_leader_with_more_history_brings_back_no_deleted_state(offered, kept) -> None:
+    store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode(), OLDEST_KEY: encode_epoch(5)})
+    packed = pack_batch({OLDEST_KEY: encode_epoch(offered)})
+    (write,) = attached(store).step(
+        0, Write(SHARD, STREAM, 0, part=0, is_last=True, packed=packed, sync=True)
+    )
+    assert write.batch[OLDEST_KEY] == encode_epoch(kept)
 
 
 @pytest.mark.parametrize(

@@ -76,7 +76,8 @@ class WelcomesTooEarly(Root):
         member = self._members[event.shard_id]
         if event.join_attempt > member.join_attempt:
             member.begin_join_attempt(event.join_attempt)
-        self._welcome(member, event)
+        self._members.include(member)
+        self._orders.welcome(self._now_ms, member, event)
         return now
 
 

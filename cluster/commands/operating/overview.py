@@ -194,6 +194,11 @@ def _members(view: View) -> Iterator[tuple[str, str]]:
         "finalized",
         f"block {int(certification['finalized'], 16):,}; {threshold} of {len(members)} members must sign",
     )
+    if (held_bytes := int(view["network"].get("unfinalizedBytes", "0x0"), 16)) >= 10**6:
+        yield (
+            "",
+            f"later blocks and states can't be pruned, and take about {held_bytes // 10**6:,} MB",
+        )
     for member in sorted(members, key=lambda each: each["label"]):
         signed = int(member["signed"], 16)
         state = f"has signed block {signed:,}" if signed else "no signature yet"

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import upgrade_advice
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.quantities import data, quantity
@@ -27,6 +28,8 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.rpc_error import RpcError, as_rpc_error, invalid_params
 from quarkparsec.limits import RANGE_BLOCKS_MAX
 from quarkparsec.queries.network import ReadStatePage
+from quarkparsec.queries.state_pages import StatePage, merged_page
+from quarkparsec.state.tables import STORAGE
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.network import (
     ReadLandmarks,
@@ -138,9 +141,7 @@ async def get_state(node: Node, number: int, shard_id: int, start: bytes) -> dic
     (block,) = await node.root_blocks([Epoch(number)])
     if shard_id >= block.shard_count:
         raise invalid_params(f"no such shard: there are {block.shard_count}")
-    rows, rest = await node.request(
-        ReadStatePage(ShardId(shard_id), block.number, block.shard_count, start)
-    )
+    rows, rest = await _state_page(node, block, ShardId(shard_id), start)
     return {
         "rows": await node.render_view(len(rows), lambda: _text(pack_rows(rows))),
         "next": data(rest),
@@ -159,6 +160,20 @@ def lost_blocks_error(node: Node, method: str) -> RpcError | None:
     if not status.lost_from or method.startswith(_WITHOUT_BLOCKS):
         return None
     return as_rpc_error(Rejected(status.trouble), node.first_kept)
+
+
+async def _state_page(node: Node, block: RootBlock, shard_id: ShardId, start: bytes) -> StatePage:
+    """After a split, a shard still has its former accounts and codes, but each part has only its own storage."""
+    then, now = block.shard_count, node.last_seen_head().shard_count
+    pages = [await node.request(ReadStatePage(shard_id, block.number, then, start))]
+    if now != then and not b"" < pages[0][1] <= STORAGE:
+        parts, first = map(ShardId, range(shard_id + then, now, then)), max(start, STORAGE)
+        pages += await node.request_all(
+            [ReadStatePage(each, block.number, then, first) for each in parts]
+        )
+    if node.last_seen_head().shard_count != now:
+        raise Unavailable("the shards are being split; try again in a moment")
+    return merged_page(pages)
 
 
 async def _other_block(node: Node, client: Client, known: BlockSignature) -> bytes:

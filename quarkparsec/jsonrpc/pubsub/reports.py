@@ -28,6 +28,7 @@ _PROGRESS: Final = frozenset(
         "replicas",
         "starving",
         "lag",
+        "unfinalizedBytes",
         "block",
     }
 )

@@ -119,6 +119,7 @@ _NETWORK: Final = record(
             record({"number": TEXT, "producer": or_null(RECIPIENT), "since": QUANTITY})
         ),
         "lostFrom": or_null(QUANTITY),
+        "unfinalizedBytes": QUANTITY,
         "certification": or_null(_CERTIFICATION),
     }
 )

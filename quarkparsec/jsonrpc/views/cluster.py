@@ -200,6 +200,7 @@ def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules)
         "evidence": status.has_evidence,
         "tenure": status.tenure and _tenure_view(status.tenure),
         "lostFrom": quantity(status.lost_from) if status.lost_from else None,
+        "unfinalizedBytes": quantity(cluster.member_status.unfinalized_bytes),
         "certification": status.certification and _certification_view(status.certification, head),
     }
 

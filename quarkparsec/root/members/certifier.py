@@ -22,7 +22,7 @@ from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root.members.certificates import CHECKPOINT_BLOCKS, Certificates
 from quarkparsec.root.members.pool import AttestationPool
-from quarkparsec.root.store import HANDOFFS_ROW, RootStore
+from quarkparsec.root.store import CERTIFIED_ROW, HANDOFFS_ROW, RootStore
 from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.members import MemberProgress
@@ -56,6 +56,10 @@ class Certifier:
         self._due: Final[deque[tuple[int, Epoch]]] = deque()
         """What the members have had to sign lately, and since when."""
         self._accused: Final[set[Recipient]] = set()
+        last = reader.get(CERTIFIED_ROW)
+        self._unsynced: WriteBatch = {} if last is None else {CERTIFIED_ROW: last}
+        self.durably_certified: int | None = None
+        """The last certified block that every master knows once the last `batch` is durable; None without members."""
 
     # --- this chain
 
@@ -112,6 +116,16 @@ class Certifier:
             return False
         last = self.statement(self.certificates.certified)
         return last is not None and block.header.parent_hash != last.block_hash
+
+    def batch(self) -> WriteBatch:
+        """What to write with a new block: the certificates since the last one.
+
+        Standbys only get synced writes. Without these, one could call a block finalized whose state is deleted.
+        """
+        batch, self._unsynced = self._unsynced, {}
+        if self.certificates.has_members:
+            self.durably_certified = self.certificates.certified
+        return batch
 
     def committed(self, head: RootBlock) -> None:
         """The chain has got more blocks. Only the last one can be a succession."""
@@ -198,6 +212,7 @@ class Certifier:
 
     def _write(self, batch: WriteBatch) -> None:
         """Every other cluster can show a lost certificate again. So only a rare one may hold up the next block."""
+        self._unsynced |= batch
         self._effects.persist(batch, sync=HANDOFFS_ROW in batch)
 
     def _drop_counted(self) -> None:

@@ -70,7 +70,8 @@ def build_block(state: ShardState, draft: BlockDraft, fees: Wei, opening: Openin
     context = opening.context
     apply_credits(draft)
     credit_fees(draft.state, context.coinbase, fees)
-    sealed = state.seal(draft.state, Epoch(context.number), draft.swept)
+    has_members = opening.rules is not None and bool(opening.rules.members)
+    sealed = state.seal(draft.state, Epoch(context.number), draft.swept, has_members=has_members)
     legs = draft.legs
     entries, receipts = BlockEntries(draft.entries), BlockReceipts(draft.receipts)
     extra_data = extra_data_of(entries, legs, fees, sealed.sweep, opening.rules)

@@ -1,7 +1,7 @@
 """Deletes the saved tries (`state.saved_tries`) that are older than the window of proofs, a limited piece at a time.
 
 The window ends at the time of the shard's last block, so no clock of this machine deletes anything. Every replica
-does this by itself, as it prunes.
+does this by itself, as it prunes. What a proof of the finalized state needs stays, however old it is.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.limits import PRUNED_ROWS_MAX
 from quarkparsec.shard.blocks.rows import HEADER, decode_header_row, epoch_key
 from quarkparsec.state.saved_tries import copying_epochs, forgetting_batch
-from quarkparsec.state.stored import read_head
+from quarkparsec.state.stored import read_finalized, read_head
 
 
 class ProofWindow:
@@ -30,8 +30,10 @@ class ProofWindow:
     def next_batch(self) -> WriteBatch:
         """The next rows to delete; empty if there are none at present. Raises Corrupt."""
         batch: WriteBatch = {}
-        now_ms = None
+        now_ms, finalized = None, read_finalized(self._reader)
         for epoch, listed in copying_epochs(self._reader, self._next):
+            if finalized is not None and epoch > finalized:
+                break
             now_ms = now_ms or self._time_ms(self.last_work())
             if len(batch) >= PRUNED_ROWS_MAX or now_ms - self._time_ms(epoch) <= self._window_ms:
                 break

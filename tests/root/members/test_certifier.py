@@ -5,9 +5,12 @@ import pytest
 from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import Effects
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.members import certificates, certifier
 from quarkparsec.root.members.answers import certification
 from quarkparsec.root.members.certifier import MISSING_AFTER_MS
+from quarkparsec.root.store import CERTIFIED_ROW
 from tests.simulation.clusters.consortium import Consortium, members_named
 from tests.simulation.clusters.node import address_of
 
@@ -135,3 +138,18 @@ def test_a_follower_that_is_behind_calls_nobody_missing_who_may_have_signed_a_re
     found.progress(0)
     missing = {each.label: each.is_missing for each in found.progress(MISSING_AFTER_MS)}
     assert (missing["M1"], missing["M2"]) == (None, True)
+
+
+def test_synced_writes_alone_give_a_standby_the_certificate_that_shards_are_told_of(monkeypatch):
+    run, standby = Consortium(0, (3, 2)), MemoryStore()
+    machine, persist = run.nodes["A"].machine, Effects.persist
+
+    def logged(effects, batch, *, sync):
+        if sync and effects is machine._effects:
+            standby.write(batch, sync=True)
+        return persist(effects, batch, sync=sync)
+
+    monkeypatch.setattr(Effects, "persist", logged)
+    goal = machine.head.number + 1
+    run.run(lambda: machine.role.certifier.durably_certified > goal)
+    assert standby.get(CERTIFIED_ROW) == run.clusters["A"].master.disk.get(CERTIFIED_ROW)

@@ -6,7 +6,7 @@ from quarkparsec.errors import PrunedHistory
 from quarkparsec.shard.blocks.proof_window import ProofWindow
 from quarkparsec.shard.blocks.rows import header_batch
 from quarkparsec.state import saved_tries
-from quarkparsec.state.tables import OLD_NODE, OLD_NODES, SAVED_ROOT
+from quarkparsec.state.tables import FINALIZED_KEY, OLD_NODE, OLD_NODES, SAVED_ROOT, encode_epoch
 from tests.chain.blocks import header
 from tests.state.opening import rows
 from tests.state.random_shard import Shard
@@ -48,3 +48,11 @@ def test_nothing_is_left_of_the_blocks_before_the_window(shard):
     tables = OLD_NODE, OLD_NODES, SAVED_ROOT
     epochs = [{int.from_bytes(key[-8:]) for key, _ in rows(shard.store, each)} for each in tables]
     assert epochs == [{shard.state.head}, {shard.state.head}, {shard.state.head - 1}]
+
+
+def test_the_finalized_state_is_proved_however_old_it_is(shard):
+    shard.store.write({FINALIZED_KEY: encode_epoch(shard.numbers[3])}, sync=False)
+    expire(shard, 1)
+    kept = {then: it for then, it in shard.proofs.items() if then.epoch >= shard.numbers[3]}
+    assert {then: shard.proofs_at(then) for then in kept} == kept
+    assert next(saved_tries.copying_epochs(shard.store, 0))[0] == shard.numbers[4]
