@@ -37,6 +37,7 @@ from quarkparsec.state.account import Account
 from quarkparsec.state.first_state import copy_state, first_accounts, first_codes
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state
+from quarkparsec.state.tables import FINALIZED_KEY, encode_epoch
 from quarkparsec.types import Epoch, Hash32, ShardId, Wei
 
 
@@ -110,6 +111,8 @@ class ShardReplay:
         self._blocks: Final = blocks
         self._store: Final = store
         self.state: Final = open_shard(store, genesis, shard_id, saves_tries=False)
+        # Nobody reads a replay's earlier states, so they needn't wait for the members.
+        store.write({FINALIZED_KEY: encode_epoch(chain.head_number())}, sync=False)
         self.balances = self.state.own_supply()
         """The sum of all own entries, as of the last root block that was followed."""
 
