@@ -15,10 +15,7 @@ from typing import Final
 import msgspec
 
 from cluster.command_line.keystore import is_keystore
-from cluster.command_line.private_keys import (
-    exposure_of,
-    plain_key,
-)
+from cluster.command_line.private_keys import exposure_of, plain_key
 from cluster.disk.durable import write_file
 from cluster.disk.watched import version_of
 from cluster.following.remote_signer import RemoteKey, SignerSettings

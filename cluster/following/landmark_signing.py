@@ -33,7 +33,7 @@ IDLE_S: Final = 16
 log = logging.getLogger("members")
 
 
-class _Shown(msgspec.Struct):
+class _Signatures(msgspec.Struct):
     wanted: Quantity
     signatures: Annotated[list[str], msgspec.Meta(max_length=SHOWN_MAX)]
 
@@ -96,7 +96,7 @@ class LandmarkSigning:
 
     async def _exchange(self, client: SourceClient, theirs: list[bytes]) -> list[bytes]:
         offer = [data(each) for each in self._landmarks.shown() if each not in theirs]
-        answer = await client.call(_Shown, "qp_exchangeLandmarkSignatures", offer)
+        answer = await client.call(_Signatures, "qp_exchangeLandmarkSignatures", offer)
         theirs = list(map(parse_data, answer.signatures))
         signed = landmark_signers(self._genesis_hash, theirs)
         self._request(self._landmarks.take, signed, int(answer.wanted, 16))

@@ -44,7 +44,7 @@ HEADERS_MAX: Final = 2**16
 """The headers between a block and its certificate. A node that has kept its checkpoints needs far fewer."""
 
 NEAR_ANCHOR_BLOCKS: Final = 2_048
-"""So many blocks before an anchor are proved by headers alone, even if its members have certified them."""
+"""The blocks before an anchor that are proved by headers alone, even if its members have certified them."""
 
 HEADERS_AT_ONCE: Final = 100
 """Headers in one batch, which any node accepts."""

@@ -155,7 +155,7 @@ class Signing:
             case wire.ReadCertifiedLandmarks():
                 return await self.read(
                     lambda it: Encoded(
-                        certified_page(it.genesis, it.chain, query.pivot, query.first)
+                        certified_page(it.genesis, it.chain, query.certified, query.first)
                     )
                 )
 

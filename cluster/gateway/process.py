@@ -26,9 +26,7 @@ from msgspec.structs import replace
 from cluster.access.certificates import watch_certificate
 from cluster.access.users import Users
 from cluster.bus.identity import Identity
-from cluster.command_line.private_keys import (
-    exposure_of,
-)
+from cluster.command_line.private_keys import exposure_of
 from cluster.configuration.cluster_file import GatewayConfig
 from cluster.configuration.genesis_file import DEVNET_CHAIN_ID
 from cluster.disk.open_files import allow_open_files

@@ -36,9 +36,7 @@ from cluster.command_line.options import (
     log_options,
     start_timeout_option,
 )
-from cluster.command_line.private_keys import (
-    password_option,
-)
+from cluster.command_line.private_keys import password_option
 from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
 from cluster.configuration.genesis_file import is_large, load_genesis

@@ -80,15 +80,19 @@ def signed_page(signed: SignedChain, pivot: int, first: int) -> bytes:
     return zlib.compress(sign_with(key, _page_text(signed.genesis, page)) + page, 1)
 
 
-def certified_page(genesis: Genesis, chain: RootStore, pivot: int, first: int) -> bytes:
-    """A page with the certificate of its landmarks, if it needs one. Raises PrunedHistory, Unavailable."""
+def certified_page(genesis: Genesis, chain: RootStore, certified: int, first: int) -> bytes:
+    """A page for a certified block, with the certificate of its landmarks. Raises PrunedHistory, Unavailable.
+
+    A follower has no transactions of its pivot, so it can't show that block. If possible, the pivot is the parent.
+    """
     if not has_provable_landmarks(genesis, chain):
         raise PrunedHistory("the members haven't certified the landmarks of the pruned blocks")
-    if pivot > chain.head_number():
-        raise Unavailable(f"there is no block {pivot} yet")
+    if certified > chain.head_number():
+        raise Unavailable(f"there is no block {certified} yet")
     certificate = chain.landmark_certificate()
-    if pivot < max(linked := _first_linked(certificate), chain.oldest()):
-        raise Unavailable(f"later blocks than {pivot} have been certified meanwhile")
+    if certified < max(linked := _first_linked(certificate), chain.oldest()):
+        raise Unavailable(f"later blocks than {certified} have been certified meanwhile")
+    pivot = certified - 1 if certified > max(1, linked, chain.first_kept()) else certified
     return pack_certified(_page(chain, pivot, linked, first), certificate)
 
 
@@ -138,7 +142,7 @@ class RootDownload:
 
     @property
     def start(self) -> bytes:
-        """That block as bytes that grow with it; b"" at first."""
+        """Where the next page begins, as bytes in ascending order; b"" at first."""
         return first.to_bytes(8, "big") if (first := self.place[1]) else b""
 
     @property
@@ -146,19 +150,19 @@ class RootDownload:
         """Whether the pivot is the store's head."""
         return self._store.get(PLACE_ROW) is None and RootStore(self._store).is_begun()
 
-    def take_certified(self, packed: bytes, proof: BlockProof, pivot: Proven) -> None:
-        """Add the next certified page. The pivot may be a later one than before. Raises InvalidInput."""
+    def take_certified(self, packed: bytes, proof: BlockProof, proven: Proven) -> None:
+        """Add the next certified page. The proven block may be a later one than before. Raises InvalidInput."""
         with self._emptied_if_refused():
             page, certificate = msgspec.msgpack.decode(
                 inflate(packed, FRAME_BYTES_MAX), type=tuple[Landmarks, bytes]
             )
             linked = _first_linked(certificate)
-            batch = self._batch(page, pivot.block.number, linked)
+            batch = self._batch(page, min(page.pivot, proven.block.number), linked)
             if page.stop > page.pivot:
                 batch |= root_rows.linked_batch(linked, certificate)
-                batch |= self._proved(batch, proof, pivot.authority, pivot.block)
+                batch |= self._proved(batch, proof, proven.authority, proven.block)
                 chain = RootStore(Overlay(self._store, batch))
-                check_landmarks(pivot.authority, chain)
+                check_landmarks(proven.authority, chain)
                 _check_has_nothing_else(chain)
             self._store.write(batch, sync=False)
 
@@ -206,27 +210,26 @@ class RootDownload:
         return batch | root_rows.kept_batch(Epoch(pivot + 1)) | {PLACE_ROW: None}
 
     def _proved(
-        self, batch: WriteBatch, proof: BlockProof, authority: Authority, pivot: RootBlock | None
+        self, batch: WriteBatch, proof: BlockProof, authority: Authority, proven: RootBlock | None
     ) -> WriteBatch:
         """The rows of a proof's signatures and certificates, if the store with its last page fits them."""
         reader: Reader = Overlay(self._store, batch)
         chain, certificates = RootStore(reader), Certificates(self._genesis, reader)
         head = whole_root(chain.head().encode())
-        if head.number != chain.oldest() or (pivot and head.hash != pivot.hash):
+        is_proven = proven is None or head.hash in (proven.hash, proven.header.parent_hash)
+        if head.number != chain.oldest() or not is_proven:
             raise InvalidInput("its landmarks don't end with the pivot")
-        if certificates.authority.changes != [
-            it for it in authority.changes if it.number <= head.number
-        ]:
+        changes = [each for each in authority.changes if each.number <= head.number]
+        if certificates.authority.changes != changes:
             raise InvalidInput("its landmarks have other members than it has proved")
         signatures = (read_succession(self._genesis, each).signature for each in proof.successions)
         rows = root_rows.copied_signatures(each.encode() for each in signatures if each)
-        for encoded in filter(None, (*(it for _, it in proof.member_changes), proof.certificate)):
-            if (
-                certificates.certified
-                < (certificate := Certificate.decode(encoded)).number
-                <= head.number
-            ):
+        encoded = *(each for _, each in proof.member_changes), proof.certificate
+        for certificate in map(Certificate.decode, filter(None, encoded)):
+            if certificates.certified < certificate.number <= head.number:
                 rows |= certificates.add(certificate)
+            elif certificate.number == head.number + 1:
+                rows |= certificates.miss(certificate)
         check_members(self._genesis, Overlay(reader, rows))
         return rows
 

@@ -46,9 +46,9 @@ def merged_page(pages: Sequence[StatePage]) -> StatePage:
     """The page of a shard that has been split since, from the pages of all its parts."""
     rest = min((rest for _, rest in pages if rest), default=b"")
     rows = sorted(row for some, _ in pages for row in some if not rest or row[0] < rest)
-    return rows[:STATE_PAGE_ROWS], rows[STATE_PAGE_ROWS][0] if len(
-        rows
-    ) > STATE_PAGE_ROWS else rest
+    if len(rows) > STATE_PAGE_ROWS:
+        return rows[:STATE_PAGE_ROWS], rows[STATE_PAGE_ROWS][0]
+    return rows, rest
 
 
 def is_state_row(key: bytes, value: bytes) -> bool:

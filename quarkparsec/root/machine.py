@@ -531,8 +531,8 @@ class RootMachine:
         self._schedule.committed(self._now_ms, self._head)
         self.importer.committed(self._head)
         self.role.certifier.committed(self._head)
-        finalized = self.role.certifier.durably_certified
-        self._orders.commit(self._now_ms, self._head, writing.skipped, self.topology, finalized)
+        kept = self.role.certifier.first_kept_state
+        self._orders.commit(self._now_ms, self._head, writing.skipped, self.topology, kept)
         self._members.grow(self._head.shard_count)
         self._effects.announce(EpochCommitted(self._head))
         return Between()

@@ -106,7 +106,7 @@ class ReadLandmarks(BusMessage, frozen=True):
 class ReadCertifiedLandmarks(BusMessage, frozen=True):
     """Like ReadLandmarks, for a page that the members' certificates prove: Encoded."""
 
-    pivot: int
+    certified: int
     first: int
 
 

@@ -18,7 +18,7 @@ from quarkparsec.root.store import ATTESTED_ROW
 from tests import plants
 from tests.serializability.violation import Violation, require
 from tests.settings import amount
-from tests.simulation.clusters.consortium import Consortium, members_named
+from tests.simulation.clusters.consortium import Consortium, forked, members_named
 from tests.simulation.clusters.node import address_of, key_of
 from tests.simulation.faults import Faults
 
@@ -28,17 +28,6 @@ SEEDS = amount("NETWORK_SEEDS", 8, quick=1)
 @pytest.mark.parametrize("seed", range(1, SEEDS + 1))
 def test_members_that_crash_lie_and_lag_finalize_one_of_two_histories_and_recover(seed):
     Consortium(seed).play()
-
-
-def forked(seed, shape=(3, 2), liars=0):
-    """A run in which the producer and the thief have blocks that no member has got."""
-    run = Consortium(seed, shape, liars)
-    run.run_for(2_000)
-    for name in run.honest:
-        run.connect(name, name)
-    run.run_for(1_000)
-    run.steal()
-    return run
 
 
 def crash_after_signing(run, name):

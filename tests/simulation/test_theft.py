@@ -1,6 +1,6 @@
 """No sequence of a few steps lets the keys of the producer, and one liar of four, get past the members.
 
-QUARKPARSEC_THEFT_STEPS=4 tries all sequences of that length.
+QUARKPARSEC_THEFT_STEPS=3 tries all sequences of that length. Each further step takes about fifteen times as long.
 """
 
 import pytest
@@ -22,13 +22,11 @@ STEPS = amount("THEFT_STEPS", 2, gate=1)
 
 
 def test_running_clusters_lose_nothing_and_can_appoint_a_producer():
-    _, states = live.explore(STEPS)
-    assert states > 20
+    assert live.explore(STEPS) > 20
 
 
 def test_the_same_holds_once_a_running_chain_has_got_members():
-    _, states = live.explore(1 + STEPS, late=True)
-    assert states > 10
+    assert live.explore(1 + STEPS, late=True) > 10
 
 
 @pytest.mark.parametrize("young", [False, True], ids=["pruned", "young"])

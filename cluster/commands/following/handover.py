@@ -14,10 +14,7 @@ import click
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, Url, UserPath, data_dir_option
-from cluster.command_line.private_keys import (
-    password_option,
-    read_key,
-)
+from cluster.command_line.private_keys import password_option, read_key
 from cluster.commands.following.pause import set_paused
 from cluster.commands.members.approving import read_signature, write_proposal
 from cluster.commands.members.consequences import next_rules

@@ -31,7 +31,7 @@ def nonce_and_words(nonce: int, slots: list[int], words: list[int]) -> Iterator[
 
 
 def unproved(slots: list[int]) -> Iterator[str]:
-    """The same lines for the history contract."""
+    """What isn't proved of the history contract."""
     yield "nonce    not proved"
     for slot in slots:
         yield f"slot     {slot:#x} not proved"

@@ -17,12 +17,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import UserPath
-from cluster.command_line.private_keys import (
-    Password,
-    parse_key,
-    password_option,
-    read_key,
-)
+from cluster.command_line.private_keys import Password, parse_key, password_option, read_key
 from cluster.commands.loadtest.options import (
     backlog_option,
     batch_option,

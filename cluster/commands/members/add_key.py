@@ -13,10 +13,7 @@ import click
 
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, Url, UserPath, data_dir_option
-from cluster.command_line.private_keys import (
-    password_option,
-    read_key,
-)
+from cluster.command_line.private_keys import password_option, read_key
 from cluster.following.keys import (
     KEY_FILE,
     MEMBER_KEY_FILE,

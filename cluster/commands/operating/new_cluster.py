@@ -13,9 +13,7 @@ from msgspec.structs import replace
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import GenesisPath, UserPath, data_dir_option, follow_options
-from cluster.command_line.private_keys import (
-    password_option,
-)
+from cluster.command_line.private_keys import password_option
 from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import (
     EtcdConfig,

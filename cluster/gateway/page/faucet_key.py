@@ -6,9 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from cluster.bus.identity import Identity
-from cluster.command_line.private_keys import (
-    plain_key,
-)
+from cluster.command_line.private_keys import plain_key
 from cluster.configuration.cluster_file import GatewayConfig
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.errors import InvalidInput

@@ -39,10 +39,7 @@ from typing import Final, NamedTuple
 import click
 from msgspec.structs import replace
 
-from cluster.command_line.private_keys import (
-    PROMPT,
-    Password,
-)
+from cluster.command_line.private_keys import PROMPT, Password
 from cluster.configuration.cluster_file import (
     CONFIG_FILE,
     ClusterConfig,

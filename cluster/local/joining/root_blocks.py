@@ -48,19 +48,21 @@ class RootFetcher:
             await self._fetch_without_members(source)
             return
         try:
-            proof, pivot = await self._prover.prove(source, None)
+            proof, proven = await self._prover.prove(source, None)
         except Uncertified as error:
             self._try_others_first(source, error)
             if authority.introduction is None:
                 raise NothingCertified from error
-            proof, pivot = await self._prover.prove(source, authority.introduction.number)
-        if pivot.certificate is None:  # the last block without members
+            proof, proven = await self._prover.prove(source, authority.introduction.number)
+        if proven.certificate is None:  # the last block without members
             self._try_others_first(source, Uncertified("the members haven't certified any block"))
-            await self._fetch_signed(source, proof, pivot)
+            await self._fetch_signed(source, proof, proven)
             return
         try:
             while not self._download.is_done:
-                self._download.take_certified(await self._page(source, pivot.block), proof, pivot)
+                self._download.take_certified(
+                    await self._page(source, proven.block), proof, proven
+                )
                 self._show(*reversed(self._download.place))
         except RpcError as error:
             if error.code != PRUNED_HISTORY:
@@ -68,10 +70,10 @@ class RootFetcher:
             lack = Unavailable(
                 "it has pruned, and the members haven't certified its landmarks yet"
             )
-            if pivot.block.revision >= CERTIFIED_LANDMARKS:
+            if proven.block.revision >= CERTIFIED_LANDMARKS:
                 raise lack from error
             self._try_others_first(source, lack)
-            await self._fetch_signed(source, proof, pivot)
+            await self._fetch_signed(source, proof, proven)
             self._prover.warn(UNPROVED)
 
     def _try_others_first(self, source: SourceClient, lack: Unavailable) -> None:
@@ -80,20 +82,21 @@ class RootFetcher:
             self._passed_over.add(source)
             raise lack
 
-    async def _page(self, source: SourceClient, pivot: RootBlock) -> bytes:
+    async def _page(self, source: SourceClient, certified: RootBlock) -> bytes:
         first = self._download.place[1]
         try:
-            return await source.call(bytes, "qp_getCertifiedLandmarks", pivot.number, first)
+            return await source.call(bytes, "qp_getCertifiedLandmarks", certified.number, first)
         except RpcError as error:
             if error.code != METHOD_NOT_FOUND:
                 raise
         # Release 0.9.0 can only prove its landmarks by all its root blocks.
         if self._prover.first.genesis.first_block:
             raise RpcError(PRUNED_HISTORY, "the blocks before a migration can't be checked")
-        stop = min(pivot.number, first + (SUMMARIES_AT_ONCE - 1) // pivot.shard_count) + 1
+        last = max(1, certified.number - 1)
+        stop = min(last, first + (SUMMARIES_AT_ONCE - 1) // certified.shard_count) + 1
         calls = [("qp_getRootBlock", [quantity(each)]) for each in range(first, stop)]
         blocks = [each.value(bytes) for each in await source.batch(calls)] if calls else []
-        return pack_certified(Landmarks(pivot.number, first, stop, blocks, []), b"")
+        return pack_certified(Landmarks(last, first, stop, blocks, []), b"")
 
     async def _fetch_signed(self, source: SourceClient, proof: BlockProof, pivot: Proven) -> None:
         download = self._download

@@ -184,11 +184,7 @@ class _Download:
             errors: list[QuarkparsecError] = []
             for source in list(self._sources):
                 try:
-                    if download.start:
-                        # Another source may have sent the false page. Then the download begins again.
-                        with suppress(InvalidInput):
-                            return await fetch(source)
-                    return await fetch(source)
+                    return await _resume(partial(fetch, source), download)
                 except (Contradiction, DiskFull):
                     raise
                 except QuarkparsecError as error:
@@ -204,6 +200,16 @@ class _Download:
                     f"no source gives the state ({reason}); the same command goes on where this has stopped"
                 )
             await asyncio.sleep(2**rounds / 8)
+
+
+async def _resume(
+    fetch: Callable[[], Awaitable[None]], download: RootDownload | ShardDownload
+) -> None:
+    """If a download that has begun turns out false, another source may be to blame. So this one gets a second try."""
+    if download.start:
+        with suppress(InvalidInput):
+            return await fetch()
+    return await fetch()
 
 
 def _steps_of(shard: ShardDownload) -> int:

@@ -92,11 +92,11 @@ async def exchange_landmark_signatures(
     return {"wanted": quantity(answer.after), "signatures": list(map(data, answer.attestations))}
 
 
-async def get_certified_landmarks(node: Node, pivot: int, first: int) -> str | None:
+async def get_certified_landmarks(node: Node, certified: int, first: int) -> str | None:
     """A page of the root blocks that snap sync needs, with the members' certificate. Null without members."""
     if node.network.status.certification is None:
         return None
-    found = await node.network.ask_master(ReadCertifiedLandmarks(pivot, first))
+    found = await node.network.ask_master(ReadCertifiedLandmarks(certified, first))
     return b64encode(answer_of("the master", found, Encoded).value).decode()
 
 
@@ -149,7 +149,7 @@ METHODS: Final = (
     Method(
         "qp_getCertifiedLandmarks",
         get_certified_landmarks,
-        (Argument("pivot", parse_number), Argument("first block", parse_number)),
+        (Argument("certified block", parse_number), Argument("first block", parse_number)),
         Cost.TRACE,
     ),
 )

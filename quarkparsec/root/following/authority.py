@@ -104,7 +104,7 @@ class Authority:
 
     @classmethod
     def first(cls, genesis: Genesis, trusted: Recipient | None = None) -> Authority:
-        """That of the genesis file. `trusted` produces if the file names nobody."""
+        """The authority of the genesis file. `trusted` produces if the file names nobody."""
         producer = genesis.producer or trusted
         return cls(genesis, (Tenure(producer, genesis.owner, genesis.rules.quorum, genesis.hash),))
 
@@ -112,7 +112,7 @@ class Authority:
     def at(
         cls, genesis: Genesis, anchor: RootBlock, trusted: Recipient | None = None
     ) -> Authority:
-        """That of the blocks after a trusted one."""
+        """The authority over the blocks after a trusted one."""
         rules, number = rules_after(genesis, anchor), anchor.number
         keys = rules.producer or trusted, rules.owner, rules.quorum
         return cls(genesis, (Tenure(*keys, anchor.hash, number, Epoch(number + 1)),))
@@ -121,7 +121,7 @@ class Authority:
 
     @property
     def tenure(self) -> Tenure:
-        """The last one."""
+        """The last known tenure."""
         return self.tenures[-1]
 
     @property

@@ -65,8 +65,9 @@ class Certificates:
 
     @property
     def last_prunable(self) -> int | None:
-        """The last block that may be pruned; None for any. Members that are away still need the later ones."""
-        return self.certified - 1 if self.has_members else None
+        """The last block that may be pruned; None for any. Members that are away still need the later ones, and
+        snap sync begins with the block before the certified one."""
+        return self.certified - 2 if self.has_members else None
 
     @property
     def next_handoff(self) -> Epoch | None:

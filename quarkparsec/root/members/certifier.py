@@ -127,6 +127,11 @@ class Certifier:
             self.durably_certified = self.certificates.certified
         return batch
 
+    @property
+    def first_kept_state(self) -> int | None:
+        """The certified block from which shards keep all states. Snap sync begins with the one before the last."""
+        return self.durably_certified and self.durably_certified - 1
+
     def committed(self, head: RootBlock) -> None:
         """The chain has got more blocks. Only the last one can be a succession."""
         self.head = head.number

@@ -114,8 +114,8 @@ class LandmarkCertifier:
         needs_one = certificates.checkpoint or not can_link_all(
             certificates.authority.genesis, self._chain
         )
-        is_stale = self._asked < max(1, since, self._chain.first_linked())
-        if produces and self.certificate is None and needs_one and is_stale:
+        earliest = max(1, since, self._chain.first_linked())
+        if produces and self.certificate is None and needs_one and self._asked < earliest:
             self._asked = last
         number = max(certificates.checkpoint, self._asked)
         return number if number > self._certified else 0
@@ -168,7 +168,8 @@ class LandmarkCertifier:
         number = certificate.number
         if self._is_upgraded and number > self._certified and number >= self._chain.first_linked():
             self.certificate, self._is_linked = certificate, True
-            self._effects.persist(linked_batch(number, certificate.encode()), sync=False)
+            # Standbys only get synced writes.
+            self._effects.persist(linked_batch(number, certificate.encode()), sync=True)
 
     def _last_of(self, member: Recipient) -> int:
         return self._held[member].statement.number if member in self._held else 0

@@ -12,9 +12,8 @@ from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.members.attester import Attester
 from quarkparsec.root.members.pool import roundings
 from quarkparsec.root.store import ATTESTED_ROW
-from tests.simulation.clusters.consortium import Consortium
+from tests.simulation.clusters.consortium import Consortium, forked
 from tests.simulation.clusters.node import address_of
-from tests.simulation.test_members import forked
 
 MEMBER = b"\x11" * 20
 SIGNED = [Statement(0, number, bytes([number]) * 32) for number in range(8)]

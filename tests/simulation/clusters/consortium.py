@@ -359,3 +359,14 @@ class Consortium(Stage):
             all(each.root.number > last.number for each in role.tenures.ahead),
             "an appointment drops a finalized block",
         )
+
+
+def forked(seed, shape=(3, 2), liars=0):
+    """A run in which the producer and the thief have blocks that no member has got."""
+    run = Consortium(seed, shape, liars)
+    run.run_for(2_000)
+    for name in run.honest:
+        run.connect(name, name)
+    run.run_for(1_000)
+    run.steal()
+    return run

@@ -32,7 +32,7 @@ from tests.simulation.clusters.node import address_of, key_of
 from tests.simulation.theft.blocks import APPOINTED, HONEST, LIAR, PRESENT, UNAPPROVED, forge_of
 from tests.simulation.theft.master import store_of
 
-HANDOFF, APPOINTMENT, CHANGE, LINKED, PIVOT = 5, 8, 10, 13, 16
+HANDOFF, APPOINTMENT, CHANGE, LINKED, LAST = 5, 8, 10, 13, 16
 PLAIN = 4, 12, 14
 """Blocks that are no landmarks: two before the certificate of landmarks, and one after it."""
 
@@ -50,22 +50,22 @@ def true_blocks():
         ),
         CHANGE: lambda it: forge.changing(it, {"code_size_limit": 30_000}, HONEST),
     }
-    for number in range(1, PIVOT + 1):
+    for number in range(1, LAST + 1):
         blocks.append(special.get(number, forge.child)(blocks[-1]))
     return blocks
 
 
 class Offer:
-    """A root chain that is pruned up to its certified head. A `young` one still has all root blocks."""
+    """A root chain that is pruned as far as its certified head allows. A `young` one still has all root blocks."""
 
     def __init__(self, young, store=None):
         self.forge, self.blocks = forge_of(False), true_blocks()
         self.genesis, self.store = self.forge.genesis, store or store_of(self.blocks)
         self.chain = RootStore(self.store)
         if store is None:
-            for number in (HANDOFF, PIVOT):
+            for number in (HANDOFF, LAST):
                 self.certify(number, HONEST)
-            self.write(rows.kept_batch(PIVOT + 1) | rows.linked_batch(0, b""))
+            self.write(rows.kept_batch(LAST - 1) | rows.linked_batch(0, b""))
             if not young:
                 self.certify_landmarks(HONEST)
                 prune(self.store, RootPruner(self.store))
@@ -127,7 +127,7 @@ class Offer:
             self.write(rows.prune_batch(number, row, keeps_hash=True))
 
     def alter_hash(self, number):
-        self.write(rows.pruned_to_batch(number + 1, [bytes(32)]) | rows.kept_batch(PIVOT + 1))
+        self.write(rows.pruned_to_batch(number + 1, [bytes(32)]) | rows.kept_batch(LAST - 1))
 
     def miss(self):
         certificate = self.forge.certificate(self.forge.child(self.blocks[-1]), [LIAR])
@@ -135,11 +135,11 @@ class Offer:
 
 
 LIES = (
-    *(("appoint", each) for each in (*PLAIN, PIVOT)),
-    *(("change", each, wish) for each in (*PLAIN[1:], HANDOFF, PIVOT) for wish in UNAPPROVED),
+    *(("appoint", each) for each in (*PLAIN, LAST)),
+    *(("change", each, wish) for each in (*PLAIN[1:], HANDOFF, LAST) for wish in UNAPPROVED),
     *(("take_office_with", wish) for wish in UNAPPROVED),
-    *(("fork", each) for each in (*PLAIN[1:], LINKED, PIVOT, PIVOT + 1)),
-    *(("alter_uncovered", each) for each in (0, CHANGE, LINKED, PIVOT)),
+    *(("fork", each) for each in (*PLAIN[1:], LINKED, LAST, LAST + 1)),
+    *(("alter_uncovered", each) for each in (0, CHANGE, LINKED, LAST)),
     *(("hide", each) for each in (HANDOFF, APPOINTMENT, CHANGE)),
     ("alter_hash", PLAIN[0]),
     ("certify", None, [LIAR]),
@@ -190,16 +190,19 @@ def require_members(store, true, way):
         for it in (found.authority, due.authority)
     )
     require(ours == theirs, f"{way} takes other signers")
-    require((found.last, found.missed) == (due.last, None), f"{way} takes a false certificate")
+    require((found.missed or found.last) == due.last, f"{way} takes a false certificate")
 
 
 def require_all(store, true, way):
     require_members(store, true, way)
-    chain = RootStore(store)
-    is_same = list(chain.rows(0, PIVOT + 1)) == list(true.chain.rows(0, PIVOT + 1))
-    require(is_same, f"{way} stores other blocks")
+    last = min(LAST, RootStore(store).head_number())
+    ours, theirs = RootStore(store), true.chain
     require(
-        chain.hashes_seen_after(PIVOT) == true.chain.hashes_seen_after(PIVOT),
+        list(ours.rows(0, last + 1)) == list(theirs.rows(0, last + 1)),
+        f"{way} stores other blocks",
+    )
+    require(
+        ours.hashes_seen_after(last) == theirs.hashes_seen_after(last),
         f"{way} stores other hashes",
     )
 
@@ -210,7 +213,7 @@ def check(offer, true):
     with suppress(QuarkparsecError):
         proven = (proof := offer.proof()).check(offer.genesis, None)
         require(
-            proven.block.hash == true.blocks[PIVOT].hash, "a light client believes a false block"
+            proven.block.hash == true.blocks[LAST].hash, "a light client believes a false block"
         )
         accepted.append(None)
         proofs += [proof] * (proof not in proofs)

@@ -224,28 +224,30 @@ def after(steps, late=False):
     return world
 
 
+def successors(path, late):
+    """Each step after a path that changes anything, with the world after it."""
+    world = after(path, late)
+    before, has_members = world.state, world.members["M0"].certificates.has_members
+    for step in (LATE_STEPS if has_members else COMINGS) if late else STEPS:
+        getattr(world, step[0])(*step[1:])
+        if world.state != before:
+            yield (*path, step), world
+            world = after(path, late)
+
+
 def explore(depth, late=False):
-    """Check every state that so many steps reach. Returns how many steps were tried, and how many states there
-    are."""
-    seen, level, tried = {World(late).state}, [()], 0
+    """Check every state that so many steps reach. Returns how many there are."""
+    seen, level = {hash(World(late).state)}, [()]
     for _ in range(depth):
         paths, level = level, []
-        for path in paths:
-            world = after(path, late)
-            before, has_members = world.state, world.members["M0"].certificates.has_members
-            for step in (LATE_STEPS if has_members else COMINGS) if late else STEPS:
-                tried += 1
-                getattr(world, step[0])(*step[1:])
-                if (state := world.state) == before:
-                    continue
-                try:
-                    require(late or RETIRED not in step, "a retired key has power")
-                    if state not in seen:
-                        seen.add(state)
-                        level.append((*path, step))
-                        world.check()
-                except Violation as error:
-                    error.add_note(f"after {(*path, step)}")
-                    raise
-                world = after(path, late)
-    return tried, len(seen)
+        for path, world in (each for it in paths for each in successors(it, late)):
+            try:
+                require(late or RETIRED not in path[-1], "a retired key has power")
+                if (state := hash(world.state)) not in seen:
+                    seen.add(state)
+                    level.append(path)
+                    world.check()
+            except Violation as error:
+                error.add_note(f"after {path}")
+                raise
+    return len(seen)

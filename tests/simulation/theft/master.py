@@ -54,6 +54,7 @@ class Master:
             NOW_MS, self.genesis, machine, self.role, machine.importer, self.store
         )
         self.role.attester.keys = (address_of(self.member),) if self.member else ()
+        self.role.attester.recall(SOURCE, ())
         self.do(machine.start(NOW_MS))
         self.do(machine.step(NOW_MS, ClockRead(0)))
 
@@ -92,7 +93,7 @@ class Master:
     # --- what other clusters do
 
     def take(self, packed, *, is_other=False):
-        """Its source answers with a block range."""
+        """A source answers with a block range."""
         request = Request(self.head.number + 1, 1, self.chain.last_signature(), 0)
         answer = Answer(self.head.number + 1, 0, packed, is_other)
         try:

@@ -1,0 +1,57 @@
+"""Snap sync takes the producer's word for landmarks only as a last resort, and only from release 0.9.0."""
+
+import pytest
+
+from cluster.following.proving import Prover
+from cluster.local.joining import root_blocks
+from cluster.local.joining.root_blocks import UNPROVED, RootFetcher
+from quarkparsec.errors import Unavailable
+from quarkparsec.following import root_download
+from quarkparsec.following.root_download import RootDownload
+from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.root.store import RootStore
+from tests.cluster.following.stored_source import StoredSource
+from tests.cluster.steady_loop import run_steadily
+from tests.simulation.theft.joining import LAST, require_all, require_members, truth
+
+OLD = ("qp_getCertifiedLandmarks",)
+
+
+def fetching(young, lacks):
+    """One attempt as a function, its store, and its warnings."""
+    true, store, warnings = truth(young), MemoryStore(), []
+    source = StoredSource("source", true, lacks)
+    prover = Prover(true.genesis, None, [source], warnings.append)
+    fetcher = RootFetcher(prover, RootDownload(true.genesis, store), lambda *_: None)
+    return lambda: run_steadily(fetcher.fetch(source)), store, warnings
+
+
+@pytest.mark.parametrize(("young", "lacks"), [(False, ()), (True, ()), (True, OLD)])
+def test_all_is_proved_page_by_page_even_by_an_old_source_that_has_not_pruned(
+    young, lacks, monkeypatch
+):
+    monkeypatch.setattr(root_download, "LANDMARK_PAGE_BYTES", 3_000)
+    monkeypatch.setattr(root_blocks, "SUMMARIES_AT_ONCE", 5)
+    fetch, store, warnings = fetching(young, lacks)
+    fetch()
+    require_all(store, truth(young), "snap sync")
+    assert (warnings, RootStore(store).first_kept()) == ([], LAST)
+
+
+def test_a_source_cannot_pass_for_an_old_one_with_a_block_of_the_present_revision():
+    fetch, _, _ = fetching(False, OLD)
+    for _ in range(3):
+        with pytest.raises(Unavailable, match="haven't certified its landmarks"):
+            fetch()
+
+
+def test_an_old_pruned_chain_is_joined_with_a_warning_once_other_sources_have_been_tried(
+    monkeypatch,
+):
+    monkeypatch.setattr(root_blocks, "CERTIFIED_LANDMARKS", 100)
+    fetch, store, warnings = fetching(False, OLD)
+    with pytest.raises(Unavailable, match="haven't certified its landmarks"):
+        fetch()
+    fetch()
+    require_members(store, truth(False), "snap sync")
+    assert warnings == [UNPROVED]

@@ -1,0 +1,76 @@
+"""What a cluster with members does with appointments, and with the keys that they have replaced."""
+
+from quarkparsec.following.sources import Answer
+from quarkparsec.root.store import copied_signatures, kept_batch
+from tests.simulation.theft.blocks import APPOINTED, HONEST, PRESENT, RETIRED
+from tests.simulation.theft.joining import true_blocks
+from tests.simulation.theft.live import World
+from tests.simulation.theft.master import NOW_MS, SOURCE, Master, store_of
+
+
+def shown_an_appointment():
+    world = World(False)
+    world.show(APPOINTED, "takes office", ["M0"])
+    return world, world.members["M0"]
+
+
+def test_the_deposed_key_cannot_sign_the_appointed_first_block():
+    world, member = shown_an_appointment()
+    world.send(PRESENT, "takes office", ["M0"])
+    assert member.head == world.base
+
+
+def test_an_appointed_key_that_has_shown_one_first_block_does_not_bar_another():
+    world, member = shown_an_appointment()
+    world.send(APPOINTED, "takes office later", ["M0"])
+    assert (member.head.number, member.role.tenures.ahead) == (3, ())
+
+
+def test_an_appointment_is_dropped_for_good_once_another_block_is_proved_in_its_place():
+    world, member = shown_an_appointment()
+    world.send(PRESENT, "goes on", HONEST)
+    assert member.head == world.base
+    assert member.follower.to_prove(NOW_MS, SOURCE, Answer(3, 0)) == 3
+    member.request(member.role.take_proven, world.members["M1"].head)
+    world.show(APPOINTED, "takes office", ["M0"])
+    member.follow(world.members["M1"])
+    assert member.head == world.members["M1"].head
+
+
+def test_a_member_signs_nothing_on_its_way_to_an_appointment():
+    world = World(False)
+    forge, member = world.forge, world.members["M0"]
+    parent = forge.child(forge.child(world.base))
+    first = forge.child(parent, forge.appointing(parent, APPOINTED, HONEST))
+    member.show(forge.signed(first, APPOINTED))
+    member.take(forge.packed([forge.child(world.base, after_s=1)], PRESENT))
+    assert (member.head.number, member.attest()) == (3, [])
+
+
+def retire(producer):
+    """Store the signatures of former keys. Returns their blocks."""
+    numbers = [0]
+    while found := producer.signed_chain.retired_signature(numbers[-1] + 1):
+        producer.store.write(copied_signatures([found.encode()]), sync=False)
+        numbers.append(found.number)
+    return numbers[1:]
+
+
+def with_all_keys():
+    genesis = World(False).forge.genesis
+    return Master(genesis, store_of(true_blocks()), (RETIRED, PRESENT, APPOINTED), follows=False)
+
+
+def test_a_new_follower_needs_no_retired_key():
+    first = with_all_keys()
+    assert (retire(first), retire(first)) == ([2, 5, 7], [])
+    producer = Master(first.genesis, first.store, [APPOINTED], follows=False)
+    follower = Master(first.genesis, store_of(true_blocks()[:1]))
+    follower.follow(producer)
+    assert follower.head == true_blocks()[-1]
+
+
+def test_of_pruned_blocks_a_retired_key_signs_only_the_successions():
+    producer = with_all_keys()
+    producer.store.write(kept_batch(12), sync=False)
+    assert retire(producer) == [2, 5]
