@@ -245,8 +245,10 @@ async function readRange(chain, text) {
   return { blocks, signer: await signerOf(message, cut(signed, 41)) }
 }
 
-/** Checks one change of the members against the former quorum, and gives the new one. */
-async function changedQuorum(chain, block, certificate, former) {
+/** Checks one change of the members against the former quorum, and adds the new one. */
+async function changeQuorum(state, block, certificate) {
+  const [chain, former] = [state.chain, state.quorums.at(-1)]
+  let { appointments } = state
   const { quorum } = certificate ? block.next : block.rules
   check(block.number >= former.since, 'the changes of the members are out of order')
   if (certificate) {
@@ -254,10 +256,12 @@ async function changedQuorum(chain, block, certificate, former) {
     check(number === block.number && hash === block.hash, "a handoff has another block's certificate")
   } else {
     check(isAppointed(block), 'a change of the members has neither a certificate nor an appointment')
-    await checkAppointment(chain, block, former, quorum)
+    appointments = await checkAppointment(chain, block, former, quorum)
+    check(appointments >= state.appointments, 'a later appointment has replaced this one')
   }
   check(quorum.since === block.number + (certificate ? 1 : 0) && !sameQuorum(quorum, former), 'no members change')
-  return quorum
+  state.quorums.push(quorum)
+  state.appointments = appointments
 }
 
 /** The entry of an address in the shard of a key, or null. The client chooses the shard, and never the node. */
@@ -413,9 +417,7 @@ export class LightClient {
         const block = readBlock(base64(text))
         const place = 2 * block.number + (certificate ? 1 : 0)
         check(place > state.place, 'the changes of the members are out of order')
-        if (block.number > state.anchor.number) {
-          state.quorums.push(await changedQuorum(state.chain, block, certificate, state.quorums.at(-1)))
-        }
+        if (block.number > state.anchor.number) await changeQuorum(state, block, certificate)
         Object.assign(state, { place, seen: state.seen + 1 })
       }
       if (page.length < 16) return
