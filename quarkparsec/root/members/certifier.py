@@ -87,8 +87,10 @@ class Certifier:
     def due(self) -> Epoch:
         """The last block that the members are to sign now: the head, or else the next checkpoint or handoff."""
         certificates = self.certificates
-        checkpoint = (self.wanted_after // CHECKPOINT_BLOCKS + 1) * CHECKPOINT_BLOCKS
-        return Epoch(min(self.head, checkpoint, certificates.next_handoff or self.head))
+        last = min(self.head, certificates.next_handoff or self.head)
+        # The keys that an appointment has replaced may be unable to certify their last checkpoints.
+        after = max(self.wanted_after, certificates.authority.quorum_of(last).since - 1)
+        return Epoch(min(last, (after // CHECKPOINT_BLOCKS + 1) * CHECKPOINT_BLOCKS))
 
     @property
     def wanted_after(self) -> int:

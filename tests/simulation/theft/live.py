@@ -1,7 +1,8 @@
 """The thief's steps against a producer and three honest members, and what must hold after any sequence of them.
 
 The members have replaced the retired key. They have also signed an appointment, whose first block nobody has seen.
-The liar attests every block that an honest member has.
+And they have approved a change of the members. The liar attests every block that an honest member has, but is silent
+when they recover.
 """
 
 from collections import Counter
@@ -31,6 +32,8 @@ from tests.simulation.theft.master import Master, store_of
 
 TARGETS = HONEST[:1], HONEST[1:]
 """With the liar, the second group reaches the threshold."""
+
+APPROVED = {"members": members_named(*HONEST, LIAR, "absent")}
 
 
 class World:
@@ -84,13 +87,13 @@ class World:
         shown = self.forge.signed(self.forge.child(producer.head), key).signature
         producer.request(producer.role.witness, producer.head, shown)
 
-    def spread(self):
+    def spread(self, *, with_liar=True):
         """All attestations reach all clusters."""
         self._attest()
         statements = dict.fromkeys(each.statement for each in self.attestations)
         lies = [self.forge.certify(each, [LIAR]).attestations[0] for each in statements]
         for each in self.masters:
-            each.hear([*self.attestations, *lies])
+            each.hear(self.attestations + lies * with_liar)
 
     def forged(self, kind, key, parent):
         """The blocks of one kind, which is a verb and perhaps what the thief wants."""
@@ -99,13 +102,14 @@ class World:
         appointed = partial(forge.appointing, self.base, APPOINTED, HONEST)
         coming = (
             RuleChange(parent.number + 2, **MEMBERS),
-            *[RuleChange(parent.number + 3, **values)] * bool(wish),
+            *[RuleChange(parent.number + 3, **values)] * bool(values),
         )
         make = {
             "goes on": lambda: [forge.child(parent)],
             "forks": lambda: [forge.child(parent, after_s=1)],
             "claims demand": lambda: [forge.child(parent, demand=Demand.UNMET)],
             "changes": lambda: [forge.changing(parent, values)],
+            "records": lambda: [forge.changing(parent, APPROVED, HONEST)],
             "lets the liar approve": lambda: [forge.changing(parent, values, [LIAR])],
             "lets the liar appoint": lambda: [
                 forge.child(parent, forge.appointing(parent, key, [LIAR], 9))
@@ -147,7 +151,13 @@ class World:
         fresh = Master(self.forge.genesis, store_of([self.forge.first]))
         fresh.follow(heir)
         for each in (*self.members.values(), fresh):
-            each.hear(self.attestations)
+            each.hear(
+                [
+                    it
+                    for number in range(each.head.number)
+                    for it in heir.role.certifier.shown_after(number)
+                ]
+            )
             is_final = each.certificates.certified == heir.head.number
             require(
                 is_final and each.head == heir.head,
@@ -177,8 +187,16 @@ class World:
         for each, key in zip(members.values(), keys, strict=True):
             if each is not heir:
                 self._bring_along(each, heir, key)
-        self.spread()
-        self.spread()  # the producer's own member signs after the others
+        if handoff := heir.certificates.next_handoff:  # the replaced keys sign it by hand
+            replaced = [each for each in HONEST if each not in keys]
+            block = heir.chain.require(handoff)
+            self.attestations += [
+                self.forge.certificate(block, [it]).attestations[0] for it in replaced
+            ]
+        before = None
+        while before != self.state:  # each checkpoint and handoff takes a round
+            before = self.state
+            self.spread(with_liar=False)
         return heir
 
     def _bring_along(self, member, heir, key):
@@ -196,6 +214,7 @@ SUCCESSIONS = (
     *(f"changes: {each}" for each in UNAPPROVED),
     "lets the liar approve: members",
     "lets the liar appoint",
+    "records: what the members have approved",
     "takes office",
     "takes office later",
     "takes office with: members",
