@@ -189,19 +189,16 @@ class SourcePoller:
         except QuarkparsecError as error:
             log.info("%s has another tenure, but exchanges no proofs: %s", client.name, error)
 
-    async def _prove(self, client: SourceClient, number: int) -> None:
-        """Learn which block the members have certified in the place of an appointment, if they have."""
-        machine = self._machine
+    async def _prove(self, client: SourceClient, number: int | None) -> None:
+        """Learn which block the members have certified in a place, or last, if a source can prove that."""
         try:
             prover = Prover(
                 self._genesis, self._trusted, [client], log.info, self._follower.anchor
             )
             _, proven = await prover.prove_alone(client, number, wait_s=0)
-            self._driver.run(
-                lambda: machine.request(now_ms(), machine.role.take_proven, proven.block)
-            )
+            self._driver.run(lambda: self._follower.take_proven(now_ms(), proven.block))
         except QuarkparsecError as error:
-            log.debug("%s proves no block %d: %s", client.name, number, error)
+            log.debug("%s proves no block: %s", client.name, error)
 
     # --- sources
 
@@ -254,7 +251,7 @@ class SourcePoller:
             )
             if tenure := follower.begin_exchange(now_ms(), url, answer):
                 await self._exchange(client, tenure)
-            if number := follower.to_prove(now_ms(), url, answer):
+            for number in follower.to_prove(now_ms(), url, answer):
                 await self._prove(client, number)
             await self._fetch_signatures(url, client)
             read = partial(read_answer, self._genesis, self._trusted, tip, request, answer)
@@ -272,11 +269,12 @@ class SourcePoller:
             await client.close()
             return explained(error)
         if isinstance(found, Evidence):
-            follower.fail(now_ms(), url, str(found))
+            reason = f"{found}; if the members have that source's, this cluster needs `quarkparsec rewind`"
+            follower.fail(now_ms(), url, reason)
             if follower.is_stopped_by(found) and not follower.accusation:
                 self._accuse(found)
             self._wake()
-            return "" if follower.accusation else str(found)
+            return "" if follower.accusation else reason
         # If the machine has stopped, the master will be closed.
         with contextlib.suppress(QuarkparsecError):
             self._driver.run(lambda: follower.take(now_ms(), url, request, answer, found))

@@ -155,7 +155,9 @@ class Signing:
             case wire.ReadCertifiedLandmarks():
                 return await self.read(
                     lambda it: Encoded(
-                        certified_page(it.genesis, it.chain, query.certified, query.first)
+                        certified_page(
+                            it.genesis, it.chain, query.certified, query.first, query.wants_parent
+                        )
                     )
                 )
 

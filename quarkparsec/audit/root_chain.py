@@ -95,6 +95,8 @@ def _stored_block(chain: RootStore, number: Epoch, report: ReportFinding) -> Roo
         return None
     if block.number != number:
         report(f"the block that is stored here has number {block.number}")
+    elif block.is_true:
+        chain.check_kind(block)
     if chain.epoch_of(block.hash) != number:
         report(f"the index doesn't lead from hash {block.hash.hex()} to this block")
     return block

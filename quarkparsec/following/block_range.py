@@ -169,7 +169,7 @@ def authenticate(
         check_uncovered(block, parent)
         bodies = tuple(block_range.bodies[index]) if index < len(block_range.bodies) else ()
         if index < len(block_range.bodies):
-            _check_bodies(block, bodies)
+            check_bodies(block, bodies)
         blocks.append(SignedBlock(block, bodies, signature if header is headers[-1] else None))
         parent = block
     if not signature.is_of(parent):
@@ -213,7 +213,8 @@ def check_uncovered(block: RootBlock, parent: RootBlock) -> None:
         raise InvalidInput(f"block {parent.number} has a gas limit of 0") from error
 
 
-def _check_bodies(block: RootBlock, bodies: Sequence[bytes]) -> None:
+def check_bodies(block: RootBlock, bodies: Sequence[bytes]) -> None:
+    """Raise InvalidInput unless these are the bodies of a block's participants."""
     if len(bodies) != len(block.participants) or any(
         len(each) > FRAME_BYTES_MAX for each in bodies
     ):

@@ -14,6 +14,7 @@ from __future__ import annotations
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS
 from quarkparsec.chain.signed import is_appointed, rules_after
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.block_range import check_uncovered, whole_root
@@ -38,13 +39,16 @@ def check_members(genesis: Genesis, reader: Reader) -> Authority:
     authority, rules = Authority.first(genesis), rules_after(genesis, chain.head())
     if not rules.members and stored.authority.quorums == [Quorum()]:
         return stored.authority
+    # Snap sync of release 0.9.0 has stored no certificates at first.
+    is_exempt = chain.head().revision < CERTIFIED_LANDMARKS
+    proved = stored.certified if is_exempt else max(stored.certified, chain.oldest())
     for block in successions_of(genesis, reader):
         if authority.has_members and is_appointed(block):
             authority = authority.after(block, None)
         is_handoff = (
             authority.has_members and rules_after(genesis, block).quorum != authority.tenure.quorum
         )
-        if is_handoff and block.number <= stored.certified:
+        if is_handoff and block.number <= proved:
             authority = authority.after(block, stored.of_handoff(block.number))
         else:  # the members after a later handoff certify nothing until that has a certificate
             authority = authority.after_valid(block)
@@ -82,17 +86,19 @@ def check_landmarks(authority: Authority, chain: RootStore) -> None:
         if block.header.parent_hash != parent.hash:
             raise InvalidInput(f"block {number} doesn't follow the one before it")
         check_uncovered(block, parent)
+        chain.check_kind(block)
         parent = block
 
 
 def certified_part(genesis: Genesis, reader: Reader) -> str:
-    """For people: how much of a checked chain its members vouch for; "" if it has none."""
+    """A note or a warning on how much of a checked chain its members vouch for; "" if it has none."""
     chain, stored = RootStore(reader), Certificates(genesis, reader)
+    advice = "Use it only if you trust whoever has made it, or else join with --sync snap"
     if not stored.has_members:
         return ""
     if stored.last is None or stored.certified < chain.oldest():
-        return "no certificate of the members vouches for any of its blocks"
+        return f"Warning: no certificate of the members vouches for its blocks, rules or members. {advice}"
     words = f"the members have certified its blocks up to {stored.certified:,}"
-    if not has_provable_landmarks(genesis, chain) and chain.oldest():
-        words += ", but not what it keeps of pruned blocks"
-    return words
+    if chain.oldest() and not has_provable_landmarks(genesis, chain):
+        return f"Warning: {words}, but not what it keeps of pruned blocks. {advice}"
+    return f"Note: {words}"

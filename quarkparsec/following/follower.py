@@ -3,7 +3,7 @@
 The caller does the I/O. For each source, it waits until `due_ms`, sends `request`, passes the answer through
 `sources.read_answer`, and reports with `take` or `fail`. Before that, it exchanges tenures with the source if
 `begin_exchange` says so, and fetches the `missing_signatures`. After a refusal, it fetches the source's proof if
-`asks_for_proof` says so, and the proof of the block `to_prove`.
+`asks_for_proof` says so, and the proofs of the blocks `to_prove`.
 
 After evidence, nothing more is imported. On a chain with members, that ends when they replace the accused key, so the
 sources are still asked for their tenures.
@@ -64,6 +64,8 @@ class Follower:
         self._sources = Sources(now_ms, (), 0)
         self._exchanges, self._proofs = Pauses(), Pauses()
         self._certified: Final = Pauses()
+        self._proven: RootBlock | None = None
+        """The latest block that a source has proved."""
         self._missing: Final = MissingSignatures(genesis, reader)
         role.attester.await_sources(role.sources)
 
@@ -130,15 +132,22 @@ class Follower:
         """
         return self._proofs.take(now_ms, url)
 
-    def to_prove(self, now_ms: int, url: str, answer: Answer) -> Epoch | None:
-        """A block whose proof a source is asked for now, because its history goes on without the last appointment.
+    def to_prove(self, now_ms: int, url: str, answer: Answer) -> list[Epoch | None]:
+        """The blocks whose proofs a source is asked for now; None stands for its last certified one.
 
-        The members may have signed that appointment, but then certified other blocks.
+        The members may have replaced an accused key. Or they have signed an appointment, but certified other blocks.
         """
         number = self._role.unproven
-        if number is None or answer.head < number or answer.tenure == self.tenure:
-            return None
-        return number if self._certified.take(now_ms, url) else None
+        wanted: list[Epoch | None] = [None] if self.accusation else []
+        if number is not None and number <= answer.head:
+            wanted.append(number)
+        is_other = answer.tenure != self.tenure
+        return wanted if wanted and is_other and self._certified.take(now_ms, url) else []
+
+    def take_proven(self, now_ms: int, block: RootBlock) -> list[Effect]:
+        """The members have certified this block, or a later one of its history. This is a step of the machine."""
+        self._proven = max(block, self._proven or block, key=lambda each: each.number)
+        return self._machine.request(now_ms, self._role.take_proven, block)
 
     @property
     def anchor(self) -> RootBlock:
@@ -148,8 +157,11 @@ class Follower:
 
     def is_stopped_by(self, evidence: Evidence) -> bool:
         """Whether evidence stops this follower. A key that the members have replaced must not have that power."""
-        highest = self._role.tenures.highest
-        return not highest.quorum.members or evidence.signer == data(highest.producer or b"")
+        highest, proven = self._role.tenures.highest, self._proven
+        producer = highest.producer
+        if proven is not None and proven.number > highest.last:
+            producer = rules_after(self._genesis, proven).producer
+        return not highest.quorum.members or evidence.signer == data(producer or b"")
 
     def missing_signatures(self, now_ms: int, url: str) -> list[Epoch]:
         """The blocks of this cluster for whose signed root blocks a source is asked now."""

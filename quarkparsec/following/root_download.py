@@ -80,10 +80,13 @@ def signed_page(signed: SignedChain, pivot: int, first: int) -> bytes:
     return zlib.compress(sign_with(key, _page_text(signed.genesis, page)) + page, 1)
 
 
-def certified_page(genesis: Genesis, chain: RootStore, certified: int, first: int) -> bytes:
+def certified_page(
+    genesis: Genesis, chain: RootStore, certified: int, first: int, wants_parent: bool = False
+) -> bytes:
     """A page for a certified block, with the certificate of its landmarks. Raises PrunedHistory, Unavailable.
 
-    A follower has no transactions of its pivot, so it can't show that block. If possible, the pivot is the parent.
+    A follower has no transactions of its pivot, so it can't show that block. If it `wants_parent`, the pivot is the
+    block before, where this chain has kept that.
     """
     if not has_provable_landmarks(genesis, chain):
         raise PrunedHistory("the members haven't certified the landmarks of the pruned blocks")
@@ -92,7 +95,8 @@ def certified_page(genesis: Genesis, chain: RootStore, certified: int, first: in
     certificate = chain.landmark_certificate()
     if certified < max(linked := _first_linked(certificate), chain.oldest()):
         raise Unavailable(f"later blocks than {certified} have been certified meanwhile")
-    pivot = certified - 1 if certified > max(1, linked, chain.first_kept()) else certified
+    has_parent = certified > max(1, linked, chain.first_kept())
+    pivot = certified - 1 if wants_parent and has_parent else certified
     return pack_certified(_page(chain, pivot, linked, first), certificate)
 
 
@@ -164,6 +168,8 @@ class RootDownload:
                 chain = RootStore(Overlay(self._store, batch))
                 check_landmarks(proven.authority, chain)
                 _check_has_nothing_else(chain)
+            else:
+                batch[PLACE_ROW] = msgspec.msgpack.encode((0, page.stop))
             self._store.write(batch, sync=False)
 
     def take_signed(
@@ -185,7 +191,10 @@ class RootDownload:
                 authority.check_producer(page.pivot, signer)
             if not pivot and authority.has_members:
                 raise InvalidInput("the chain has members, who must certify the pivot")
-            batch = self._batch(page, self.place[0] or page.pivot, Epoch(page.pivot))
+            # Certified pages have no pivot yet, and nobody has signed them. So no signed one may follow them.
+            batch = self._batch(
+                page, self.place[0] if self.start else page.pivot, Epoch(page.pivot)
+            )
             if page.stop > page.pivot:
                 batch |= self._proved(batch, proof, authority, pivot)
             self._store.write(batch, sync=False)

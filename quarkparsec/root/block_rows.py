@@ -54,7 +54,7 @@ def encode_row(block: RootBlock) -> bytes:
     """The row of a block."""
     if block.rules is None:
         return block.encode()
-    if _is_landmark(block):
+    if outlasts_pruning(block):
         return _pack(_LANDMARK, block.encode())
     body = block.encode()
     if block.rules.has_lists:
@@ -119,7 +119,7 @@ def is_landmark(row: bytes) -> bool:
     """Whether a row outlasts pruning. Raises InvalidInput."""
     if row[:1] in (EMPTY, _BUSY, _LANDMARK):
         return row[:1] == _LANDMARK
-    return _is_landmark(RootBlock.decode(row))
+    return outlasts_pruning(RootBlock.decode(row))
 
 
 def unpack(row: bytes, bytes_max: int = FRAME_BYTES_MAX) -> bytes:
@@ -152,7 +152,8 @@ def _pack(kind: bytes, body: bytes) -> bytes:
     return kind + deflater.compress(body) + deflater.flush()
 
 
-def _is_landmark(block: RootBlock) -> bool:
+def outlasts_pruning(block: RootBlock) -> bool:
+    """Whether a block is a landmark."""
     rules = block.rules
     if block.begins_rules or block.next_rules != rules:
         return True

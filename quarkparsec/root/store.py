@@ -207,6 +207,13 @@ class RootStore:
             if _is_landmark(number, row):
                 yield self.require(number)
 
+    def check_kind(self, block: RootBlock) -> None:
+        """Raise Corrupt unless a stored block is marked as a landmark exactly if it is one."""
+        if _is_landmark(
+            block.number, self._row(block.number) or b""
+        ) != block_rows.outlasts_pruning(block):
+            raise Corrupt(f"root block {block.number} has the wrong mark for landmarks")
+
     def last_kept(self, epoch: int) -> RootBlock:
         """The last block up to this one that pruning has left. It has the same rules. Raises Corrupt."""
 

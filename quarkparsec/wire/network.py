@@ -108,6 +108,7 @@ class ReadCertifiedLandmarks(BusMessage, frozen=True):
 
     certified: int
     first: int
+    wants_parent: bool
 
 
 class Witness(BusMessage, frozen=True):

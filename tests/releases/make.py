@@ -16,9 +16,11 @@ from functools import partial
 from pathlib import Path
 
 from quarkparsec.chain.permissions.roles import MINTER
+from quarkparsec.root.members.certificates import CHECKPOINT_BLOCKS
 from quarkparsec.state.spreading import SENDER_LIST
 from tests.conformance.blocks.load import HISTORY, Load
 from tests.conformance.blocks.shown import Shown
+from tests.patience import wait_for
 from tests.releases.old_answers import script
 from tests.releases.stored import FOLDER, MINT_FOR_PERMIT2
 from tests.system.followers.clusters import devnet_with, head_of, pay_at, succeeds
@@ -150,13 +152,28 @@ def members_answers(cluster, commit):
     rpc, customer = JsonRpc(cluster.url), somebody("customer", 1).address[2:].rjust(64, "0")
     for label in "ab":
         give_key(cluster, label)
+    wait_for(
+        lambda: len(rpc.request("qp_exchangeLandmarkSignatures")["signatures"]) > 1,
+        "no landmarks are certified",
+    )
+    until_finalized(cluster)
     succeeds(
         cluster, "send", "--devnet-account", "0", "--to", SENDERS, "--data", SET_ENABLED + customer
     )
     Operator(cluster).request("admin_reshard", 4)
-    approve(cluster, "ab", "--add-member", f"d={KEYS['d'].address}", "--remove-member", "c")
+    approve(
+        cluster,
+        "ab",
+        "--add-member",
+        f"d={KEYS['d'].address}",
+        "--remove-member",
+        "c",
+        f"--approver=b={KEYS['c'].address}",
+    )
     denied = (f"--deny-sender={0xDD00 + each:#042x}" for each in range(20))
-    approve(cluster, "ad", "--gas-limit", "40000000", *denied)
+    approve(
+        cluster, "ad", "--gas-limit", "40000000", "--reserve-refills=1", "--expires=1h", *denied
+    )
     assert (cluster.data_dir.parent / "proposal-summary.txt").exists()
     sending = "send", "--devnet-account", "0", "--to", f"0x{MINTER.hex()}"
     succeeds(cluster, *sending, "--value", "1ether")
@@ -167,7 +184,7 @@ def members_answers(cluster, commit):
     role = "eth_call", {"to": SENDERS, "data": READ_ROLE + customer}, hex(head)
     assert int(rpc.request(*role), 16) == 1
     asked = [role, ("qp_getMemberChanges", "0x0"), ("qp_getCertificate", hex(head))]
-    for number in map(hex, range(head + 1)):
+    for number in map(hex, range(CHECKPOINT_BLOCKS, head + 1)):
         asked += [
             (method, number)
             for method in ("qp_getRules", "debug_getRawBlock", "eth_getBlockReceipts")
@@ -180,6 +197,7 @@ def members_answers(cluster, commit):
         "calls": calls,
         "payment": next_payment(rpc),
         "certifies": True,
+        "held keys": "ab",
     }
 
 
@@ -244,7 +262,7 @@ def main(target):
 
 def with_members(folder):
     roles = {"role_admins": [rich().address], "sender_roles": True}
-    return devnet_with(folder, members=listed("abc"), **roles)
+    return devnet_with(folder, members=listed("abc"), start_block=CHECKPOINT_BLOCKS, **roles)
 
 
 def write_chain(path, commit, answers_of, flags_in):

@@ -24,7 +24,7 @@ from tests.releases.old_answers import (
 )
 from tests.releases.stored import FOLDER, WITH_A_MEMBER, recorded, unpack
 from tests.releases.tips import add_tips
-from tests.system.followers.members import until_finalized
+from tests.system.followers.members import give_key, until_finalized
 from tests.system.processes.json_rpc import BATCH_MAX, JsonRpc
 from tests.system.processes.payers import FEES
 from tests.system.processes.running_cluster import RunningCluster
@@ -124,6 +124,8 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
             receipt_of = partial(cluster.rpc, "eth_getTransactionReceipt", *call["params"])
             wait_for(receipt_of, "a saved transaction doesn't run")
         go_on(cluster)
+        for label in then.get("held keys", ()):  # an unpacked data directory is a copy
+            give_key(cluster, label)
         if "certifies" in then:
             until_finalized(cluster)
         if "upcoming" in then:

@@ -11,6 +11,7 @@ from quarkparsec.following.follower import Follower
 from quarkparsec.root.following import importer, role, successor
 from quarkparsec.root.following.authority import Authority
 from quarkparsec.root.following.role import Role
+from quarkparsec.root.members import certificates, certifier
 from tests.serializability.violation import Violation
 from tests.settings import amount
 from tests.simulation.theft import joining, live
@@ -19,6 +20,12 @@ from tests.simulation.theft.blocks import PRESENT
 pytestmark = pytest.mark.slow
 
 STEPS = amount("THEFT_STEPS", 2, gate=1)
+
+
+@pytest.fixture(autouse=True)
+def near_checkpoints(monkeypatch):
+    for module in (certificates, certifier):
+        monkeypatch.setattr(module, "CHECKPOINT_BLOCKS", 3)
 
 
 def test_running_clusters_lose_nothing_and_can_appoint_a_producer():
@@ -76,7 +83,7 @@ PLANTED = {
         "an unapproved rule holds",
     ),
     "a replaced key stops the producer": (
-        [(Authority, "is_retired", lambda *_: False)],
+        [(Role, "_is_in_use", lambda it, key: key in it.keys)],
         _running,
         "a retired key has power",
     ),
@@ -136,8 +143,8 @@ def test_a_planted_bug_about_the_producers_keys_is_found(name, monkeypatch):
         explore()
 
 
-def test_members_that_were_shown_two_demands_of_one_block_go_on():
+@pytest.mark.parametrize("other", ["claims demand", "forks", "records"])
+def test_members_recover_from_a_split_by_a_demand_at_a_checkpoint_or_at_a_handoff(other):
+    """These need two steps, which the gate doesn't enumerate."""
     few, most = live.TARGETS
-    live.after(
-        [("send", PRESENT, "goes on", few), ("send", PRESENT, "claims demand", most)]
-    ).check()
+    live.after([("send", PRESENT, "goes on", few), ("send", PRESENT, other, most)]).check()

@@ -106,7 +106,9 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
             genesis, is_host = genesis_of(backup, track), directory.config.exists()
             certified = restore(backup, genesis, directory, shape, track)
     click.echo(f"Verified and restored {backup.description}")
-    for note in filter(None, (certified, *_missing_settings(directory, genesis))):
+    if certified:
+        click.echo(certified)
+    for note in _missing_settings(directory, genesis):
         click.echo(f"Note: {note}")
     if is_host:
         click.echo("Once all hosts have restored this block, start them as a new cluster")

@@ -5,15 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from cluster.following.fetching import learn_producers
+from cluster.following.fetching import fetch, learn_producers
 from cluster.following.proving import Prover, Uncertified
 from cluster.following.source_client import SourceClient
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS
 from quarkparsec.codec.quantities import quantity
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.following.block_proof import BlockProof, Proven
+from quarkparsec.following.block_range import BlockRange, check_bodies, range_bytes_max
 from quarkparsec.following.root_download import Landmarks, RootDownload, pack_certified
+from quarkparsec.following.sources import Request
 from quarkparsec.following.tenure_exchange import pack_succession
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, PRUNED_HISTORY, RpcError
 
@@ -57,13 +59,12 @@ class RootFetcher:
         if proven.certificate is None:  # the last block without members
             self._try_others_first(source, Uncertified("the members haven't certified any block"))
             await self._fetch_signed(source, proof, proven)
+            self._prover.warn(
+                f"no source has a certificate, so only the producer vouches for block {proven.block.number}"
+            )
             return
         try:
-            while not self._download.is_done:
-                self._download.take_certified(
-                    await self._page(source, proven.block), proof, proven
-                )
-                self._show(*reversed(self._download.place))
+            await self._fetch_certified(source, proof, proven)
         except RpcError as error:
             if error.code != PRUNED_HISTORY:
                 raise
@@ -82,17 +83,39 @@ class RootFetcher:
             self._passed_over.add(source)
             raise lack
 
-    async def _page(self, source: SourceClient, certified: RootBlock) -> bytes:
+    async def _fetch_certified(
+        self, source: SourceClient, proof: BlockProof, proven: Proven
+    ) -> None:
+        download, wants_parent = self._download, await self._can_send(source, proven.block)
+        while not download.is_done:
+            download.take_certified(
+                await self._page(source, proven.block, wants_parent), proof, proven
+            )
+            self._show(download.place[1], proven.block.number)
+
+    async def _can_send(self, source: SourceClient, block: RootBlock) -> bool:
+        """Whether the follower could import a block from this source. Its producer may never have signed it."""
+        request, bytes_max = Request(block.number, 1, None, 0), range_bytes_max(block.shard_count)
+        try:
+            answer = await fetch(source, self._prover.first.genesis, request, b"", bytes_max)
+            check_bodies(block, next(iter(BlockRange.unpack(answer.packed, bytes_max).bodies), ()))
+        except QuarkparsecError:
+            return False
+        return True
+
+    async def _page(self, source: SourceClient, certified: RootBlock, wants_parent: bool) -> bytes:
         first = self._download.place[1]
         try:
-            return await source.call(bytes, "qp_getCertifiedLandmarks", certified.number, first)
+            return await source.call(
+                bytes, "qp_getCertifiedLandmarks", certified.number, first, wants_parent
+            )
         except RpcError as error:
             if error.code != METHOD_NOT_FOUND:
                 raise
         # Release 0.9.0 can only prove its landmarks by all its root blocks.
         if self._prover.first.genesis.first_block:
             raise RpcError(PRUNED_HISTORY, "the blocks before a migration can't be checked")
-        last = max(1, certified.number - 1)
+        last = max(1, certified.number - wants_parent)
         stop = min(last, first + (SUMMARIES_AT_ONCE - 1) // certified.shard_count) + 1
         calls = [("qp_getRootBlock", [quantity(each)]) for each in range(first, stop)]
         blocks = [each.value(bytes) for each in await source.batch(calls)] if calls else []

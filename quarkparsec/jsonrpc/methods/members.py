@@ -12,6 +12,7 @@ from quarkparsec.following.attestation_exchange import answer_from_status, with_
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, find_block, number_at, parse_height
 from quarkparsec.jsonrpc.arguments.network import parse_attestations, parse_number
+from quarkparsec.jsonrpc.arguments.scalars import parse_bool
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.root.members.landmarks import landmark_signers
@@ -92,11 +93,13 @@ async def exchange_landmark_signatures(
     return {"wanted": quantity(answer.after), "signatures": list(map(data, answer.attestations))}
 
 
-async def get_certified_landmarks(node: Node, certified: int, first: int) -> str | None:
+async def get_certified_landmarks(
+    node: Node, certified: int, first: int, wants_parent: bool
+) -> str | None:
     """A page of the root blocks that snap sync needs, with the members' certificate. Null without members."""
     if node.network.status.certification is None:
         return None
-    found = await node.network.ask_master(ReadCertifiedLandmarks(certified, first))
+    found = await node.network.ask_master(ReadCertifiedLandmarks(certified, first, wants_parent))
     return b64encode(answer_of("the master", found, Encoded).value).decode()
 
 
@@ -149,7 +152,11 @@ METHODS: Final = (
     Method(
         "qp_getCertifiedLandmarks",
         get_certified_landmarks,
-        (Argument("certified block", parse_number), Argument("first block", parse_number)),
+        (
+            Argument("certified block", parse_number),
+            Argument("first block", parse_number),
+            Argument("up to its parent", parse_bool, False),
+        ),
         Cost.TRACE,
     ),
 )

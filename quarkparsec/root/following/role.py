@@ -279,8 +279,9 @@ class Role:
 
     def take_proven(self, block: RootBlock) -> None:
         """The members have certified this block, or a later one of its history."""
-        self._proven[block.number] = block
-        self._drop_void()
+        if block.number == self.unproven:
+            self._proven[block.number] = block
+            self._drop_void()
 
     def _is_void(self, succession: RootBlock) -> bool:
         """Whether the members have certified a history without a succession."""
@@ -307,17 +308,23 @@ class Role:
         signer = shown.signer(self._genesis)
         if signer == self.tenures.own.producer:
             self._witnessed = max(self._witnessed, shown.number)
-        is_ours = signer in self.keys and not self.tenures.authority.is_retired(signer)
         has_block = self._chain.hash_of(shown.number) == shown.block_hash
         is_known = shown.number > head.number or shown.number >= self._chain.oldest()
         if (
-            is_ours
+            self._is_in_use(signer)
             and is_known
             and not (has_block or self.follows or self.signing_refusal or self._has_resumed)
         ):
             self._store(
                 signing_refusal=f"its key has signed a block {shown.number} that this chain lacks"
             )
+
+    def _is_in_use(self, key: Recipient) -> bool:
+        """Whether a key of this cluster is the producer's, or a newer one, which may have been in blocks that it
+        lacks."""
+        keys, authority = list(self.keys), self.tenures.authority
+        first = next((at for at, each in enumerate(keys) if each == authority.tenure.producer), 0)
+        return key in keys[first:] and not authority.is_retired(key)
 
     # --- operators' requests
 

@@ -117,7 +117,9 @@ class LandmarkCertifier:
         earliest = max(1, since, self._chain.first_linked())
         if produces and self.certificate is None and needs_one and self._asked < earliest:
             self._asked = last
-        number = max(certificates.checkpoint, self._asked)
+        # A source that asks each member for another block must not keep them from the checkpoints.
+        is_due = 0 < self._certified < certificates.checkpoint
+        number = max(certificates.checkpoint, 0 if is_due else self._asked)
         return number if number > self._certified else 0
 
     def signers(self, number: int, keys: Iterable[Recipient]) -> list[Recipient]:

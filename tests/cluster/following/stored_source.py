@@ -59,6 +59,14 @@ class StoredSource(SourceClient):
 
         return {
             "qp_getCluster": lambda: {"epoch": hex(chain.head_number()), "network": network},
+            "qp_getSignedBlocks": lambda first, *_: {
+                "genesisHash": data(genesis.hash),
+                "head": hex(first),
+                "hops": None,
+                "isOther": False,
+                "size": "0x0",
+                "batch": self._offer.forge.packed([chain.require(first)], APPOINTED),
+            },
             "qp_getCertificate": certificate,
             "qp_getRootBlock": lambda number: block(number).encode(),
             "debug_getRawHeader": lambda number: data(block(number).header.encode()),

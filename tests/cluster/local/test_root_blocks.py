@@ -5,9 +5,9 @@ import pytest
 from cluster.following.proving import Prover
 from cluster.local.joining import root_blocks
 from cluster.local.joining.root_blocks import UNPROVED, RootFetcher
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.following import root_download
-from quarkparsec.following.root_download import RootDownload
+from quarkparsec.following.root_download import Landmarks, RootDownload, pack_certified
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.store import RootStore
 from tests.cluster.following.stored_source import StoredSource
@@ -55,3 +55,26 @@ def test_an_old_pruned_chain_is_joined_with_a_warning_once_other_sources_have_be
     fetch()
     require_members(store, truth(False), "snap sync")
     assert warnings == [UNPROVED]
+
+
+def test_the_certified_block_is_the_pivot_if_the_source_cannot_send_it_for_an_import():
+    fetch, store, _ = fetching(False, ["qp_getSignedBlocks"])
+    fetch()
+    assert RootStore(store).head_number() == LAST
+
+
+def test_no_signed_page_goes_on_from_a_page_that_nobody_has_signed(monkeypatch):
+    monkeypatch.setattr(root_blocks, "CERTIFIED_LANDMARKS", 100)
+    true, (fetch, store, _) = truth(False), fetching(False, OLD)
+    false = true.forge.child(true.blocks[0], after_s=1)
+    page = pack_certified(
+        Landmarks(LAST, 0, 2, [true.blocks[0].encode(), false.encode()], []), b""
+    )
+    RootDownload(true.genesis, store).take_certified(
+        page, true.proof(), true.proof().check(true.genesis, None)
+    )
+    for error in (Unavailable, InvalidInput):
+        with pytest.raises(error):
+            fetch()
+    fetch()
+    assert RootStore(store).require(1) == true.blocks[1]

@@ -1,5 +1,7 @@
 """What a cluster with members does with appointments, and with the keys that they have replaced."""
 
+import pytest
+
 from quarkparsec.following.sources import Answer
 from quarkparsec.root.store import copied_signatures, kept_batch
 from tests.simulation.theft.blocks import APPOINTED, HONEST, PRESENT, RETIRED
@@ -30,8 +32,8 @@ def test_an_appointment_is_dropped_for_good_once_another_block_is_proved_in_its_
     world, member = shown_an_appointment()
     world.send(PRESENT, "goes on", HONEST)
     assert member.head == world.base
-    assert member.follower.to_prove(NOW_MS, SOURCE, Answer(3, 0)) == 3
-    member.request(member.role.take_proven, world.members["M1"].head)
+    assert member.follower.to_prove(NOW_MS, SOURCE, Answer(3, 0)) == [3]
+    member.do(member.follower.take_proven(NOW_MS, world.members["M1"].head))
     world.show(APPOINTED, "takes office", ["M0"])
     member.follow(world.members["M1"])
     assert member.head == world.members["M1"].head
@@ -45,6 +47,27 @@ def test_a_member_signs_nothing_on_its_way_to_an_appointment():
     member.show(forge.signed(first, APPOINTED))
     member.take(forge.packed([forge.child(world.base, after_s=1)], PRESENT))
     assert (member.head.number, member.attest()) == (3, [])
+
+
+def test_evidence_stops_a_new_follower_only_until_it_is_proved_that_the_key_is_replaced():
+    world = World(False)
+    forge, new = world.forge, Master(world.forge.genesis, store_of([world.forge.first]))
+    new.take(forge.packed(world.forged("changes: members", RETIRED, forge.first), RETIRED))
+    new.follow(world.producer)
+    assert (new.head.number, new.follower.to_prove(NOW_MS, SOURCE, Answer(2, 0))) == (0, [None])
+    new.do(new.follower.take_proven(NOW_MS, world.base))
+    new.follow(world.producer)
+    assert new.head == world.base
+
+
+@pytest.mark.parametrize(
+    ("keys", "stops"), [((APPOINTED, PRESENT), False), ((PRESENT, APPOINTED), True)]
+)
+def test_a_key_that_has_never_produced_stops_the_producer_only_if_it_is_newer(keys, stops):
+    world = World(False)
+    world.producer = Master(world.forge.genesis, world.producer.store, keys, follows=False)
+    world.witness(APPOINTED)
+    assert bool(world.producer.role.signing_refusal) == stops
 
 
 def retire(producer):

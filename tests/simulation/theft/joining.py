@@ -15,10 +15,11 @@ from quarkparsec.audit.root_chain import check_root_chain
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.errors import InvalidInput, QuarkparsecError
 from quarkparsec.following.block_proof import BlockProof, pack_headers
-from quarkparsec.following.certified_chain import check_certified
+from quarkparsec.following.certified_chain import certified_part, check_certified
 from quarkparsec.following.root_download import RootDownload, certified_page, signed_page
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root import store as rows
+from quarkparsec.root.block_rows import encode_row
 from quarkparsec.root.following.role import restored_batch
 from quarkparsec.root.members.answers import quorum_changes
 from quarkparsec.root.members.certificates import Certificates
@@ -97,7 +98,7 @@ class Offer:
             member_changes=quorum_changes(stored, self.chain, 0).changes,
             root=self.chain.require(stored.certified).encode(),
             headers=pack_headers([]),
-            certificate=stored.last.encode(),
+            certificate=stored.last.encode() if stored.last else b"",
         )
 
     # --- lies
@@ -129,6 +130,14 @@ class Offer:
     def alter_hash(self, number):
         self.write(rows.pruned_to_batch(number + 1, [bytes(32)]) | rows.kept_batch(LAST - 1))
 
+    def unmark(self, number):
+        for key, row in rows.block_batch(self.blocks[number]).items():
+            if row == encode_row(self.blocks[number]):
+                self.write({key: b"\1" + row[1:]})
+
+    def withhold(self, *keys):
+        self.write(dict.fromkeys(keys))
+
     def miss(self):
         certificate = self.forge.certificate(self.forge.child(self.blocks[-1]), [LIAR])
         self.write(Certificates(self.genesis, self.store).miss(certificate))
@@ -145,6 +154,9 @@ LIES = (
     ("certify", None, [LIAR]),
     ("certify_landmarks", [LIAR]),
     ("miss",),
+    ("unmark", CHANGE),
+    ("withhold", rows.LINKED_ROW),
+    ("withhold", rows.CERTIFIED_ROW, rows.HANDOFFS_ROW),
 )
 
 
@@ -156,7 +168,9 @@ def truth(young):
 def snap_sync(offer, store, proof):
     download, pivot = RootDownload(offer.genesis, store), proof.check(offer.genesis, None)
     while not download.is_done:
-        page = certified_page(offer.genesis, offer.chain, pivot.block.number, download.place[1])
+        page = certified_page(
+            offer.genesis, offer.chain, pivot.block.number, download.place[1], True
+        )
         download.take_certified(page, proof, pivot)
 
 
@@ -228,7 +242,11 @@ def check(offer, true):
             else:
                 accepted.append(partial(verdict, store, true, "snap sync"))
     with suppress(QuarkparsecError):
-        accepted.append(partial(require_all, restore(offer), true, "a restore"))
+        store = restore(offer)
+        has_warned = certified_part(offer.genesis, store).startswith("Warning")
+        accepted.append(
+            partial(require_members if has_warned else require_all, store, true, "a restore")
+        )
     for verdict in filter(None, accepted):
         verdict()
     return len(accepted)
