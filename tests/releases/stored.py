@@ -51,10 +51,10 @@ The archives, each with its data format and its contents:
     0769842-members  10   a producer and a member, each with one of the two keys that must sign: a checkpoint, roles,
                           a mint, a split, approved changes, users' tokens, saved receipts and a signed proposal
     0769842-members-backup   a backup of that chain, with the receipts
-    c2d0758          11   like `4397567`, with revision 5 of the rules
-    c2d0758-backup   11   a backup of that chain
-    c2d0758-dev      11   like `ffb7593-dev`, with revision 5 of the rules
-    c2d0758-members  11   like `4397567-members`, with a direct mint, and a change that was signed as a summary
+    0f57244          11   like `4397567`, with revision 5 of the rules
+    0f57244-backup   11   a backup of that chain
+    0f57244-dev      11   like `ffb7593-dev`, with revision 5 of the rules
+    0f57244-members  11   like `4397567-members`, with all that revision 5 adds, and a certificate of landmarks
 """
 
 import json
