@@ -15,7 +15,7 @@ from quarkparsec.moving.states import SlaveUp
 from quarkparsec.root.blocks import check_split
 from quarkparsec.root.topology import Move, SlavePlace, Topology, alone
 from quarkparsec.types import Epoch
-from quarkparsec.wire.network import HandOverTo
+from quarkparsec.wire.network import HandOverTo, PauseFollowing, PauseStatus
 from quarkparsec.wire.operations import (
     AddSlave,
     ClockStatus,
@@ -74,6 +74,8 @@ class OperatedCluster(MemoryCluster):
         if isinstance(order, HandOverTo):
             change = RuleChange(order.block, producer=order.producer)
             return await self.change_rules(change, is_dry_run=order.is_dry_run)
+        if isinstance(order, PauseFollowing):
+            return PauseStatus(True, 9, b"\x09", [(b"\x07", 8, b"\x08")])
         return Encoded(b"the message")
 
     async def operate(self, operation: Operation) -> Moves:

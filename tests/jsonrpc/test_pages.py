@@ -7,6 +7,7 @@ import pytest
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.pages import page
 from quarkparsec.wire.member_status import MemberStatus, ReplicaStage, ReplicaView, Starving
+from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import NetworkStatus
 from tests.jsonrpc.cluster import MemoryCluster
 
@@ -81,3 +82,11 @@ def test_a_follower_that_is_behind_is_not_healthy(
 ) -> None:
     cluster.network.status = NetworkStatus(follows=True, highest=highest, is_syncing=True)
     assert page(cluster, "/health", HOST) == (503, f"this follower {words}\n")
+
+
+@pytest.mark.parametrize(
+    ("members", "status"), [(None, 200), (Certification(1, 1, (), "", (), 0), 503)]
+)
+def test_a_producer_that_signs_nothing_is_unhealthy_if_it_has_members(cluster, members, status):
+    cluster.network.status = NetworkStatus(trouble="it signs nothing", certification=members)
+    assert page(cluster, "/health", HOST)[0] == status

@@ -174,15 +174,20 @@ async def _has_taken_over(url: str) -> bool:
 
 def _appoint(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:
     """The message names this cluster's last block. So that must stand still, even if a thief makes more."""
-    network = ask_admin(data_dir, "admin_status")["network"]
-    may_go_on = network.get("certification") or any(not it["trouble"] for it in network["sources"])
-    is_running = network["role"] == "follower" and network.get("paused") is False
     with contextlib.ExitStack() as undo:
-        if options["force"] and may_go_on and is_running:
+        if options["force"] and _may_import(ask_admin(data_dir, "admin_status")["network"]):
             undo.callback(set_paused, data_dir, False)
             set_paused(data_dir, True)
         _appoint_at_head(data_dir, options, yes=yes)
         undo.pop_all()
+
+
+def _may_import(network: Mapping[str, Any]) -> bool:
+    """Whether a follower that can be paused may get more blocks. With members, a silent source may be a thief."""
+    has_source = network.get("certification") or any(
+        not it["trouble"] for it in network["sources"]
+    )
+    return bool(has_source) and network["role"] == "follower" and network.get("paused") is False
 
 
 def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -> None:

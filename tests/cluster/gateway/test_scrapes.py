@@ -81,7 +81,7 @@ def test_every_role_has_all_metrics_of_the_network(
     status: NetworkStatus, not_zero: dict[str, int]
 ) -> None:
     found = {each.metric: each.value for each in scrapes.measure_network(status, 7)}
-    assert len(found) == 7
+    assert len(found) == 8
     assert {name: value for name, value in found.items() if value} == not_zero
 
 

@@ -109,6 +109,16 @@ def test_a_members_key_begins_to_sign_by_an_order(door, cluster) -> None:
     assert cluster.asked == [BeginAttesting(b"\7" * 20)]
 
 
+def test_a_pause_names_the_last_block_and_the_last_signed_one(door, cluster) -> None:
+    assert door.request("admin_pause") == {
+        "settled": True,
+        "head": {"number": "0x9", "hash": "0x09"},
+        "signed": [{"address": "0x07", "number": "0x8", "hash": "0x08"}],
+    }
+    door.request("admin_pause", False)
+    assert [each.is_paused for each in cluster.asked] == [True, False]
+
+
 def test_the_clock_is_read_and_confirmed_in_seconds(door, cluster) -> None:
     times = {"clock": "0x9", "chainTime": "0x5"}
     assert door.request("admin_getClock") == times | {"warning": "it has jumped"}

@@ -6,8 +6,9 @@ import pytest
 
 from quarkparsec.chain.members.attestations import Certificate, Statement
 from quarkparsec.crypto.signatures import sign_text
+from quarkparsec.root.members.landmarks import LandmarkStatement
 from quarkparsec.wire import members as wire
-from quarkparsec.wire.network import NetworkStatus
+from quarkparsec.wire.network import NetworkStatus, ReadCertifiedLandmarks
 from quarkparsec.wire.queries import Encoded
 from tests.simulation.clusters.consortium import members_named
 from tests.simulation.clusters.node import address_of, key_of
@@ -28,6 +29,8 @@ def certificate(cluster):
             [(b"handoff", found.encode()), (b"appointment", b"")]
         ),
         wire.ShareAttestations: wire.Attestations(1, []),
+        wire.ShareLandmarkSignatures: wire.Attestations(1, [b"\7"]),
+        ReadCertifiedLandmarks: Encoded(b"page"),
     }
     return found
 
@@ -67,4 +70,20 @@ def test_the_master_is_asked_only_to_count_attestations(door, cluster, certifica
     door.request("qp_exchangeAttestations", 0, shown)
     assert cluster.network.asked == [
         wire.ShareAttestations(0, [(certificate.encode(), address_of("a"))])
+    ]
+
+
+@pytest.mark.usefixtures("certificate")
+def test_the_master_gets_signatures_of_landmarks_with_their_signers_and_gives_pages(door, cluster):
+    statement = LandmarkStatement(0, 1, bytes(32))
+    signature = sign_text(statement.text(cluster.network.genesis.hash), key_of("a"))
+    shown = Certificate(statement, (signature,)).encode()
+    assert door.request("qp_exchangeLandmarkSignatures", [f"0x{shown.hex()}"]) == {
+        "wanted": "0x1",
+        "signatures": ["0x07"],
+    }
+    assert b64decode(door.request("qp_getCertifiedLandmarks", 2, 1, True)) == b"page"
+    assert cluster.network.asked == [
+        wire.ShareLandmarkSignatures([(shown, address_of("a"))]),
+        ReadCertifiedLandmarks(2, 1, True),
     ]
