@@ -79,6 +79,10 @@ class Uncertified(Unavailable):
     """The members haven't certified a block, as far as a node says."""
 
 
+class Unconfirmed(Unavailable):
+    """A node proves that a block's signers have been replaced, but can't tell whether the block is true."""
+
+
 class Contradiction(Rejected):
     """Two nodes prove different histories."""
 
@@ -169,17 +173,25 @@ class Prover:
     async def compare(self, proven: Proven, client: SourceClient | None) -> None:
         """Raise Contradiction if another node disproves what `client` has proved, or else a file.
 
-        A node that proves nothing gets only a warning, or anybody could veto a true proof.
+        A node that proves nothing gets only a warning, or anybody could veto a true proof. Raises Unconfirmed, too,
+        unless another node confirms the block.
         """
         name = client.name if client else "the file"
-        for other in (each for each in self._clients if each is not client):
+        others, errors = [each for each in self._clients if each is not client], []
+        for other in others:
             try:
                 reason = await self._contradiction(proven, client, other)
             except QuarkparsecError as error:
                 self.warn(f"{other.name} can't confirm block {proven.block.number}: {error}")
+                errors.append(error)
                 continue
             if reason:
                 raise Contradiction(f"{name} and {other.name} contradict each other: {reason}")
+        if len(errors) == len(others) and any(isinstance(it, Unconfirmed) for it in errors):
+            raise Unconfirmed(
+                f"the keys that vouch for block {proven.block.number} are retired, so it may be forged; "
+                "name a node that still has that block with --url"
+            )
 
     async def _contradiction(
         self, proven: Proven, client: SourceClient | None, other: SourceClient
@@ -198,9 +210,11 @@ class Prover:
             return proven.contradiction((await self.prove_alone(other, ours))[1])
         except RpcError as error:
             retired = next((it for it in latest.authority.changes if it.quorum.since > ours), None)
-            if error.code != PRUNED_HISTORY or client is None or retired is None:
+            if error.code != PRUNED_HISTORY or retired is None:
                 raise
-            return await _doubt_of_retired(client, proven.block, retired)
+            return await _doubt_of_retired(
+                client, proven, await _kept_after(other, latest, ours, retired)
+            )
 
 
 async def fetch_anchor(
@@ -221,17 +235,32 @@ async def fetch_anchor(
     raise Unavailable(f"no node shows the block of --anchor: {'; '.join(reasons)}")
 
 
-async def _doubt_of_retired(client: SourceClient, block: RootBlock, change: QuorumChange) -> str:
-    """Why a block that former members have certified isn't before their last one, which even a pruned node knows."""
-    last = change.quorum.since - 1
-    if last - block.number > HEADERS_MAX:
-        raise Unavailable("it has pruned that block, whose members have since been replaced")
+async def _kept_after(
+    client: SourceClient, latest: Proven, number: int, change: QuorumChange
+) -> tuple[int, bytes]:
+    """The next block whose hash a pruned node can prove: a checkpoint, or else the last one before a change."""
+    found = change.quorum.since - 1, change.parent_hash
+    with suppress(QuarkparsecError):
+        certificate = await _certificate(client, number, 0)
+        latest.authority.check_certificate(certificate)
+        if number <= certificate.number < found[0]:
+            return certificate.statement[1:]
+    return found
+
+
+async def _doubt_of_retired(
+    client: SourceClient | None, proven: Proven, kept: tuple[int, bytes]
+) -> str:
+    """Why a block of retired keys isn't before one that another node has kept; "" if it is. Raises Unconfirmed."""
+    block, (last, last_hash) = proven.block, kept
+    if proven.certificate and proven.certificate.statement[1:] == kept:
+        return ""
+    if client is None or last - block.number > HEADERS_MAX:
+        raise Unconfirmed("it has pruned that block")
     try:
-        check_leads(
-            block, (await _leading(client, block.number, last)).headers, change.parent_hash
-        )
+        check_leads(block, (await _leading(client, block.number, last)).headers, last_hash)
     except QuarkparsecError as error:
-        return f"its members were replaced after block {last}, and nothing connects it to that one: {error}"
+        return f"retired keys have signed block {block.number}, and nothing connects it to block {last}: {error}"
     return ""
 
 

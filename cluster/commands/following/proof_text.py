@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.commands.following.proofs import ProvenReceipt
+from quarkparsec.chain.permissions.roles import MINTER
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
@@ -14,6 +15,7 @@ from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.following.block_proof import Proven
 
 _TRANSFER: Final = keccak(b"Transfer(address,address,uint256)")
+_MINTED: Final = keccak(b"NativeCoinMinted(address,address,uint256)")
 
 
 def heading(proven: Proven) -> str:
@@ -50,6 +52,12 @@ def receipt_lines(receipt: ProvenReceipt, *, names_hash: bool = False) -> Iterat
         yield f"log      {data(address)} [{', '.join(map(data, topics))}] {data(payload)}"
     yield from _payment(receipt)
     for address, topics, payload in receipt.logs:
+        if (
+            address == MINTER
+            and topics[:1] == [_MINTED]
+            and (len(topics), len(payload)) == (3, 32)
+        ):
+            yield f"minted   {_wei(int.from_bytes(payload, 'big'))} for {data(topics[2][12:])}"
         if topics[:1] == [_TRANSFER] and (len(topics), len(payload)) in ((3, 32), (4, 0)):
             number = int.from_bytes(payload or topics[3], "big")
             what = f"{number} units" if payload else f"item {number}"
@@ -67,9 +75,13 @@ def _payment(receipt: ProvenReceipt) -> Iterator[str]:
     if not receipt.status:
         yield f"value    0 wei, because the transaction has failed; it offered {sent.value}"
         return
-    whole, rest = divmod(sent.value, 10**18)
+    yield f"value    {_wei(sent.value)}"
+
+
+def _wei(amount: int) -> str:
+    whole, rest = divmod(amount, 10**18)
     ether = f"{whole}.{rest:018}".rstrip("0").rstrip(".")
-    yield f"value    {sent.value} wei ({ether} ether)"
+    return f"{amount} wei ({ether} ether)"
 
 
 def _under(shard_key: int | None) -> str:

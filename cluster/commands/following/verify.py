@@ -30,7 +30,7 @@ from cluster.disk.json_files import read_json_text
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import interruptible
-from cluster.following.proving import Contradiction, Prover, fetch_anchor
+from cluster.following.proving import Contradiction, Prover, Unconfirmed, fetch_anchor
 from cluster.following.source_client import SourceClient
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import begun_chain
@@ -243,7 +243,7 @@ async def _asking(
         yield Prover(genesis, options["trust"], clients, _warn, anchor), clients[-1]
     except InvalidInput as error:
         raise Rejected(f"don't believe {clients[-1].name}: {error}") from error
-    except Contradiction:
+    except (Contradiction, Unconfirmed):
         raise
     except QuarkparsecError as error:
         raise Unavailable(f"{clients[-1].name} gives no proof: {error}") from error

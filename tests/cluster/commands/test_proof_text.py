@@ -5,6 +5,7 @@ from eth_account import Account
 
 from cluster.commands.following.proof_text import receipt_lines
 from cluster.commands.following.proofs import ProvenReceipt
+from quarkparsec.chain.permissions.roles import MINTER
 from quarkparsec.crypto.keccak import keccak
 from tests.simulation.theft.joining import truth
 
@@ -53,4 +54,17 @@ def test_transfers_of_tokens_are_named_with_the_contract_that_reports_them():
     assert lines(logs=logs)[-2:] == [
         f"token    {TOKEN} reports {what} from 0x{'00' * 20} to {PAYEE}"
         for what in ("7 units", "item 7")
+    ]
+
+
+def test_only_the_minters_own_event_counts_as_a_mint():
+    topics = [
+        keccak(b"NativeCoinMinted(address,address,uint256)"),
+        bytes(32),
+        bytes(12) + b"\x22" * 20,
+    ]
+    logs = [(each, topics, (10**18).to_bytes(32)) for each in (MINTER, b"\x33" * 20)]
+    assert lines(logs=logs)[-2:] == [
+        "value    0 wei (0 ether)",
+        f"minted   {10**18} wei (1 ether) for {PAYEE}",
     ]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.following.proving import Contradiction, Prover
+from cluster.following.proving import Contradiction, Prover, Unconfirmed
 from quarkparsec.errors import InvalidInput, Unavailable
 from tests.cluster.following.stored_source import StoredSource
 from tests.cluster.steady_loop import run_steadily
@@ -73,3 +73,17 @@ def test_an_anchor_proves_earlier_and_later_blocks(number, anchor):
 def test_keys_that_were_retired_before_the_anchor_prove_nothing(number, words):
     with pytest.raises(InvalidInput, match=words):
         prove(number, forged(LAST), anchor=CHANGE)
+
+
+def test_a_saved_proof_by_retired_keys_needs_a_node_that_confirms_it():
+    genesis = forge_of(False).genesis
+
+    def compare(source, *clients):
+        proven = prove(4, source)[0].check(genesis, None)
+        run_steadily(Prover(genesis, None, clients, str).compare(proven, None))
+
+    compare(honest(), honest(young=False))  # it has the certificate that the pruned node has kept
+    with pytest.raises(Unconfirmed, match="block 4 are retired"):
+        compare(forged(4), honest(young=False))
+    with pytest.raises(Contradiction, match="two blocks 4"):
+        compare(forged(4), honest(young=False), honest())
