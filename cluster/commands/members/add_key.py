@@ -73,6 +73,12 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
         asyncio.run(_try_signer(key))
     path, address = data_dir / (MEMBER_KEY_FILE if role == "member" else KEY_FILE), address_of(key)
     status = _caught_up(data_dir) if role == "member" else None
+    every_rules = (status["rules"], *status["rules"]["upcoming"]) if status else ()
+    members = [it for each in every_rules for it in each.get("members", ())]
+    if label := {it.get("approver"): it["label"] for it in members}.get(data(address)):
+        raise Rejected(
+            f"that is {label}'s key for approvals, which must stay offline; name its key for blocks"
+        )
     if status is not None and not options["new"]:
         _confirm(int(status["epoch"], 16), yes=yes)
     with Rollback() as rollback:
@@ -85,11 +91,7 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
         f"{where} of {data(address)} is in {path}. Keep that file secret; backups don't have it."
     )
     if status is not None:
-        every_rules = status["rules"], *status["rules"]["upcoming"]
-        listed = {
-            it["address"]: it["label"] for each in every_rules for it in each.get("members", ())
-        }
-        label = listed.get(data(address))
+        label = {it["address"]: it["label"] for it in members}.get(data(address))
         click.echo(
             f"This cluster signs for {label} from now on."
             if label

@@ -119,7 +119,9 @@ def test_a_command_uses_the_key_of_a_keystore(line, user, monkeypatch):
 
     DataDirectory(Path("data")).prepare(ORDINARY._replace(rpc_port=0, admin_port=0))
     monkeypatch.setattr(f"cluster.commands.{user}", use)
-    monkeypatch.setattr("cluster.commands.following.handover.ask_admin", lambda *_: {"rules": {}})
+    monkeypatch.setattr(
+        "cluster.commands.following.handover.ask_admin", lambda *_: {"epoch": "0x0", "rules": {}}
+    )
     line += f" --keystore {saved('key', OF_CAST)}"
     assert command(line) == (2, "Error: has the key: True\n")
     assert command(line, "oops") == (
@@ -141,3 +143,16 @@ def test_a_new_cluster_stores_the_keys_beside_its_genesis_file_for_its_owner_alo
     assert [(it.read_text(), it.stat().st_mode & 0o777) for it in paths] == [
         (f"0x{KEY.hex()}\n", 0o600)
     ] * 2
+
+
+def test_the_key_for_approvals_is_not_copied_to_a_node(monkeypatch):
+    DataDirectory(Path("data")).prepare(ORDINARY._replace(rpc_port=0, admin_port=0))
+    members = [{"label": "a", "address": "0x", "approver": f"0x{recipient_of(KEY).hex()}"}]
+    status = {"network": {"role": "producer"}, "rules": {"members": members, "upcoming": []}}
+    monkeypatch.setattr("cluster.commands.members.add_key.ask_admin", lambda *_: status)
+    code, said = command(f"add-key member --keystore {saved('key', OF_CAST)}")
+    assert (code, "must stay offline" in said, Path("data/member.key").exists()) == (
+        1,
+        True,
+        False,
+    )
