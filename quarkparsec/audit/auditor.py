@@ -1,10 +1,8 @@
 """A whole audit: which checks are made for a range of epochs.
 
 The root chain is always checked from genesis to the last of these epochs, because only then does its supply mean
-genesis supply + minted − burned.
-
-In each epoch of the range, every shard block is compared with its header, and the state of
-every shard is either
+genesis supply + minted − burned. In each epoch of the range, every shard block is compared with its header, and the
+state of every shard is either
 
 - rebuilt from the flat tables, back to the oldest epoch that all shards can still show, or
 - recomputed by running every block since genesis again, for older epochs and on request.
@@ -95,6 +93,8 @@ class Auditor:
         """Replicas that lack blocks, with the last root block that each has applied."""
         self.unreplayable = range(0)
         """The epochs that should have been run again, but are from before a migration or the oldest kept state."""
+        self.has_proved_landmarks = True
+        """False if the chain has members, who haven't certified what it keeps of pruned blocks."""
         self._empty_store: Final = databases.empty_store
         self._at_rest: Final = databases.at_rest
         self._master: Final = databases.master
@@ -235,7 +235,7 @@ class Auditor:
         )
         if not self.findings.count:  # it would report a damaged block again
             with self.findings.at(self.head(), None, "root chain"):
-                check_certified(self._genesis, self._master)
+                self.has_proved_landmarks = check_certified(self._genesis, self._master)
         self.checked["root blocks"] = last + 1 - self._chain.oldest()
         self._check_bodies(first, last)
 

@@ -26,11 +26,14 @@ from quarkparsec.root.members.landmarks import LandmarkScan, can_link_all, store
 from quarkparsec.root.store import RootStore
 
 
-def check_certified(genesis: Genesis, reader: Reader) -> None:
-    """Check all that the members of a chain have signed, if it has any."""
+def check_certified(genesis: Genesis, reader: Reader) -> bool:
+    """Check all that the members of a chain have signed, if it has any. Returns False if that leaves out
+    landmarks."""
     authority, chain = check_members(genesis, reader), RootStore(reader)
     if authority.has_members and has_provable_landmarks(genesis, chain):
         check_landmarks(authority, chain)
+        return True
+    return not (authority.has_members and chain.oldest())
 
 
 def check_members(genesis: Genesis, reader: Reader) -> Authority:

@@ -95,7 +95,7 @@ def certified_page(
     certificate = chain.landmark_certificate()
     if certified < max(linked := _first_linked(certificate), chain.oldest()):
         raise Unavailable(f"later blocks than {certified} have been certified meanwhile")
-    has_parent = certified > max(1, linked, chain.first_kept())
+    has_parent = certified > max(1, linked, chain.oldest())
     pivot = certified - 1 if wants_parent and has_parent else certified
     return pack_certified(_page(chain, pivot, linked, first), certificate)
 

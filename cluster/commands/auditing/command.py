@@ -153,6 +153,8 @@ def _unchecked(auditor: Auditor) -> Iterator[str]:
     """Replicas that weren't checked, or not up to the end, and blocks that can't be run again."""
     if auditor.first_kept:
         yield f"the blocks before {auditor.first_kept:,} are pruned, so the audit began there"
+    if not auditor.has_proved_landmarks:
+        yield "the members haven't certified what is kept of those blocks; audit again after the next checkpoint"
     if (epochs := auditor.unreplayable) and auditor.first_kept:
         yield (
             f"the states before block {epochs[-1]:,} are no longer kept, or a split has divided them; "

@@ -69,7 +69,7 @@ class RootFetcher:
             if error.code != PRUNED_HISTORY:
                 raise
             lack = Unavailable(
-                "it has pruned, and the members haven't certified its landmarks yet"
+                "it has pruned, and the members haven't certified its landmarks yet; also --follow the producer"
             )
             if proven.block.revision >= CERTIFIED_LANDMARKS:
                 raise lack from error

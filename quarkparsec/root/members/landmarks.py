@@ -116,7 +116,7 @@ class LandmarkCertifier:
         )
         earliest = max(1, since, self._chain.first_linked())
         if produces and self.certificate is None and needs_one and self._asked < earliest:
-            self._asked = last
+            self._asked = last - 1 if last > earliest else last  # snap sync begins there
         # A source that asks each member for another block must not keep them from the checkpoints.
         is_due = 0 < self._certified < certificates.checkpoint
         number = max(certificates.checkpoint, 0 if is_due else self._asked)

@@ -3,7 +3,7 @@
 import pytest
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.following.certified_chain import check_certified, has_provable_landmarks
+from quarkparsec.following.certified_chain import check_certified
 from quarkparsec.root import store as rows
 from quarkparsec.root.members import certificates, landmarks
 from quarkparsec.root.members.landmarks import LandmarkScan, landmark_signers
@@ -49,12 +49,11 @@ def test_a_producer_that_has_pruned_without_a_certificate_asks_for_one_at_once()
     producer, member = master_of(offer), master_of(Offer(young=True))
     assert member.role.landmarks.wanted(produces=False) == 0
     member.role.landmarks.take((), producer.role.landmarks.wanted(produces=True))
-    assert member.role.landmarks.wanted(produces=False) == LAST
+    assert member.role.landmarks.wanted(produces=False) == LAST - 1
     sign(offer, producer, LINKED, HONEST)  # it lacks the blocks after that one
-    assert not has_provable_landmarks(offer.genesis, offer.chain)
-    sign(offer, producer, LAST, HONEST)
-    assert has_provable_landmarks(offer.genesis, offer.chain)
-    check_certified(offer.genesis, offer.store)
+    assert not check_certified(offer.genesis, offer.store)
+    sign(offer, producer, LAST - 1, HONEST)
+    assert check_certified(offer.genesis, offer.store)
 
 
 def test_a_chain_keeps_its_root_blocks_from_its_first_block_with_members_on():

@@ -55,6 +55,8 @@ def test_a_pruned_chain_gets_members_whose_certificates_let_others_join_without_
                 assert follower.rpc("eth_getBalance", BOB, "finalized") == hex(43)
                 assert "Warning" not in log_of(follower)
                 succeeds(follower, "backup", str(tmp_path / "backup"))
+                with follower_of(follower, tmp_path, "--sync", "snap", name="third") as third:
+                    assert catch_up(third, member) == until_finalized(third)
     code, said = run_script("restore", tmp_path / "backup", "--data-dir", tmp_path / "restored")
     assert (code, f"certified its blocks up to {head} Note" in said) == (0, True), said
 
