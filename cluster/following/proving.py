@@ -34,7 +34,7 @@ from quarkparsec.following.block_range import whole_root
 from quarkparsec.following.tenure_exchange import PAGES_MAX, highest_of, pack_succession
 from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
-from quarkparsec.root.following.authority import Authority, QuorumChange, Tenure
+from quarkparsec.root.following.authority import Authority, Tenure
 from quarkparsec.types import Epoch, Hash32, Recipient
 
 CERTIFICATE_WAIT_S: Final = 5
@@ -209,7 +209,7 @@ class Prover:
         try:
             return proven.contradiction((await self.prove_alone(other, ours))[1])
         except RpcError as error:
-            retired = next((it for it in latest.authority.changes if it.quorum.since > ours), None)
+            retired = latest.authority.end_of_signers(ours)
             if error.code != PRUNED_HISTORY or retired is None:
                 raise
             return await _doubt_of_retired(
@@ -236,16 +236,15 @@ async def fetch_anchor(
 
 
 async def _kept_after(
-    client: SourceClient, latest: Proven, number: int, change: QuorumChange
+    client: SourceClient, latest: Proven, number: int, last: tuple[int, bytes]
 ) -> tuple[int, bytes]:
-    """The next block whose hash a pruned node can prove: a checkpoint, or else the last one before a change."""
-    found = change.quorum.since - 1, change.parent_hash
+    """The next block whose hash a pruned node can prove: a checkpoint, or else the `last` one of its signers."""
     with suppress(QuarkparsecError):
         certificate = await _certificate(client, number, 0)
         latest.authority.check_certificate(certificate)
-        if number <= certificate.number < found[0]:
+        if number <= certificate.number < last[0]:
             return certificate.statement[1:]
-    return found
+    return last
 
 
 async def _doubt_of_retired(
@@ -253,10 +252,12 @@ async def _doubt_of_retired(
 ) -> str:
     """Why a block of retired keys isn't before one that another node has kept; "" if it is. Raises Unconfirmed."""
     block, (last, last_hash) = proven.block, kept
-    if proven.certificate and proven.certificate.statement[1:] == kept:
+    if last_hash in (block.hash, proven.certificate and proven.certificate.statement.block_hash):
         return ""
     if client is None or last - block.number > HEADERS_MAX:
-        raise Unconfirmed("it has pruned that block")
+        # Without members, no checkpoint is near, and an honest node couldn't do better.
+        kind = Unavailable if client and not proven.certificate else Unconfirmed
+        raise kind("it has pruned that block, whose signers have been replaced")
     try:
         check_leads(block, (await _leading(client, block.number, last)).headers, last_hash)
     except QuarkparsecError as error:

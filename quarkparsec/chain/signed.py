@@ -182,12 +182,17 @@ def appointment_fault(
     parent_hash: Hash32,
     owner: Recipient | None,
     quorum: Quorum,
+    *,
+    after_handoff: bool = False,
 ) -> str:
-    """Why rules don't begin with an appointment of this owner, or of these members; "" if they do."""
+    """Why rules don't begin with an appointment of this owner, or of these members; "" if they do.
+
+    `after_handoff`: the members have changed meanwhile, so the text names them only if it brings these back.
+    """
     if not quorum.members:
         is_signed = owner is not None and appointer(genesis, rules, parent_hash) == owner
         return "" if is_signed else "the owner hasn't appointed the block's producer"
-    others = None if rules.quorum[:2] == quorum[:2] else rules.quorum
+    others = rules.quorum if (rules.quorum[:2] == quorum[:2]) == after_handoff else None
     try:
         text = _text_of(genesis, rules, parent_hash, others)
         summary = appointment_summary(text, rules.revision)

@@ -48,7 +48,9 @@ class Proven(NamedTuple):
         If the genesis file names no members, the first producer's key could sign a history with others, or with none.
         """
         if self.certificate is None:
-            raise InvalidInput(f"no members have certified block {self.block.number}")
+            raise InvalidInput(
+                f"no members have certified block {self.block.number}; for one from before them, use --anchor"
+            )
         named_by = next(it.last_hash for it in self.authority.tenures if it.quorum.members)
         if named_by != block_hash:
             raise InvalidInput(f"its members come from another block, {data(named_by)}")

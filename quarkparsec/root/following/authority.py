@@ -159,6 +159,17 @@ class Authority:
         """The producer of a block. A chain's first producer also signs the blocks from before it."""
         return next((it.producer for it in reversed(self.tenures) if it.since <= number), None)
 
+    def end_of_signers(self, number: int) -> tuple[int, bytes] | None:
+        """The number and the hash of the last block of a block's members, or else producer; None if they go on."""
+        ends = [(each.quorum.since - 1, each.parent_hash) for each in self.changes]
+        if not self.quorum_of(number).members:
+            ends += [
+                (it.since - 1, it.last_hash if it.since > it.last else it.appointment.parent_hash)
+                for before, it in pairwise(self.tenures)
+                if it.since != before.since
+            ]
+        return min((each for each in ends if each[0] >= number), default=None)
+
     def has_had(self, producer: Recipient) -> bool:
         """Whether a key is the producer's, or has been."""
         return any(each.producer == producer for each in self.tenures)
@@ -195,7 +206,9 @@ class Authority:
             )
             raise InvalidInput(f"its chain ends in tenure {self.tenure.number}, but {later}")
 
-    def appointment_fault(self, rules: ChainRules, parent_hash: Hash32) -> str:
+    def appointment_fault(
+        self, rules: ChainRules, parent_hash: Hash32, *, after_handoff: bool = False
+    ) -> str:
         """Why rules don't begin with a valid appointment; "" if they do.
 
         It may drop successions. Then the members of its own time sign it, but of the owners only the last one.
@@ -203,7 +216,12 @@ class Authority:
         if not (earlier := self._before(rules.since)):
             return "the appointment drops the block that is trusted"
         return appointment_fault(
-            self.genesis, rules, parent_hash, self.tenure.owner, earlier[-1].quorum
+            self.genesis,
+            rules,
+            parent_hash,
+            self.tenure.owner,
+            earlier[-1].quorum,
+            after_handoff=after_handoff,
         )
 
     # --- successions
@@ -223,11 +241,22 @@ class Authority:
             if block.number <= self.tenure.last:
                 raise InvalidInput(f"block {block.number} isn't the next change of the producer")
             return self._signed(block, proof)._handed_over(block)
-        if fault := self.appointment_fault(block.rules, block.header.parent_hash):
-            raise InvalidInput(fault)
+        return self._after_appointment(block, block.rules, proof)
+
+    def _after_appointment(
+        self, block: RootBlock, rules: ChainRules, proof: BlockSignature | None
+    ) -> Authority:
+        if fault := self.appointment_fault(rules, block.header.parent_hash):
+            # A cluster that is behind may be unable to import a handoff until it knows of the next producer.
+            if proof is None or self.appointment_fault(
+                rules, block.header.parent_hash, after_handoff=True
+            ):
+                raise InvalidInput(fault)
+            members, threshold, _ = self._before(block.number)[-1].quorum
+            rules = rules._replace(members=members, threshold=threshold)
         if Appointment.of(block) <= self.tenure.appointment:
             raise InvalidInput(f"a later appointment is known than that of block {block.number}")
-        appointed = self._appointed(block, block.rules)
+        appointed = self._appointed(block, rules)
         if self.has_members:  # the rest of the block is only the appointed key's word
             return appointed if proof is None else appointed._signed(block, proof)
         return appointed._signed(block, proof)._handed_over(block)

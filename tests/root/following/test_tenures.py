@@ -163,3 +163,11 @@ def test_the_producers_key_alone_ends_no_tenure_on_a_chain_with_members(field):
     assert admitting(alone, handover) is not alone
     owned = Authority(genesis, (alone.tenure._replace(quorum=Quorum(members_named("M0"), 1)),))
     assert admitting(owned, handover) is owned
+
+
+def test_a_producers_blocks_end_with_its_handover_or_before_the_next_appointment():
+    handover, parent = change(10, "A", producer="B"), block(19)
+    successions = change(5, "A", owner="owner2"), handover, appointment(20, "C", parent=parent)
+    authority = reduce(admitting, successions, Authority.first(honest().genesis))
+    ends = [authority.end_of_signers(each) for each in (1, 10, 11, 20)]
+    assert ends == [(10, handover.root.hash)] * 2 + [(19, parent.hash), None]
