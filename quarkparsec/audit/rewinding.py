@@ -110,7 +110,7 @@ class Rewind:
         if self._genesis.development:
             raise Rejected("a development chain goes back with evm_snapshot and evm_revert")
         producer = self._tenures.highest.producer
-        if producer is None or self._tenures.ahead or self._contradicts_certificate():
+        if producer is None or self._tenures.ahead or self._certificates.missed:
             return
         if producer in self._settings.keys or not self._role.is_follower(self._settings):
             raise Rejected(

@@ -22,7 +22,15 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.following.evidence import Evidence, invalid_block
 from quarkparsec.following.missing_signatures import MissingSignatures
 from quarkparsec.following.signed_chain import SignedChain
-from quarkparsec.following.sources import Answer, Pauses, Request, Sources, nearest
+from quarkparsec.following.sources import (
+    PAUSE_MS_MAX,
+    UNHEARD,
+    Answer,
+    Pauses,
+    Request,
+    Sources,
+    nearest,
+)
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.clock.warnings import FOLLOWER_WAITS
 from quarkparsec.root.following.importer import QUEUED_RANGES_MAX, Importer
@@ -32,6 +40,9 @@ from quarkparsec.root.states import Effect, Refuted
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.network import NetworkStatus, TenureStatus
+
+DOUBT_MS: Final = 3 * PAUSE_MS_MAX
+"""How long an appointment waits for a proof at most. Each source is asked in that time."""
 
 PAUSED: Final = "its operator has paused it; `quarkparsec pause --resume` lets it go on"
 
@@ -64,6 +75,7 @@ class Follower:
         self._sources = Sources(now_ms, (), 0)
         self._exchanges, self._proofs = Pauses(), Pauses()
         self._certified: Final = Pauses()
+        self._doubted_ms: Final[dict[Epoch, int]] = {}
         self._proven: RootBlock | None = None
         """The latest block that a source has proved."""
         self._missing: Final = MissingSignatures(genesis, reader)
@@ -135,14 +147,33 @@ class Follower:
     def to_prove(self, now_ms: int, url: str, answer: Answer) -> list[Epoch | None]:
         """The blocks whose proofs a source is asked for now; None stands for its last certified one.
 
-        The members may have replaced an accused key. Or they have signed an appointment, but certified other blocks.
+        The members may have replaced an accused key. Or they have certified a history without the last appointment,
+        or without this cluster's head.
         """
-        number = self._role.unproven
-        wanted: list[Epoch | None] = [None] if self.accusation else []
-        if number is not None and number <= answer.head:
+        role, head = self._role, self._machine.head.number
+        number, is_other = role.unproven, answer.tenure != self.tenure
+        wanted: list[Epoch | None] = [None] if self.accusation and is_other else []
+        if number and number <= answer.head and (is_other or self._is_in_doubt(now_ms)):
             wanted.append(number)
-        is_other = answer.tenure != self.tenure
-        return wanted if wanted and is_other and self._certified.take(now_ms, url) else []
+        certificates = role.certifier.certificates
+        if (
+            certificates.missed
+            and certificates.certified < head <= answer.head
+            and not role.disproved
+        ):
+            has_failed = any(
+                it.url == url and it.trouble not in ("", UNHEARD)
+                for it in self._sources.statuses()
+            )
+            wanted += [head] if has_failed else []
+        return wanted if wanted and self._certified.take(now_ms, url) else []
+
+    def _is_in_doubt(self, now_ms: int) -> bool:
+        """Whether the last appointment waits for a proof, because a later block is certified, perhaps without it."""
+        number, missed = self._role.unproven, self._role.certifier.certificates.missed
+        if number is None or missed is None or missed.number <= number or len(self.urls) < 2:
+            return False
+        return now_ms < self._doubted_ms.setdefault(number, now_ms) + DOUBT_MS
 
     def take_proven(self, now_ms: int, block: RootBlock) -> list[Effect]:
         """The members have certified this block, or a later one of its history. This is a step of the machine."""
@@ -202,10 +233,15 @@ class Follower:
             effects = machine.learn(now_ms, blocks[-1]._replace(bodies=()))
         is_next = bool(blocks) and blocks[0].root.header.parent_hash == self.tip.hash
         if is_next and not machine.leads_on(blocks):
-            is_allowed = self._role.certifier.allows([*self._importer.waiting, *blocks])
+            is_allowed = self._role.allows([*self._importer.waiting, *blocks])
             earlier = f"its blocks are of an earlier tenure: {tenures.highest}"
             self.fail(
                 now_ms, url, earlier if is_allowed else "its history lacks a certified block"
+            )
+            return effects
+        if is_next and blocks[-1].root.number == self._role.unproven and self._is_in_doubt(now_ms):
+            self.fail(
+                now_ms, url, "the other sources are first asked whether its appointment holds"
             )
             return effects
         # Such a source leads to a former producer. If that is this cluster, requests would go round in a loop.
@@ -284,12 +320,12 @@ class Follower:
     @property
     def _lost_from(self) -> int:
         role = self._role
-        return role.certifier.lost_from or role.tenures.lost_from(self._machine.last_block)
+        return role.disproved or role.tenures.lost_from(self._machine.last_block)
 
     def _tenure_trouble(self, *, is_syncing: bool) -> str:
         """What it means for this cluster that it has seen a higher tenure than its chain has, or another history."""
         tenures = self._role.tenures
-        if lost := self._role.certifier.lost_from:
+        if lost := self._role.disproved:
             return (
                 f"the members have certified another block {lost}, so this cluster's history is lost; "
                 "stop it, run `quarkparsec rewind`, and follow a member"

@@ -51,7 +51,7 @@ def _believes_the_whole_block(authority, block, proof, after=Authority.after):
     return after(authority, block, proof)._handed_over(block)
 
 
-def _asks_the_last_members(authority, rules, parent_hash):
+def _asks_the_last_members(authority, rules, parent_hash, **_):
     return appointment_fault(authority.genesis, rules, parent_hash, None, authority.tenure.quorum)
 
 

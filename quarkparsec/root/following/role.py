@@ -152,7 +152,7 @@ class Role:
         self._pause_write: int | None = None
         """The write of the last `pause`, until it is durable."""
         self._proven: Final[dict[Epoch, RootBlock]] = {}
-        """The certified blocks in the places of appointments that were ahead."""
+        """The certified blocks in the places of appointments that were ahead, and of a lost block."""
         self._witnessed = 0
         """The highest block on which a follower has shown the signature of this chain's producer."""
         if self._stored.follows is False and self._stored.is_follower(settings):
@@ -279,9 +279,23 @@ class Role:
 
     def take_proven(self, block: RootBlock) -> None:
         """The members have certified this block, or a later one of its history."""
-        if block.number == self.unproven:
+        if block.number == self.unproven or self._has_other(block):
             self._proven[block.number] = block
             self._drop_void()
+
+    @property
+    def disproved(self) -> int:
+        """A block of this chain in whose place the members have certified another; 0 if none is known."""
+        lost = (each.number for each in self._proven.values() if self._has_other(each))
+        return self.certifier.lost_from or min(lost, default=0)
+
+    def allows(self, blocks: Sequence[SignedBlock]) -> bool:
+        """Whether the blocks after the head can lead to every block that is known to be certified."""
+        fits = all(self._proven.get(it.number, it).hash == it.hash for it, _, _ in blocks)
+        return fits and not self.disproved and self.certifier.allows(blocks)
+
+    def _has_other(self, block: RootBlock) -> bool:
+        return self._chain.hash_of(block.number) not in (None, block.hash)
 
     def _is_void(self, succession: RootBlock) -> bool:
         """Whether the members have certified a history without a succession."""
@@ -298,10 +312,10 @@ class Role:
 
     def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
         """Whether the blocks after `head` can lead to the highest tenure, and to all that is certified."""
-        if not (self.tenures.ahead or self.certifier.certificates.missed):
+        if not (self.tenures.ahead or self.certifier.certificates.missed or self._proven):
             return True
         later = [each for each in blocks if each.root.number > head.number]
-        return self.tenures.leads_on(head, later) and self.certifier.allows(later)
+        return self.tenures.leads_on(head, later) and self.allows(later)
 
     def witness(self, head: RootBlock, shown: BlockSignature) -> None:
         """A follower has shown a signature on a block that this chain lacks. Raises InvalidInput."""

@@ -35,13 +35,26 @@ def certification(
     members = certifier.progress(now_ms, accused)
     missing = (Recipient(each.address) for each in members if each.is_missing)
     own = *filter(quorum.member, attester.keys), *filter(attester.has_begun, missing)
+    trouble = next(filter(None, map(attester.obstacle, own)), "")
     return Certification(
         certificates.certified,
         quorum.threshold,
         tuple([it if has_news else replace(it, is_missing=None) for it in members]),
-        next(filter(None, map(attester.obstacle, own)), ""),
+        trouble and trouble + _unsigned_handoff(certifier),
         tuple([each.encode() for each in certifier.shown_after(certificates.certified)]),
         last_kept,
+    )
+
+
+def _unsigned_handoff(certifier: Certifier) -> str:
+    """Advice for a key that can't sign, if a handoff from before the last appointment waits for it; else ""."""
+    authority, handoff = certifier.certificates.authority, certifier.certificates.next_handoff
+    statement = certifier.statement(handoff) if handoff else None
+    if statement is None or statement.number >= authority.tenure.appointment.block:
+        return ""
+    return (
+        f". Block {handoff} still needs the former members' certificate. If too few can sign it, sign "
+        f'"{statement.text(authority.genesis.hash)}" by hand (docs/how-to/members.md)'
     )
 
 

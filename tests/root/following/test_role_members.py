@@ -3,8 +3,10 @@
 import pytest
 
 from quarkparsec.following.sources import Answer
+from quarkparsec.root.following.role import NetworkSettings
 from quarkparsec.root.store import copied_signatures, kept_batch
-from tests.simulation.theft.blocks import APPOINTED, HONEST, PRESENT, RETIRED
+from tests.simulation.clusters.node import address_of, key_of
+from tests.simulation.theft.blocks import APPOINTED, HONEST, LIAR, PRESENT, RETIRED
 from tests.simulation.theft.joining import true_blocks
 from tests.simulation.theft.live import World
 from tests.simulation.theft.master import NOW_MS, SOURCE, Master, store_of
@@ -35,8 +37,50 @@ def test_an_appointment_is_dropped_for_good_once_another_block_is_proved_in_its_
     assert member.follower.to_prove(NOW_MS, SOURCE, Answer(3, 0)) == [3]
     member.do(member.follower.take_proven(NOW_MS, world.members["M1"].head))
     world.show(APPOINTED, "takes office", ["M0"])
+    world.send(APPOINTED, "takes office", ["M0"])
     member.follow(world.members["M1"])
     assert member.head == world.members["M1"].head
+
+
+def on_a_void_appointment():
+    """M0 has imported the appointed key's block 3, and the others have certified the deposed key's blocks 3 and 4."""
+    world = World(False)
+    member = world.members["M0"]
+    world.send(APPOINTED, "takes office", ["M0"])
+    for _ in "34":
+        world.send(PRESENT, "goes on", HONEST[1:])
+    other = world.members["M1"]
+    member.hear(world.forge.certificate(other.head, (*HONEST[1:], LIAR)).attestations)
+    return world, member, other
+
+
+def test_a_cluster_that_is_shorter_than_the_certified_history_learns_that_its_head_is_lost():
+    _, member, other = on_a_void_appointment()
+    assert member.follower.to_prove(NOW_MS, SOURCE, Answer(4, 0)) == []
+    member.follower.fail(NOW_MS, SOURCE, "its blocks don't fit")
+    assert member.follower.to_prove(NOW_MS, SOURCE, Answer(4, 0)) == [3]
+    member.do(member.follower.take_proven(NOW_MS, other.chain.require(3)))
+    assert member.follower.status(NOW_MS).lost_from == 3
+
+
+def test_a_void_heir_can_rewind_and_then_waits_for_its_other_sources():
+    world, heir, other = on_a_void_appointment()
+    heir.settings = NetworkSettings((SOURCE, "other"), {address_of(APPOINTED): key_of(APPOINTED)})
+    heir.rewind(None)
+    world.send(APPOINTED, "takes office", ["M0"])
+    assert heir.head == world.base
+    heir.do(heir.follower.take_proven(NOW_MS, other.chain.require(3)))
+    heir.follow(other)
+    assert heir.certificates.certified == 4
+
+
+def test_a_member_that_lacks_a_handoff_learns_of_the_appointment_after_it():
+    world, member = shown_an_appointment()
+    handoff = world.forged("records", PRESENT, world.base)[0]
+    first = world.forge.child(handoff, world.forge.appointing(handoff, "heir", HONEST, 2))
+    member.show(world.forge.signed(first, "heir"))
+    highest = member.role.tenures.highest
+    assert (highest.producer, highest.quorum) == (address_of("heir"), world.base.rules.quorum)
 
 
 def test_a_member_signs_nothing_on_its_way_to_an_appointment():

@@ -25,6 +25,7 @@ from tests.system.followers.members import (
     signatures,
     until_finalized,
 )
+from tests.system.followers.sources import source
 from tests.system.processes.operator import Operator
 from tests.system.processes.wallet import rich
 
@@ -99,3 +100,33 @@ def _check_receipt(node, genesis, paid, path):
         "verify", path, *genesis, "--url", node.url, "--anchor", "0x" + "11" * 32
     )
     assert (code, "no node shows the block of --anchor" in said) == (2, True), said
+
+
+def test_an_heir_gets_back_to_the_history_that_the_members_have_certified_instead(tmp_path):
+    genesis = devnet_with(tmp_path, shard_count=1, members=listed("a"), owner=None)
+    with cluster_in(tmp_path, "producer", *genesis) as producer:
+        pay_at(producer)
+        with follower_of(producer, tmp_path) as heir:
+            catch_up(heir, producer)
+            _, said = Operator(heir).run_script("handover", "--appoint", "--force")
+        give_key(producer, "a")
+        pay_at(producer, 4)
+        until_finalized(producer)
+        with (
+            source(lambda _: [b""]) as nobody,
+            cluster_in(tmp_path, "follower", "--follow", nobody) as heir,
+        ):
+            succeeds(
+                heir,
+                "handover",
+                "--force",
+                *signatures(re.search("QuarkParsec chain.*", said)[0], "a"),
+            )
+            pay_at(heir)
+        with follower_of(producer, tmp_path) as heir:
+            wait_for(
+                lambda: "history is lost" in str(network_of(heir)["trouble"]), "it doesn't notice"
+            )
+        succeeds(heir, "rewind", "--yes")
+        with follower_of(producer, tmp_path) as heir:
+            assert catch_up(heir, producer) == until_finalized(heir)
