@@ -67,9 +67,7 @@ def parse_key(text: bytes, name: str, password: Password) -> bytes:
     if text.lstrip().startswith(b"{"):
         return decrypt(text, name, password.spellings(name))
     if (key := plain_key(text.decode(errors="replace"))) is None:
-        raise InvalidInput(
-            f"{name} must be one private key of 64 hexadecimal digits, or a keystore"
-        )
+        raise InvalidInput(f"{name} must be a private key of 64 hexadecimal digits, or a keystore")
     return key
 
 

@@ -153,7 +153,7 @@ METHODS: Final = (
         "qp_getCertifiedLandmarks",
         get_certified_landmarks,
         (
-            Argument("certified block", parse_number),
+            Argument("block number", parse_number),
             Argument("first block", parse_number),
             Argument("up to its parent", parse_bool, False),
         ),

@@ -194,7 +194,6 @@ def _cluster(scene: Scene) -> list[Example]:
         *_all("qp_getMemberChanges", ()),
         *_all("qp_exchangeAttestations", ("0x0", [])),
         *_all("qp_exchangeLandmarkSignatures", ([],)),
-        *_all("qp_getCertifiedLandmarks", ("0x1", "0x0")),
         *_all("qp_getLandmarks", ("0x0", "0x0")),
         *_all("qp_getState", (scene.last["blockNumber"], scene.shard_id)),
         *_all("qp_getArrivals", ({},)),
@@ -243,6 +242,7 @@ def missing(scene: Scene) -> list[Example]:
     number, block_hash = scene.last["blockNumber"], scene.last["blockHash"]
     return [
         *_all("qp_getCertificate", (), ("0x1",)),
+        *_all("qp_getCertifiedLandmarks", ("0x1", "0x0")),
         *_all("eth_getBlockByHash", (NOTHING, False)),
         *_all("eth_getBlockByNumber", (FAR, True)),
         *_all("eth_getBlockReceipts", (FAR,), (NOTHING,)),

@@ -35,6 +35,6 @@ def test_an_invalid_key_is_refused_without_showing_it(
     monkeypatch.setenv(VARIABLE, text)
     with pytest.raises(
         InvalidInput,
-        match=rf"^\${VARIABLE} must be one private key of 64 hexadecimal digits, or a keystore$",
+        match=rf"^\${VARIABLE} must be a private key of 64 hexadecimal digits, or a keystore$",
     ):
         read_private_key(None, None)
