@@ -209,9 +209,8 @@ class RootStore:
 
     def check_kind(self, block: RootBlock) -> None:
         """Raise Corrupt unless a stored block is marked as a landmark exactly if it is one."""
-        if _is_landmark(
-            block.number, self._row(block.number) or b""
-        ) != block_rows.outlasts_pruning(block):
+        is_marked = _is_landmark(block.number, self._row(block.number) or b"")
+        if is_marked != block_rows.outlasts_pruning(block):
             raise Corrupt(f"root block {block.number} has the wrong mark for landmarks")
 
     def last_kept(self, epoch: int) -> RootBlock:

@@ -1,6 +1,6 @@
 """No sequence of a few steps lets the keys of the producer, and one liar of four, get past the members.
 
-QUARKPARSEC_THEFT_STEPS=3 tries all sequences of that length. Each further step takes about fifteen times as long.
+QUARKPARSEC_THEFT_STEPS=3 tries all sequences of that length. Each further step takes many times as long.
 """
 
 import pytest
@@ -143,8 +143,9 @@ def test_a_planted_bug_about_the_producers_keys_is_found(name, monkeypatch):
         explore()
 
 
-@pytest.mark.parametrize("other", ["claims demand", "forks", "records"])
+@pytest.mark.parametrize("other", ["claims demand", "forks", "records", "forks, records"])
 def test_members_recover_from_a_split_by_a_demand_at_a_checkpoint_or_at_a_handoff(other):
-    """These need two steps, which the gate doesn't enumerate."""
+    """A split needs more steps than the gate enumerates."""
     few, most = live.TARGETS
-    live.after([("send", PRESENT, "goes on", few), ("send", PRESENT, other, most)]).check()
+    later = [("send", PRESENT, each, most) for each in other.split(", ")]
+    live.after([("send", PRESENT, "goes on", few), *later]).check()

@@ -89,7 +89,8 @@ class Certifier:
         certificates = self.certificates
         last = min(self.head, certificates.next_handoff or self.head)
         # The keys that an appointment has replaced may be unable to certify their last checkpoints.
-        after = max(self.wanted_after, certificates.authority.quorum_of(last).since - 1)
+        appointed = (it.number for it in certificates.authority.changes if not it.is_handoff)
+        after = max(self.wanted_after, max(appointed, default=0) - 1)
         return Epoch(min(last, (after // CHECKPOINT_BLOCKS + 1) * CHECKPOINT_BLOCKS))
 
     @property

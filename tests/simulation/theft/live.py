@@ -187,12 +187,13 @@ class World:
         for each, key in zip(members.values(), keys, strict=True):
             if each is not heir:
                 self._bring_along(each, heir, key)
-        if handoff := heir.certificates.next_handoff:  # the replaced keys sign it by hand
-            replaced = [each for each in HONEST if each not in keys]
-            block = heir.chain.require(handoff)
-            self.attestations += [
-                self.forge.certificate(block, [it]).attestations[0] for it in replaced
-            ]
+        replaced = [each for each in HONEST if each not in keys]
+        for change in heir.certificates.authority.changes:
+            if change.is_handoff:  # the replaced keys sign it by hand
+                block = heir.chain.require(change.number)
+                self.attestations += [
+                    self.forge.certificate(block, [it]).attestations[0] for it in replaced
+                ]
         before = None
         while before != self.state:  # each checkpoint and handoff takes a round
             before = self.state
