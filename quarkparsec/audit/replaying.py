@@ -13,14 +13,14 @@ The others continue. If this node itself fails to execute a block, that is no fi
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from quarkparsec.audit.bodies import read_block
 from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.importing import EpochImport
 from quarkparsec.audit.money import Sums
-from quarkparsec.chain.block import SWEPT, RootBlock, ShardBlock, ShardSummary
+from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, ExecutionFault, InvalidBlock, InvalidInput, ReportFinding
 from quarkparsec.interfaces.store import Reader, Store, write_in_pieces
@@ -34,7 +34,7 @@ from quarkparsec.shard.blocks.splitting import child_batch, parent_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.opening import open_block_again
 from quarkparsec.state.account import Account
-from quarkparsec.state.first_state import copy_state, first_accounts, first_codes
+from quarkparsec.state.first_state import copy_tables, first_accounts, first_codes, settle_state
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import SealedState, ShardState, create_state
 from quarkparsec.state.tables import FINALIZED_KEY, encode_epoch
@@ -64,19 +64,19 @@ def begin_state(
     source: Reader,
     store: Store,
     epoch: Epoch,
+    split_off: Sequence[Reader] = (),
 ) -> None:
     """Fill an empty store with a shard's state after a block. Raises Corrupt.
 
     Unless the genesis file gives it, it is taken from `source`, a database of the shard: from the copy that a
-    migration has made, or from the history of a pruned chain.
+    migration has made, or from its history and that of the shards that were `split_off` since.
     """
     if epoch != genesis.first_block:
-        summary = chain.require(epoch).summaries[shard_id]
+        block = chain.require(epoch)
+        summary, place = block.summaries[shard_id], Place(shard_id, block.shard_count)
         header = summary.shard_header()
-        if (
-            summary.sweep != SWEPT
-            or copy_state(source, epoch, header.number, store) != header.state_root
-        ):
+        copy_tables(source, split_off, epoch, store)
+        if settle_state(store, epoch, header.number, place, summary.sweep) != header.state_root:
             raise Corrupt(f"the state that is kept for block {epoch} isn't whole")
         return
     if not genesis.first_block:
@@ -191,7 +191,8 @@ class ClusterReplay:
             self._replays[shard_id] = None
             with findings.at(epoch, shard_id, "replay"):
                 store, blocks = empty_store(shard_id), BlockStore(stores[shard_id])
-                begin_state(genesis, chain, shard_id, stores[shard_id], store, epoch)
+                split_off = [it for at, it in stores.items() if at != shard_id == at % count]
+                begin_state(genesis, chain, shard_id, stores[shard_id], store, epoch, split_off)
                 self._replays[shard_id] = ShardReplay(genesis, chain, shard_id, blocks, store)
 
     @property

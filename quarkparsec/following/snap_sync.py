@@ -15,7 +15,6 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Meta
 
-from quarkparsec.chain.block import SWEPT
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import (
     Corrupt,
@@ -28,10 +27,10 @@ from quarkparsec.limits import FRAME_BYTES_MAX, STATE_PAGE_ROWS
 from quarkparsec.queries.state_pages import is_state_row
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.rows import kept_batch, rules_batch
-from quarkparsec.state.first_state import discard_foreign_storage, settle_state
+from quarkparsec.state.first_state import settle_state
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import is_created
-from quarkparsec.state.tables import GENESIS_KEY, PLACE_KEY, SWEEP_KEY
+from quarkparsec.state.tables import GENESIS_KEY
 from quarkparsec.sync.adoption import adopt_state, origin_batch
 from quarkparsec.types import ShardId
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARK
@@ -94,16 +93,13 @@ class ShardDownload:
         chain, store, pivot = self._chain, self._store, self._chain.head()
         last = pivot.summaries[self.shard_id].shard_header()
         place = Place(self.shard_id, pivot.shard_count)
-        if (sweep := pivot.summaries[self.shard_id].sweep) != SWEPT:
-            discard_foreign_storage(store, place)
-        if settle_state(store, pivot.number, last.number) != last.state_root:
+        sweep = pivot.summaries[self.shard_id].sweep
+        if settle_state(store, pivot.number, last.number, place, sweep) != last.state_root:
             raise Corrupt(f"it doesn't give the state root of block {pivot.number}")
         marks: WriteBatch = {
             PLACE_ROW: None,
             FORMAT_ROW: TRUE_BLOCKS_MARK,
             GENESIS_KEY: self._genesis.hash,
-            PLACE_KEY: place.encode(),
-            SWEEP_KEY: sweep,
         }
         marks |= origin_batch(chain, self.shard_id, pivot.number)
         marks |= kept_batch(store, pivot.number + 1) | rules_batch(pivot.next_rules)

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from functools import lru_cache
+from collections.abc import Iterator, Sequence
 from heapq import merge
 from itertools import groupby
 from typing import Final
 
-from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.interfaces.store import Reader, prefix_stop
 from quarkparsec.limits import STATE_PAGE_ROWS
-from quarkparsec.state.first_state import SLOT_START, garbage_in
+from quarkparsec.state.first_state import SLOT_START, foreign_words, garbage_in
 from quarkparsec.state.history import changed_keys, value_as_of
-from quarkparsec.state.stored import decode_account, read_place
 from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE, code_key
 from quarkparsec.types import SLOT_BYTES, Epoch
 
@@ -30,7 +28,7 @@ def state_page(reader: Reader, epoch: Epoch, start: bytes, *, is_split: bool = F
     That key is b"" after the last page. The work is limited, however much has changed since.
     If the shard `is_split` since, this has only the storage of the accounts that are still its own.
     """
-    is_garbage = _foreign_words(reader, epoch) if is_split else garbage_in(reader)
+    is_garbage = foreign_words(reader, epoch) if is_split else garbage_in(reader)
     rows, size_bytes = list[tuple[bytes, bytes]](), 0
     for count, key in enumerate(_keys_from(reader, start)):
         if count >= STATE_PAGE_ROWS or size_bytes >= STATE_PAGE_BYTES:
@@ -44,6 +42,8 @@ def state_page(reader: Reader, epoch: Epoch, start: bytes, *, is_split: bool = F
 
 def merged_page(pages: Sequence[StatePage]) -> StatePage:
     """The page of a shard that has been split since, from the pages of all its parts."""
+    if len(pages) == 1:
+        return pages[0]
     rest = min((rest for _, rest in pages if rest), default=b"")
     rows = sorted(row for some, _ in pages for row in some if not rest or row[0] < rest)
     if len(rows) > STATE_PAGE_ROWS:
@@ -56,20 +56,6 @@ def is_state_row(key: bytes, value: bytes) -> bool:
     if key.startswith(STORAGE):
         return len(key) == SLOT_START + SLOT_BYTES
     return len(key) == SLOT_START if key.startswith(ACCOUNT) else key == code_key(keccak(value))
-
-
-def _foreign_words(reader: Reader, epoch: Epoch) -> Callable[[bytes], bool]:
-    """Tells whether a key is that of a word whose history another shard has, or that was garbage at the epoch."""
-    place = read_place(reader)
-
-    @lru_cache(maxsize=1)
-    def is_own(recipient: bytes) -> bool:
-        if (encoded := value_as_of(reader, ACCOUNT + recipient, epoch)) is None:
-            return False
-        account = decode_account(encoded)
-        return account.storage_root != EMPTY_TRIE_ROOT and place.owns(account.shard_key)
-
-    return lambda key: key.startswith(STORAGE) and not is_own(key[len(STORAGE) : SLOT_START])
 
 
 def _keys_from(reader: Reader, start: bytes) -> Iterator[bytes]:

@@ -8,7 +8,7 @@ Once blocks are pruned, replays begin with the oldest state that the history sti
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import groupby
 from typing import Final
@@ -19,9 +19,9 @@ from quarkparsec.errors import Corrupt
 from quarkparsec.interfaces.store import Reader, Store, prefix_stop, write_in_pieces
 from quarkparsec.state.account import is_portable
 from quarkparsec.state.entry import GenesisEntry
-from quarkparsec.state.history import table_as_of
+from quarkparsec.state.history import table_as_of, value_as_of
 from quarkparsec.state.place import Place
-from quarkparsec.state.stored import StateHead, decode_account, decode_word
+from quarkparsec.state.stored import StateHead, decode_account, decode_word, read_place
 from quarkparsec.state.tables import (
     ACCOUNT,
     ACCOUNT_NODE,
@@ -75,26 +75,31 @@ def first_codes(reader: Reader) -> Iterator[tuple[bytes, bytes]]:
     return ((code_key(keccak(code)), code) for _, code in _rows(reader, CODE))
 
 
-def copy_state(source: Reader, epoch: Epoch, last_block: Epoch, store: Store) -> Hash32:
-    """Fill an empty store with the state after an epoch that `source` still shows, and return its root.
+def copy_tables(source: Reader, split_off: Sequence[Reader], epoch: Epoch, store: Store) -> None:
+    """Fill an empty store with the flat tables after an epoch that `source` still shows. Raises Corrupt.
 
-    `last_block` is the shard's last one up to that epoch. Raises Corrupt.
+    The shards that were `split_off` from it since have the history of their own storage.
     """
     codes = source.scan(CODE, prefix_stop(CODE))
     write_in_pieces(store, ((code_key(keccak(code)), code) for _, code in codes))
     write_in_pieces(store, table_as_of(source, ACCOUNT, epoch))
-    is_garbage = garbage_in(source)
-    write_in_pieces(
-        store, (row for row in table_as_of(source, STORAGE, epoch) if not is_garbage(row[0]))
-    )
-    root = settle_state(store, epoch, last_block)
-    store.write({key: source.get(key) for key in (FORMAT_ROW, GENESIS_KEY, PLACE_KEY)}, sync=False)
-    return root
+    for part in (source, *split_off):
+        is_garbage = foreign_words(part, epoch) if split_off else garbage_in(part)
+        write_in_pieces(
+            store, (row for row in table_as_of(part, STORAGE, epoch) if not is_garbage(row[0]))
+        )
+    store.write({key: source.get(key) for key in (FORMAT_ROW, GENESIS_KEY)}, sync=False)
 
 
-def settle_state(store: Store, epoch: Epoch, last_block: Epoch) -> Hash32:
-    """Turn the flat tables and codes in a store into the state after an epoch, and return its root. Raises
-    Corrupt."""
+def settle_state(
+    store: Store, epoch: Epoch, last_block: Epoch, place: Place, sweep: bytes
+) -> Hash32:
+    """Turn the flat tables and codes in a store into the state after an epoch, and return its root.
+
+    `last_block` is the shard's last one up to that epoch, and `sweep` its cursor; b"" if it is swept. Raises Corrupt.
+    """
+    if sweep:
+        _discard_foreign_storage(store, place)
     words = store.snapshot().scan(STORAGE, prefix_stop(STORAGE))
     roots = {}
     for recipient, group in groupby(words, key=lambda row: row[0][len(STORAGE) : SLOT_START]):
@@ -122,11 +127,11 @@ def settle_state(store: Store, epoch: Epoch, last_block: Epoch) -> Hash32:
         store, ACCOUNT_NODE, ((keccak(key[len(ACCOUNT) :]), value) for key, value in accounts)
     )
     head = {HEAD_KEY: StateHead(last_block, root).encode(), OLDEST_KEY: encode_epoch(epoch)}
-    store.write({**head, SWEEP_KEY: b""}, sync=False)
+    store.write({**head, PLACE_KEY: place.encode(), SWEEP_KEY: sweep}, sync=False)
     return root
 
 
-def discard_foreign_storage(store: Store, place: Place) -> None:
+def _discard_foreign_storage(store: Store, place: Place) -> None:
     """List as garbage the storage that a sweep has still to reach. No block reads it, so a source may lack it."""
     rows = store.snapshot().scan(ACCOUNT, prefix_stop(ACCOUNT))
     accounts = ((key[len(ACCOUNT) :], decode_account(encoded)) for key, encoded in rows)
@@ -146,6 +151,20 @@ def garbage_in(reader: Reader) -> Callable[[bytes], bool]:
         return reader.get(GARBAGE_STORAGE + recipient) is not None
 
     return lambda key: key.startswith(STORAGE) and is_listed(key[len(STORAGE) : SLOT_START])
+
+
+def foreign_words(reader: Reader, epoch: Epoch) -> Callable[[bytes], bool]:
+    """Tells whether a key is that of a word whose history another shard has, or that was garbage at the epoch."""
+    place = read_place(reader)
+
+    @lru_cache(maxsize=1)
+    def is_own(recipient: bytes) -> bool:
+        if (encoded := value_as_of(reader, ACCOUNT + recipient, epoch)) is None:
+            return False
+        account = decode_account(encoded)
+        return account.storage_root != EMPTY_TRIE_ROOT and place.owns(account.shard_key)
+
+    return lambda key: key.startswith(STORAGE) and not is_own(key[len(STORAGE) : SLOT_START])
 
 
 def _write_trie(store: Store, prefix: bytes, leaves: Iterable[tuple[bytes, bytes]]) -> Hash32:
