@@ -14,9 +14,10 @@ from cluster import GENESIS_FILES
 from cluster.limits import START_TIMEOUT_MS
 from cluster.runtime.logs import LEVELS, LogOptions
 from quarkparsec.chain.genesis.values import read_checked_address
+from quarkparsec.codec.quantities import parse_data
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
-from quarkparsec.types import Recipient
+from quarkparsec.types import Hash32, Recipient
 
 
 class UserPath(click.Path):
@@ -130,8 +131,28 @@ class Account(ValueType[Recipient]):
             self.fail(str(error), param, ctx)
 
 
+class BlockHash(ValueType[Hash32]):
+    """The hash of a block."""
+
+    name = "hash"
+
+    def convert(
+        self, value: Any, param: click.Parameter | None, ctx: click.Context | None
+    ) -> Hash32:
+        try:
+            return Hash32(parse_data(value.strip(), size=32))
+        except InvalidInput:
+            self.fail("a block's hash is 0x and 64 hex digits", param, ctx)
+
+
+def anchor_option(effect: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """The option `--anchor`. `effect` ends its help."""
+    words = f"The hash of a recent block that you trust. {effect}"
+    return click.option("--anchor", "--trusted-block", "anchor", type=BlockHash(), help=words)
+
+
 def follow_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add `--follow` and `--trust` to a command that makes a cluster."""
+    """Add `--follow`, `--trust` and `--anchor` to a command that makes a cluster."""
     follow_option = click.option(
         "--follow",
         type=Url(),
@@ -143,7 +164,8 @@ def follow_options(command: Callable[..., None]) -> Callable[..., None]:
     trust_option = click.option(
         "--trust", type=Account(), help="The first producer, if the genesis file names none."
     )
-    return follow_option(trust_option(command))
+    anchored = anchor_option("A follower shows no blocks until it has that one.")
+    return follow_option(trust_option(anchored(command)))
 
 
 def log_options(command: Callable[..., None]) -> Callable[..., None]:

@@ -27,6 +27,7 @@ from cluster.disk.durable import write_file
 from cluster.disk.json_files import read_json_text
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.codec.quantities import parse_data
 from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.following.urls import check_url, may_have_secret
@@ -37,7 +38,7 @@ from quarkparsec.migration.files import current_config
 from quarkparsec.operator_limits import Limits, Written, read_limits
 from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
-from quarkparsec.types import Recipient
+from quarkparsec.types import Hash32, Recipient
 from quarkparsec.versions import FIRST_FORMAT, check_format
 from quarkparsec.wire.session import SECRET_BYTES
 
@@ -262,6 +263,8 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The URLs of the clusters that this one follows."""
     trust: str | msgspec.UnsetType = msgspec.UNSET
     """The address of the first producer, if the genesis file names none."""
+    anchor: str | msgspec.UnsetType = msgspec.UNSET
+    """The hash of [a block that a follower's chain must have](../how-to/following.md#a-block-that-you-trust)."""
     limits: dict[str, Written] | msgspec.UnsetType = msgspec.UNSET
     """[The limits that differ from the defaults](limits.md#limits-that-the-operator-sets), by the names of their
     flags, such as `{"rpc.evmtimeout": "10s"}`."""
@@ -288,6 +291,11 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def trusted(self) -> Recipient | None:
         """Who signs the blocks whose rules name no producer. Raises InvalidInput."""
         return read_checked_address(self.trust) if self.trust else None
+
+    @property
+    def anchor_hash(self) -> Hash32 | None:
+        """The hash of the block that a follower trusts. Raises InvalidInput."""
+        return _read_anchor(self.anchor) if self.anchor else None
 
     @property
     def retention(self) -> Retention | None:
@@ -391,10 +399,7 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
         parse_proxies(gateway.trusted_proxies or ())
     if config.keep_blocks is not msgspec.UNSET:
         parse_retention(str(config.keep_blocks))
-    for url in config.follow or ():
-        check_url(url)
-    if config.trust:
-        read_checked_address(config.trust)
+    _check_following(config)
     read_limits(config.limits or {})
     _check_ports(config)
 
@@ -417,6 +422,22 @@ def _check_names(config: ClusterConfig, folder: Path) -> None:
 def _has_several_hosts(config: ClusterConfig) -> bool:
     hosts = (one.host for one in (*config.masters, *config.slaves))
     return len({LOCALHOST if is_loopback(host) else host for host in hosts}) > 1
+
+
+def _check_following(config: ClusterConfig) -> None:
+    for url in config.follow or ():
+        check_url(url)
+    if config.trust:
+        read_checked_address(config.trust)
+    if config.anchor:
+        _read_anchor(config.anchor)
+
+
+def _read_anchor(text: str) -> Hash32:
+    try:
+        return Hash32(parse_data(text, size=32))
+    except InvalidInput as error:
+        raise InvalidInput(f"anchor isn't the hash of a block: {error}") from error
 
 
 def _check_ports(config: ClusterConfig) -> None:

@@ -133,13 +133,16 @@ class Attesting:
 
     def begin(self, address: Recipient, status: NetworkStatus) -> None:
         """Let a member's key sign. Raises Rejected."""
-        if status.follows and (status.is_syncing or status.trouble):
+        held = self._machine.importer.held
+        if status.follows and (status.is_syncing or status.trouble) and not held:
             raise Rejected(
                 "this cluster may lack blocks that the key has signed: "
                 f"{status.trouble or 'it is catching up'}"
             )
         self._read_keys()
-        self._driver.run(lambda: self._machine.request(now_ms(), self._attester.begin, address))
+        self._driver.run(
+            lambda: self._machine.request(now_ms(), self._attester.begin, address, held)
+        )
 
     # --- what the machine announces
 

@@ -17,7 +17,7 @@ from cluster.following.attesting import Attesting
 from cluster.following.evidence_files import EvidenceFiles
 from cluster.following.fetching import SourcePeer, explained, fetch
 from cluster.following.landmark_signing import LandmarkSigning
-from cluster.following.proving import Prover
+from cluster.following.proving import Prover, fetch_anchor
 from cluster.following.signing import Signing
 from cluster.following.source_client import SourceClient
 from cluster.runtime.driver import Driver, clock_ahead_ms, now_ms
@@ -25,7 +25,7 @@ from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.following.block_range import range_bytes_max
 from quarkparsec.following.evidence import Evidence
-from quarkparsec.following.follower import Follower
+from quarkparsec.following.follower import BEFORE_ANCHOR, Follower
 from quarkparsec.following.sources import FETCH_WAIT_MS, NAME_BYTES, introduction, read_answer
 from quarkparsec.following.tenure_exchange import exchange, tell
 from quarkparsec.interfaces.store import Reader
@@ -78,10 +78,15 @@ class SourcePoller:
         self._name: Final = secrets.token_bytes(NAME_BYTES)
         self._tasks: list[asyncio.Task[None]] = []
         self._changed = asyncio.Event()
+        self._with_anchor: Final[set[str]] = set()
+        """The sources that have shown the anchor."""
         self._unsaved = ""
         """An accusation whose file couldn't be written."""
         self.status = NetworkStatus(
-            follows=machine.role.follows, certification=self.attesting.status()
+            follows=machine.role.follows,
+            trouble=BEFORE_ANCHOR if machine.role.lacks_anchor else "",
+            lacks_anchor=machine.role.lacks_anchor,
+            certification=self.attesting.status(),
         )
 
     def tick(self) -> None:
@@ -193,7 +198,7 @@ class SourcePoller:
         """Learn which block the members have certified in a place, or last, if a source can prove that."""
         try:
             prover = Prover(
-                self._genesis, self._trusted, [client], log.info, self._follower.anchor
+                self._genesis, self._trusted, [client], log.info, self._follower.last_final
             )
             _, proven = await prover.prove_alone(client, number, wait_s=0)
             self._driver.run(lambda: self._follower.take_proven(now_ms(), proven.block))
@@ -201,6 +206,18 @@ class SourcePoller:
             log.debug("%s proves no block: %s", client.name, error)
 
     # --- sources
+
+    async def _fetch_anchor(self, url: str, client: SourceClient) -> None:
+        """Raise Unavailable unless a source has the anchor, while this cluster lacks it."""
+        anchor = self._machine.role.anchor
+        if (
+            self._machine.role.follows
+            and (wanted := anchor.missing)
+            and url not in self._with_anchor
+        ):
+            block = await fetch_anchor([client], self._genesis, wanted, self._trusted)
+            self._driver.run(lambda: self._machine.request(now_ms(), anchor.take, block))
+            self._with_anchor.add(url)
 
     async def _fetch_signatures(self, url: str, client: SourceClient) -> None:
         """Ask a source for the signatures that this cluster lacks. If it lacks them too, its blocks may be good."""
@@ -243,6 +260,7 @@ class SourcePoller:
         follower = self._follower
         request, tip = follower.request(url), follower.tip
         try:
+            await self._fetch_anchor(url, client)
             name = (
                 introduction(self._name, follower.revision) if self._machine.role.follows else b""
             )

@@ -218,21 +218,42 @@ class Prover:
 
 
 async def fetch_anchor(
-    clients: Sequence[SourceClient], genesis: Genesis, block_hash: Hash32
+    clients: Sequence[SourceClient],
+    genesis: Genesis,
+    block_hash: Hash32,
+    trusted: Recipient | None = None,
 ) -> RootBlock:
     """The root block with a trusted hash, from the first node that has it."""
     reasons = []
     for client in clients:
         try:
             await _head(client, genesis)
-            found = await client.find(_Numbered, "eth_getBlockByHash", data(block_hash), False)
-            block = found and whole_root(await client.call(bytes, "qp_getRootBlock", found.number))
+            block = await _block_by_hash(client, block_hash)
+            if block is None and (
+                genesis.producer or trusted
+            ):  # the last block without members is never pruned
+                _, taken = await learn_producers(client, Authority.first(genesis, trusted))
+                block = next((each.root for each in taken if each.root.hash == block_hash), None)
             if block and block.hash == block_hash:
                 return block
             reasons.append(f"{client.name} doesn't have it, or has pruned it")
         except QuarkparsecError as error:
             reasons.append(f"{client.name}: {error}")
     raise Unavailable(f"no node shows the block of --anchor: {'; '.join(reasons)}")
+
+
+async def _block_by_hash(client: SourceClient, block_hash: Hash32) -> RootBlock | None:
+    try:
+        found = await client.find(_Numbered, "eth_getBlockByHash", data(block_hash), False)
+        return (
+            whole_root(await client.call(bytes, "qp_getRootBlock", found.number))
+            if found
+            else None
+        )
+    except RpcError as error:
+        if error.code != PRUNED_HISTORY:
+            raise
+        return None
 
 
 async def _kept_after(

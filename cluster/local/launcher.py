@@ -214,7 +214,7 @@ def main(
         options |= kept_ports(data_dir, click.get_current_context())
     if options["admin_port"] is None:
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] and not in_memory else 0
-    joining = Joining(options.pop("follow"), options.pop("trust"), options.pop("sync"))
+    joining = Joining(*map(options.pop, ("follow", "trust", "sync", "anchor")))
     members = options.pop("members") or 0
     count = max(options.pop("clusters"), members + 1)
     options["cores"] = max(1, (options["cores"] or usable_cores()) // count)

@@ -569,7 +569,8 @@ class Master:
 
 
 def _network_of(identity: Identity) -> NetworkSettings:
-    return NetworkSettings(identity.config.follow or (), read_keys(identity.folder / KEY_FILE))
+    config, keys = identity.config, read_keys(identity.folder / KEY_FILE)
+    return NetworkSettings(config.follow or (), keys, config.anchor_hash)
 
 
 def _topology_message(topology: Topology) -> TopologyChanged:

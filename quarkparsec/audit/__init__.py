@@ -11,6 +11,7 @@ them is computed again: hashes, roots, sums, and on request every block since ge
     replaying    so is every epoch, when the shards' blocks are run again from genesis
     money        balances and pending fees are the supply; a shard gains what its legs say
     auditor      all of these, for a range of epochs
+    backup_proof the members vouch for a backup up to one block, and the later ones are run again
     restoring    a lost shard database is made again, and checked in the same ways
     all_accounts the accounts of all shards as those of one chain; exporting writes them as a genesis file
     accusations  the evidence against a producer is checked on this node's own state

@@ -55,7 +55,7 @@ from quarkparsec.root.following.successor import fees_credited, is_successor
 from quarkparsec.root.store import RootStore
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.place import Place
-from quarkparsec.state.stored import read_first_kept, read_head
+from quarkparsec.state.stored import read_first_kept, read_head, read_oldest
 from quarkparsec.types import Epoch, ShardId, Wei
 
 
@@ -164,6 +164,20 @@ class Auditor:
         self.check_last_state()
         if (first_block := self._genesis.first_block) and not self.first_kept:
             self._replay(first_block, first_block, first_block)
+
+    def replay_after(self, trusted: Epoch) -> bool:
+        """Run the blocks after a trusted one again. Returns False if no state is kept to begin with."""
+        head = self._chain.head()
+        if trusted and all(each.shard_header().number <= trusted for each in head.summaries):
+            return True  # the later blocks are empty
+        if trusted < max(map(read_oldest, self._stores.values())):
+            if self.first_kept:
+                return False
+            trusted = self._genesis.first_block
+        if not trusted:  # a shard without blocks is compared with nothing else
+            check_root_chain(self._chain, self._genesis, [0], self.findings)
+        self._replay(trusted, head.number, head.number)
+        return True
 
     def check_last_state(self) -> None:
         """Check only the state of all shards at the head, and the supply."""

@@ -1,8 +1,9 @@
 """Is a stored root chain what its members have signed? Snap sync, restores and audits ask that in the same way.
 
-Two things are checked without believing any producer:
+Three things are checked without believing any producer:
 
-- the members, by the proof of each change, and all stored certificates;
+- the members, by the proof of each change, and the stored certificates (of very many checkpoints, a sample);
+- the rules, by the approvals that the landmarks record. That needs no certificate;
 - what is kept of pruned blocks: by a certificate of landmarks (`root.members.landmarks`), and from there by the root
   blocks in a row. A young chain has all its root blocks instead.
 
@@ -19,7 +20,9 @@ from quarkparsec.chain.signed import is_appointed, rules_after
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.block_range import check_uncovered, whole_root
 from quarkparsec.interfaces.store import Reader
+from quarkparsec.root.block_rows import is_landmark
 from quarkparsec.root.following.authority import Authority
+from quarkparsec.root.following.successor import check_rules
 from quarkparsec.root.following.tenures import successions_of
 from quarkparsec.root.members.certificates import Certificates, checkpoint_rows
 from quarkparsec.root.members.landmarks import LandmarkScan, can_link_all, stored_certificate
@@ -37,7 +40,7 @@ def check_certified(genesis: Genesis, reader: Reader) -> bool:
 
 
 def check_members(genesis: Genesis, reader: Reader) -> Authority:
-    """Check the successions and the certificates of a chain. Returns who signs it."""
+    """Check the successions, the rules and the certificates of a chain. Returns who signs it."""
     chain, stored = RootStore(reader), Certificates(genesis, reader)
     authority, rules = Authority.first(genesis), rules_after(genesis, chain.head())
     if not rules.members and stored.authority.quorums == [Quorum()]:
@@ -63,7 +66,27 @@ def check_members(genesis: Genesis, reader: Reader) -> Authority:
         found = chain.hash_of(certificate.number)
         if found != certificate.statement.block_hash and (found or certificate is stored.last):
             raise InvalidInput(f"the members have certified another block {certificate.number}")
+    check_approvals(genesis, chain)
     return authority
+
+
+def check_approvals(genesis: Genesis, chain: RootStore) -> None:
+    """Check that the members have approved all changes of rules up to the oldest kept block."""
+    before, oldest = chain.require(0), chain.oldest()
+    if before.rules or before.upcoming:
+        raise InvalidInput("block 0 has rules of its own")
+    rows = chain.rows(1, oldest + 1)
+    for block in (chain.require(at) for at, row in rows if at == oldest or is_landmark(row)):
+        if rules_after(genesis, before).members or (block.rules and block.rules.members):
+            faults: list[str] = []
+            if before.number + 1 < block.number and any(
+                it.block <= block.number for it in before.upcoming
+            ):
+                faults.append("a landmark before it is missing")
+            check_rules(block, before, genesis, faults.append)
+            if faults:
+                raise InvalidInput(f"block {block.number}: {faults[0]}")
+        before = block
 
 
 def has_provable_landmarks(genesis: Genesis, chain: RootStore) -> bool:
@@ -91,17 +114,3 @@ def check_landmarks(authority: Authority, chain: RootStore) -> None:
         check_uncovered(block, parent)
         chain.check_kind(block)
         parent = block
-
-
-def certified_part(genesis: Genesis, reader: Reader) -> str:
-    """A note or a warning on how much of a checked chain its members vouch for; "" if it has none."""
-    chain, stored = RootStore(reader), Certificates(genesis, reader)
-    advice = "Use it only if you trust whoever has made it, or else join with --sync snap"
-    if not stored.has_members:
-        return ""
-    if stored.last is None or stored.certified < chain.oldest():
-        return f"Warning: no certificate of the members vouches for its blocks, rules or members. {advice}"
-    words = f"the members have certified its blocks up to {stored.certified:,}"
-    if chain.oldest() and not has_provable_landmarks(genesis, chain):
-        return f"Warning: {words}, but not what it keeps of pruned blocks. {advice}"
-    return f"Note: {words}"

@@ -45,6 +45,11 @@ DOUBT_MS: Final = 3 * PAUSE_MS_MAX
 """How long an appointment waits for a proof at most. Each source is asked in that time."""
 
 PAUSED: Final = "its operator has paused it; `quarkparsec pause --resume` lets it go on"
+BEFORE_ANCHOR: Final = "this cluster shows no blocks until it has the one of its --anchor"
+OTHER_HISTORY: Final = (
+    "this cluster has another history than its --anchor; "
+    "if that hash is right, begin again with other sources and a new --data-dir"
+)
 
 
 class Follower:
@@ -148,13 +153,15 @@ class Follower:
         """The blocks whose proofs a source is asked for now; None stands for its last certified one.
 
         The members may have replaced an accused key. Or they have certified a history without the last appointment,
-        or without this cluster's head.
+        or without this cluster's head. Or the next block is held until they have certified it.
         """
         role, head = self._role, self._machine.head.number
         number, is_other = role.unproven, answer.tenure != self.tenure
         wanted: list[Epoch | None] = [None] if self.accusation and is_other else []
         if number and number <= answer.head and (is_other or self._is_in_doubt(now_ms)):
             wanted.append(number)
+        if (held := self._importer.held) and held.number <= answer.head:
+            wanted.append(held.number)
         certificates = role.certifier.certificates
         if (
             certificates.missed
@@ -181,8 +188,8 @@ class Follower:
         return self._machine.request(now_ms, self._role.take_proven, block)
 
     @property
-    def anchor(self) -> RootBlock:
-        """The block with which that proof begins: the last one that can't be undone. Raises Corrupt."""
+    def last_final(self) -> RootBlock:
+        """The block with which a source's proof begins: the last one that can't be undone. Raises Corrupt."""
         chain = RootStore(self._reader)
         return chain.require(max(self._role.certifier.certificates.certified, chain.oldest()))
 
@@ -212,7 +219,9 @@ class Follower:
 
         Not while it catches up: it would still take former producers and owners for the present ones.
         """
-        is_level = self._machine.head.number >= self._sources.highest
+        is_level = (
+            self._machine.head.number >= self._sources.highest and not self._role.lacks_anchor
+        )
         return is_level or not self._follows or bool(self._lost_from)
 
     def take(
@@ -235,9 +244,8 @@ class Follower:
         if is_next and not machine.leads_on(blocks):
             is_allowed = self._role.allows([*self._importer.waiting, *blocks])
             earlier = f"its blocks are of an earlier tenure: {tenures.highest}"
-            self.fail(
-                now_ms, url, earlier if is_allowed else "its history lacks a certified block"
-            )
+            lacked = "the block of --anchor" if self._role.lacks_anchor else "a certified block"
+            self.fail(now_ms, url, earlier if is_allowed else f"its history lacks {lacked}")
             return effects
         if is_next and blocks[-1].root.number == self._role.unproven and self._is_in_doubt(now_ms):
             self.fail(
@@ -303,6 +311,11 @@ class Follower:
                 tenure=tenure,
             )
         is_syncing = sources.is_syncing(now_ms, head.number)
+        trouble = self.accusation or self._tenure_trouble(is_syncing=is_syncing) or self._trouble()
+        if role.anchor.is_contradicted:
+            trouble = OTHER_HISTORY
+        elif role.lacks_anchor:
+            trouble = "; ".join(filter(None, (BEFORE_ANCHOR, trouble)))
         return NetworkStatus(
             True,
             role.candidate,
@@ -310,11 +323,12 @@ class Follower:
             sources.starting,
             sources.highest,
             is_syncing,
-            self.accusation or self._tenure_trouble(is_syncing=is_syncing) or self._trouble(),
+            trouble,
             bool(self.accusation),
             tenure=tenure,
             lost_from=self._lost_from,
             is_paused=role.is_paused,
+            lacks_anchor=role.lacks_anchor,
         )
 
     @property
@@ -356,6 +370,8 @@ class Follower:
             return PAUSED
         if self._importer.early is not None:
             return FOLLOWER_WAITS
+        if self._importer.held is not None:
+            return self._role.attester.inherited.objection(self._importer.held)
         is_producer = rules_after(self._genesis, machine.head).producer in self._role.keys
         is_at_the_end = not self._importer.range_count and all(
             each.head <= machine.head.number for each in statuses

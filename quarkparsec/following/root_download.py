@@ -43,6 +43,7 @@ from quarkparsec.limits import FRAME_BYTES_MAX, HISTORY_WINDOW
 from quarkparsec.root import store as root_rows
 from quarkparsec.root.block_rows import encode_row, is_landmark
 from quarkparsec.root.blocks import is_swept
+from quarkparsec.root.following.anchor import anchor_batch, has_anchor
 from quarkparsec.root.following.authority import Authority
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.landmarks import LANDMARK_SCAN_MAX, read_certificate
@@ -134,8 +135,10 @@ def _first_linked(certificate: bytes) -> Epoch:
 class RootDownload:
     """Fills an empty store with the root chain up to a pivot."""
 
-    def __init__(self, genesis: Genesis, store: Store) -> None:
+    def __init__(self, genesis: Genesis, store: Store, anchor: RootBlock | None = None) -> None:
+        """`anchor`: a trusted block, from which the chain must go on."""
         self._genesis: Final = genesis
+        self._anchor: Final = anchor
         self._store: Final = store
 
     @property
@@ -240,7 +243,16 @@ class RootDownload:
             elif certificate.number == head.number + 1:
                 rows |= certificates.miss(certificate)
         check_members(self._genesis, Overlay(reader, rows))
-        return rows
+        if (anchor := self._anchor) is None:
+            return rows
+        last = proven or head
+        if last.number < anchor.number:
+            raise InvalidInput(
+                f"it proves only block {last.number}, but --anchor is block {anchor.number}, which must be finalized"
+            )
+        if last.hash != anchor.hash and not has_anchor(chain, authority, anchor):
+            raise InvalidInput("its history lacks the block of --anchor")
+        return rows | anchor_batch(anchor)
 
     @contextmanager
     def _emptied_if_refused(self) -> Iterator[None]:

@@ -8,6 +8,7 @@
     ROLE           → whether the cluster produces or follows (following/role.py)
     CLOCK          → a jump of the wall clock that is in doubt, and the chain's lead (clock/chain_clock.py)
     TENURE         → the proof of a higher tenure than the chain's (following/tenures.py)
+    ANCHOR         → the root block that the operator trusts (following/anchor.py)
     CERTIFIED      → the last certificate, and one whose block the chain lacks (members/certificates.py)
     HANDOFFS       → the certificates of the last blocks before other members
     CHECKPOINT epoch → the certificate of a block whose number is round
@@ -60,6 +61,7 @@ _LAST_SIGNED: Final = b"rz"
 ROLE_ROW: Final = b"rw"
 CLOCK_ROW: Final = b"rc"
 TENURE_ROW: Final = b"re"
+ANCHOR_ROW: Final = b"rr"
 KEPT_ROW: Final = b"rf"
 HEAD_ROW: Final = b"rh"
 TERM_ROW: Final = b"rt"
@@ -421,10 +423,8 @@ def topology_batch(topology: Topology) -> WriteBatch:
 
 def state_rows(reader: Reader) -> dict[bytes, bytes]:
     """The rows that, with the older root blocks, are the whole root chain. The head among them refers to no other."""
-    found = {
-        key: reader.get(key)
-        for key in (*_PORTABLE, TOPOLOGY_ROW, CLOCK_ROW, ATTESTED_ROW, HELD_KEYS_ROW, HEAD_ROW)
-    }
+    of_cluster = TOPOLOGY_ROW, CLOCK_ROW, ATTESTED_ROW, HELD_KEYS_ROW, ANCHOR_ROW, HEAD_ROW
+    found = {key: reader.get(key) for key in (*_PORTABLE, *of_cluster)}
     if (head := found[HEAD_ROW]) is not None:
         found[_BLOCK + head] = RootStore(reader).head().encode()
     return {key: value for key, value in found.items() if value is not None}

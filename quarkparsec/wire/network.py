@@ -64,6 +64,13 @@ class NetworkStatus(BusMessage, frozen=True):
     certification: Certification | None = None
     """None on a chain without members."""
     is_paused: bool = False
+    lacks_anchor: bool = False
+    """Whether the follower has still to reach the block that its operator trusts."""
+
+    @property
+    def hides_blocks(self) -> bool:
+        """Whether the cluster can't tell which of its blocks count."""
+        return bool(self.lost_from) or self.lacks_anchor
 
 
 # --- from gateways to the master, for other clusters

@@ -79,6 +79,12 @@ class Books:
         at_rest: bool = True,
     ) -> Auditor:
         """Audit the head, or the given epochs."""
+        auditor, last = self.auditor(at_rest=at_rest), self.head if last is None else last
+        with small_pieces(self.piece):
+            auditor.check(Epoch(last if first is None else first), Epoch(last), replay=replay)
+        return auditor
+
+    def auditor(self, *, at_rest: bool = True) -> Auditor:
         replicas = {
             shard_id: {"leader": store, **self.backups.get(shard_id, {})}
             for shard_id, store in self.shards.items()
@@ -86,11 +92,7 @@ class Books:
         databases = Databases(
             self.genesis, self.master, replicas, (), at_rest, lambda _: MemoryStore()
         )
-        auditor = Auditor(databases, lambda _, epochs: epochs)
-        last = self.head if last is None else last
-        with small_pieces(self.piece):
-            auditor.check(Epoch(last if first is None else first), Epoch(last), replay=replay)
-        return auditor
+        return Auditor(databases, lambda _, epochs: epochs)
 
     def findings(self, *epochs: int, replay: bool = False) -> list[Finding]:
         return self.audit(*epochs, replay=replay).findings.noted

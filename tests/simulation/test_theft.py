@@ -5,13 +5,15 @@ QUARKPARSEC_THEFT_STEPS=3 tries all sequences of that length. Each further step 
 
 import pytest
 
+from quarkparsec.audit import backup_proof
 from quarkparsec.chain.signed import appointment_fault
-from quarkparsec.following import root_download
+from quarkparsec.following import certified_chain, root_download
 from quarkparsec.following.follower import Follower
-from quarkparsec.root.following import importer, role, successor
+from quarkparsec.root.following import role, successor
 from quarkparsec.root.following.authority import Authority
 from quarkparsec.root.following.role import Role
 from quarkparsec.root.members import certificates, certifier
+from quarkparsec.root.members.inherited import InheritedChanges
 from tests.serializability.violation import Violation
 from tests.settings import amount
 from tests.simulation.theft import joining, live
@@ -32,15 +34,18 @@ def test_running_clusters_lose_nothing_and_can_appoint_a_producer():
     assert live.explore(STEPS) > 20
 
 
-def test_the_same_holds_once_a_running_chain_has_got_members():
-    assert live.explore(1 + STEPS, late=True) > 10
+@pytest.mark.parametrize("revision", [4, 5])
+def test_the_same_holds_once_a_running_chain_has_got_members(revision):
+    assert live.explore(1 + STEPS, late=revision) > 10
 
 
-@pytest.mark.parametrize("young", [False, True], ids=["pruned", "young"])
-def test_whoever_joins_gets_the_truth_or_nothing(young):
-    true = joining.truth(young)
+@pytest.mark.parametrize(
+    ("young", "revision"), [(False, 5), (True, 5), (False, 4)], ids=["pruned", "young", "old"]
+)
+def test_whoever_joins_gets_the_truth_or_nothing(young, revision):
+    true = joining.truth(young, revision)
     assert joining.check(true, true) == 4  # all ways in take the true chain
-    assert joining.explore(STEPS, young) >= len(joining.LIES)
+    assert joining.explore(STEPS, young, revision) >= len(joining.LIES)
 
 
 def _nothing(*_):
@@ -78,9 +83,29 @@ PLANTED = {
         "snap sync takes other signers",
     ),
     "a change from before the members needs no approval": (
-        [(each, "inheritance_fault", lambda *_: "") for each in (importer, successor)],
-        lambda: live.explore(2, late=True),
+        [(successor, "inheritance_fault", lambda *_: "")],
+        lambda: live.explore(2, late=5),
         "an unapproved rule holds",
+    ),
+    "members sign a change that revision 4 has left them": (
+        [(InheritedChanges, "obstacle", lambda *_: "")],
+        lambda: live.explore(2, late=4),
+        "an unapproved rule holds",
+    ),
+    "followers import the members that revision 4 has scheduled": (
+        [(Role, "holds", lambda *_: False)],
+        lambda: live.explore(2, late=4),
+        "an unapproved rule holds",
+    ),
+    "a backup of revision 4 needs no approvals": (
+        [(certified_chain, "check_approvals", _nothing)],
+        lambda: joining.explore(1, False, 4),
+        "a restore takes an unapproved rule",
+    ),
+    "a backup needs no certificates": (
+        [(backup_proof, "CERTIFIED_LANDMARKS", 100)],
+        _joining,
+        "a restore takes a new chain without proof",
     ),
     "a replaced key stops the producer": (
         [(Role, "_is_in_use", lambda it, key: key in it.keys)],
@@ -136,7 +161,8 @@ PLANTED = {
 @pytest.mark.parametrize("name", PLANTED)
 def test_a_planted_bug_about_the_producers_keys_is_found(name, monkeypatch):
     patches, explore, reason = PLANTED[name]
-    joining.truth(False)
+    for revision in (4, 5):  # they are cached
+        joining.truth(False, revision)
     for each in patches:
         monkeypatch.setattr(*each)
     with pytest.raises(Violation, match=reason):

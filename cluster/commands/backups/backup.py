@@ -81,7 +81,7 @@ def main(path: Path, data_dir: Path, is_check: bool, retries: int) -> None:
         with interruptible(), progress_bars() as track:
             if is_check:
                 with TemporaryDirectory(prefix=UNFINISHED_PREFIX) as folder:
-                    description = _verify(path, Path(folder), track)
+                    description = _verify(path, Path(folder), track, is_own=False)
             else:
                 path, description = back_up(data_dir, path, retries, track)
     except OSError as error:  # otherwise the data directory would be blamed
@@ -98,7 +98,7 @@ def back_up(data_dir: Path, path: Path, retries: int, track: Track) -> tuple[Pat
     with TemporaryDirectory(prefix=UNFINISHED_PREFIX, dir=folder) as unfinished:
         draft = Path(unfinished) / "draft"
         _write_patiently(identity, draft, retries, track)
-        made = _verify(draft, draft.parent, track)
+        made = _verify(draft, draft.parent, track, is_own=True)
         if path == folder:
             now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
             path = folder / f"chain-{made.chain_id}-{now}-block-{made.block}{SUFFIX}"
@@ -152,7 +152,8 @@ def _write(identity: Identity, draft: Path, track: Track) -> None:
         write_backup(draft, description, pieces_of(genesis), databases, summary)
 
 
-def _verify(path: Path, folder: Path, track: Track) -> Description:
+def _verify(path: Path, folder: Path, track: Track, *, is_own: bool) -> Description:
     with open_backup(path) as backup:
-        unpack(backup, genesis_of(backup, track), folder, track)
+        for line in unpack(backup, genesis_of(backup, track), folder, track, trusts_maker=is_own):
+            click.echo(line, err=True)
         return backup.description

@@ -43,7 +43,14 @@ from quarkparsec.interfaces.progress import Track
 from quarkparsec.interfaces.store import MemoryStore, Store
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.root.following.role import without_urls
-from quarkparsec.root.store import RootStore, copied_batch, copied_signatures, pruning_rows
+from quarkparsec.root.members.certificates import last_certificate
+from quarkparsec.root.store import (
+    LINKED_ROW,
+    RootStore,
+    copied_batch,
+    copied_signatures,
+    pruning_rows,
+)
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.sync.consistent_cut import advance
@@ -179,7 +186,7 @@ def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[byte
             raise Corrupt(f"the master has no root block {last + 1}")
         put(store, copied_batch(part.blocks, last) | copied_signatures(part.signatures))
         later = part.rows
-    if RootStore(MemoryStore(later)).first_kept() > head.number:
+    if is_overtaken(rows, later):
         raise Unavailable(
             "blocks were pruned faster than the shards were copied; keep more of them"
         )
@@ -188,6 +195,17 @@ def _fetch_root_chain(client: BusClient, store: LevelDBStore, rows: Mapping[byte
     # A copy that `kill -9` leaves behind lies among the backups.
     rows = {key: without_urls(key, row) for key, row in rows.items()}
     put(store, {**rows, **pruning_rows(rows, later)})
+
+
+def is_overtaken(first: Mapping[bytes, bytes], last: Mapping[bytes, bytes]) -> bool:
+    """Whether a chain that had the `first` rows has since pruned their head, or what their certificates vouch for."""
+    before, after = RootStore(MemoryStore(first)), RootStore(MemoryStore(last))
+    certificate = last_certificate(MemoryStore(first))
+    return (
+        after.first_kept() > before.head_number()
+        or (certificate is not None and before.oldest() <= certificate.number < after.oldest())
+        or (LINKED_ROW in first and pruning_rows(first, last)[LINKED_ROW] is None)
+    )
 
 
 def _blocks_after(client: BusClient, shard_id: ShardId, epoch: Epoch) -> Iterator[ShardBlock]:

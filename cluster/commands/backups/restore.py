@@ -11,8 +11,9 @@ that folder exists, so even a restore that was killed can't pass for a chain.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -21,7 +22,7 @@ from msgspec.structs import replace
 
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command
-from cluster.command_line.options import UserPath, data_dir_option
+from cluster.command_line.options import UserPath, anchor_option, data_dir_option
 from cluster.command_line.progress import progress_bars
 from cluster.commands.access.former_secrets import former_marks
 from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
@@ -48,9 +49,8 @@ from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import Replicas, RpcPorts, new_config
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.following.certified_chain import certified_part
-from quarkparsec.interfaces.progress import Track
 from quarkparsec.root.following.role import restored_batch
+from quarkparsec.types import Hash32
 
 RPC_PORT: Final = 8545
 
@@ -87,15 +87,30 @@ class WantedShape(NamedTuple):
     help="Port of the JSON-RPC server. The ports between the processes follow from it.",
     show_default=str(RPC_PORT),
 )
+@anchor_option("The backup must have it, and its later blocks are executed again.")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="On a chain with members, believe the backup's maker for all that they haven't certified.",
+)
 @click.option(
     "--print-genesis", is_flag=True, help="Restore nothing, but print the backup's genesis file."
 )
-def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> None:
+def main(
+    path: Path,
+    data_dir: Path,
+    print_genesis: bool,
+    anchor: Hash32 | None,
+    force: bool,
+    **options: Any,
+) -> None:
     """Verify a backup, and make a new cluster that goes on from it.
 
     A new or empty data directory becomes a cluster on this machine. For several hosts, write a data directory with
     quarkparsec new-cluster, copy it to all of them, and run this on each. Existing data is never replaced.
     """
+    if anchor and force:
+        raise click.UsageError("name either --anchor or --force")
     directory, shape = DataDirectory(data_dir), WantedShape(**options)
     with interruptible(), open_backup(path) as backup:
         if print_genesis:
@@ -104,10 +119,11 @@ def main(path: Path, data_dir: Path, print_genesis: bool, **options: Any) -> Non
             return
         with progress_bars() as track:
             genesis, is_host = genesis_of(backup, track), directory.config.exists()
-            certified = restore(backup, genesis, directory, shape, track)
+            fill = partial(unpack, backup, genesis, track=track, trusts_maker=force, anchor=anchor)
+            vouchers = restore(backup, genesis, directory, shape, fill)
     click.echo(f"Verified and restored {backup.description}")
-    if certified:
-        click.echo(certified)
+    for line in vouchers:
+        click.echo(line)
     for note in _missing_settings(directory, genesis):
         click.echo(f"Note: {note}")
     if is_host:
@@ -124,9 +140,12 @@ def restore(
     genesis: Genesis,
     directory: DataDirectory,
     shape: WantedShape,
-    track: Track,
-) -> str:
-    """Fill a data directory. Returns how much of it members vouch for, in words. Raises QuarkparsecError, OSError."""
+    fill: Callable[[Path], list[str]],
+) -> list[str]:
+    """Make a data directory of the databases that `fill` creates in a folder, and return its notes.
+
+    Raises QuarkparsecError, OSError.
+    """
     _check_is_unused(directory)
     is_host = directory.config.exists()
     if is_host:
@@ -138,10 +157,9 @@ def restore(
     with _drafted(directory) as draft:
         unpacked = draft.path / "unpacked"
         make_folder(unpacked)
-        unpack(backup, genesis, unpacked, track)
+        notes = fill(unpacked)
         with closing(LevelDBStore(unpacked / ROOT_FOLDER)) as root:
             put(root, restored_batch(genesis, root))
-            certified = certified_part(genesis, root)
         distribute(unpacked, draft.path, genesis, config)
         shutil.rmtree(unpacked)
         if not is_host:
@@ -150,7 +168,7 @@ def restore(
             draft.create_secrets()
             give_keys(draft.path, first_keys(genesis))
             save_config(draft.config, config)
-    return certified
+    return notes
 
 
 # --- the configuration

@@ -5,13 +5,16 @@ A new backup, an old one and a restore all take this way. So a backup that is ca
 
 from __future__ import annotations
 
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from cluster.commands.backups.backup_file import BackupReader, Description, open_backup
 from cluster.disk.leveldb import LevelDBStore
-from cluster.disk.workspace import new_databases, put
+from cluster.disk.shard_folders import shard_folder
+from cluster.disk.workspace import leave_room, new_databases, put
 from quarkparsec.audit.auditor import Auditor, Databases
+from quarkparsec.audit.backup_proof import prove_backup
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Alloc, Genesis, parse_accounts, parse_genesis
 from quarkparsec.chain.rules import data_format_of
@@ -19,10 +22,10 @@ from quarkparsec.development.amendments import read_amendments
 from quarkparsec.development.record import read_record
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.interfaces.progress import Track
-from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.interfaces.store import Store
 from quarkparsec.root.store import RootStore, portable_batch
 from quarkparsec.sync.consistent_cut import detach
-from quarkparsec.types import Epoch, ShardId
+from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
 
 
@@ -46,10 +49,29 @@ def genesis_of(backup: BackupReader, track: Track) -> Genesis:
         raise Corrupt(f"the genesis file in the backup is invalid: {error}") from error
 
 
-def unpack(backup: BackupReader, genesis: Genesis, folder: Path, track: Track) -> None:
-    """Create all databases in `folder`, and verify them. Raises Corrupt, DiskFull."""
+def unpack(
+    backup: BackupReader,
+    genesis: Genesis,
+    folder: Path,
+    track: Track,
+    *,
+    trusts_maker: bool,
+    anchor: Hash32 | None = None,
+) -> list[str]:
+    """Create all databases in `folder`, and verify them. Raises Corrupt, DiskFull, Rejected.
+
+    Returns who vouches for them, in words, unless the caller `trusts_maker`.
+    """
     said = backup.description
-    with new_databases(folder, said.shards) as (root, shards):
+    with new_databases(folder, said.shards) as (root, shards), ExitStack() as opened:
+
+        def empty_store(shard_id: ShardId) -> Store:
+            leave_room(folder)
+            path = Path(opened.enter_context(TemporaryDirectory(prefix="replay-", dir=folder)))
+            return opened.enter_context(
+                closing(LevelDBStore(path / shard_folder(shard_id), said.shards))
+            )
+
         put(root, {FORMAT_ROW: FIRST_MARK})
         for rows in backup.next_database():
             put(root, portable_batch(root, rows))
@@ -62,12 +84,17 @@ def unpack(backup: BackupReader, genesis: Genesis, folder: Path, track: Track) -
             _fill(backup, shards[ShardId(shard_id)], chain)
         backup.check_is_over()
         replicas = {shard_id: {"": store} for shard_id, store in shards.items()}
-        auditor = Auditor(
-            Databases(genesis, root, replicas, (), True, lambda _: MemoryStore()), track
-        )
+        auditor = Auditor(Databases(genesis, root, replicas, (), True, empty_store), track)
         auditor.check_stored(builds_genesis=backup.summary is None)
-        if auditor.findings.count:
-            raise Corrupt(f"the backup fails the audit {auditor.findings.first()}")
+        _check_findings(auditor)
+        lines = [] if trusts_maker else prove_backup(genesis, root, anchor, auditor.replay_after)
+        _check_findings(auditor)
+        return lines
+
+
+def _check_findings(auditor: Auditor) -> None:
+    if auditor.findings.count:
+        raise Corrupt(f"the backup fails the audit {auditor.findings.first()}")
 
 
 def unpack_shard(

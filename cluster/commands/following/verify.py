@@ -15,7 +15,14 @@ from click.core import ParameterSource
 
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command
-from cluster.command_line.options import Account, GenesisPath, Url, UserPath, data_dir_option
+from cluster.command_line.options import (
+    Account,
+    GenesisPath,
+    Url,
+    UserPath,
+    anchor_option,
+    data_dir_option,
+)
 from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.fetching import fetched
 from cluster.commands.following.proof_text import heading, nonce_and_words, receipt_lines, unproved
@@ -104,13 +111,7 @@ _OFFLINE: Final[dict[str, type[SavedReceipt | MemberEvidence]]] = {
     help="For a chain that got its members while it ran: the hash of the last block without them. "
     "Only their certificates count then.",
 )
-@click.option(
-    "--anchor",
-    "--trusted-block",
-    "anchor",
-    metavar="HASH",
-    help="The hash of a recent block that you trust. Keys that were retired before it then prove nothing.",
-)
+@anchor_option("Keys that were retired before it then prove nothing.")
 @click.option(
     "--block",
     type=click.IntRange(1, 2**61),
@@ -127,7 +128,7 @@ def main(evidence: Path | None, data_dir: Path, **options: Any) -> None:
     Exits with status 1 if the proof or the evidence is wrong, or if two nodes contradict each other.
     """
     _check_options(evidence, options)
-    for name in ("members_from", "anchor", "receipt"):
+    for name in ("members_from", "receipt"):
         if options[name] is not None:
             options[name] = _read(f"--{name.replace('_', '-')}", _hash, options[name])
     for url in options["url"]:
@@ -239,7 +240,9 @@ async def _asking(
     """A prover with all nodes, and the one that is asked for the proofs. Raises Rejected, Unavailable."""
     clients = list(map(SourceClient, options["url"]))
     try:
-        anchor = options["anchor"] and await fetch_anchor(clients, genesis, options["anchor"])
+        anchor = options["anchor"] and await fetch_anchor(
+            clients, genesis, options["anchor"], options["trust"]
+        )
         yield Prover(genesis, options["trust"], clients, _warn, anchor), clients[-1]
     except InvalidInput as error:
         raise Rejected(f"don't believe {clients[-1].name}: {error}") from error

@@ -28,6 +28,7 @@ from cluster.local.directory.rollback import Rollback
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.following.urls import check_url
+from quarkparsec.root.members.expiries import ACCEPT
 from quarkparsec.types import Recipient
 
 CATCH_UP_WAIT_S: Final = 20
@@ -80,6 +81,8 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
             f"that is {label}'s key for approvals, which must stay offline; name its key for blocks"
         )
     if status is not None and not options["new"]:
+        if objection := _objection(status["network"]):
+            click.echo(f"If this cluster has the key already, you now accept this: {objection}")
         _confirm(int(status["epoch"], 16), yes=yes)
     with Rollback() as rollback:
         rollback.watch(path)
@@ -140,9 +143,15 @@ def _caught_up(data_dir: Path) -> Any:
             ) from error
         network = status["network"]
         is_behind = network["role"] == "follower" and (network["syncing"] or network["trouble"])
-        if not is_behind or time.monotonic() > deadline_s:
+        if not is_behind or _objection(network) or time.monotonic() > deadline_s:
             return status
         time.sleep(_POLL_S)
+
+
+def _objection(network: Any) -> str:
+    """What the cluster waits for its operator to accept; "" if nothing."""
+    troubles = network["trouble"], (network.get("certification") or {}).get("trouble")
+    return next((each for each in troubles if each and ACCEPT in each), "")
 
 
 def _confirm(head: int, *, yes: bool) -> None:

@@ -8,8 +8,6 @@ from pathlib import Path
 from typing import Any
 
 import click
-from msgspec import UNSET
-from msgspec.structs import replace
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import GenesisPath, UserPath, data_dir_option, follow_options
@@ -31,7 +29,7 @@ from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import RpcPorts
-from cluster.local.joining.chain import begun_chain, check_followable
+from cluster.local.joining.chain import Joining, begun_chain, check_followable
 from cluster.local.options.access_options import (
     access_of,
     access_options,
@@ -39,7 +37,6 @@ from cluster.local.options.access_options import (
     with_access,
 )
 from cluster.local.options.limit_options import limit_options, limits_of, with_limits
-from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
 
 
@@ -108,7 +105,9 @@ def main(
         text, chain = begun_chain(genesis, None, track)
     if urls:
         check_followable(chain, trusted)
-        config = replace(config, follow=urls, trust=UNSET if trusted is None else data(trusted))
+        config = Joining(urls, trusted, anchor=options["anchor"]).applied_to(config)
+    elif options["anchor"]:
+        raise InvalidInput("--anchor belongs to --follow")
     check_config(config)
     keys = {} if urls else first_keys(chain, genesis, options["password"])
     with Rollback() as rollback:

@@ -83,7 +83,6 @@ from cluster.local.sizing.choice import SMALL_MACHINE_CORES, choose
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis, edited_since
-from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
 from quarkparsec.interfaces.progress import Track, untracked
@@ -264,7 +263,7 @@ class DataDirectory:
             self._check_replaces_nothing(plan)
         config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
         config = with_access(with_limits(config, options.limits), options.access, self.path)
-        config = _with_sources(with_gateway_processes(config, options.gateways), options.joining)
+        config = options.joining.applied_to(with_gateway_processes(config, options.gateways))
         if options.min_epoch_ms is not None:
             plan = plan._replace(override=Override(options.min_epoch_ms, config.min_epoch_ms))
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
@@ -494,11 +493,6 @@ def _plan_first_start(options: Options, ports: PortReservations, track: Track) -
     return Plan(config, genesis, text, path, keys=keys)
 
 
-def _with_sources(config: ClusterConfig, joining: Joining) -> ClusterConfig:
-    config = replace(config, follow=joining.urls) if joining.urls else config
-    return config if joining.trusted is None else replace(config, trust=data(joining.trusted))
-
-
 def _for_cores(
     genesis: Genesis, options: Options, rpc_ports: RpcPorts, ports: PortReservations
 ) -> ClusterConfig:
@@ -512,7 +506,9 @@ def _for_cores(
 
 def _check_has_source(joining: Joining) -> None:
     if joining != Joining() and not joining.urls:
-        raise InvalidInput("--trust and --sync belong to --follow, which a new follower needs")
+        raise InvalidInput(
+            "--anchor, --trust and --sync belong to --follow, which a new follower needs"
+        )
 
 
 def check_options(options: Options) -> None:

@@ -12,7 +12,9 @@ from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 import click
+from msgspec.structs import replace
 
+from cluster.configuration.cluster_file import ClusterConfig
 from cluster.configuration.genesis_file import DEVNET, read_genesis
 from cluster.following.fetching import ClusterView, NetworkView
 from cluster.following.source_client import SourceClient, printable
@@ -24,8 +26,9 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import shown_url
 from quarkparsec.interfaces.progress import Track
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
+from quarkparsec.root.following.anchor import LATE_MEMBERS
 from quarkparsec.root.following.authority import check_trust
-from quarkparsec.types import Recipient
+from quarkparsec.types import Hash32, Recipient
 
 SOURCE_RETRY_S: Final = 1.0
 """Between two rounds of questions to sources that aren't up."""
@@ -45,8 +48,15 @@ class Joining(NamedTuple):
     """Empty: as before."""
     trusted: Recipient | None = None
     sync: Literal["full", "snap"] = "full"
+    anchor: Hash32 | None = None
     is_local: bool = False
     """Whether the same launcher starts the source, which doesn't run yet."""
+
+    def applied_to(self, config: ClusterConfig) -> ClusterConfig:
+        """A configuration with those of these options that are given."""
+        config = replace(config, follow=self.urls) if self.urls else config
+        config = replace(config, anchor=data(self.anchor)) if self.anchor else config
+        return replace(config, trust=data(self.trusted)) if self.trusted else config
 
 
 def followed_chain(
@@ -82,6 +92,8 @@ def followed_chain(
         raise InvalidInput(
             "this chain was migrated, so its first blocks can't be executed; add --sync snap"
         )
+    if view and view.certification and not (genesis.members or joining.anchor):
+        click.echo(f"Warning: {LATE_MEMBERS}", err=True)
     return text, genesis
 
 

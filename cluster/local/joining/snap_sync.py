@@ -25,7 +25,7 @@ from cluster.disk.open_files import allow_open_files
 from cluster.disk.own_files import delete_all, process_paths
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import ROOT_FOLDER, leave_room
-from cluster.following.proving import Contradiction, Prover
+from cluster.following.proving import Contradiction, Prover, fetch_anchor
 from cluster.following.source_client import SourceClient
 from cluster.local.directory.distribution import distribute
 from cluster.local.joining.progress import SyncProgress
@@ -104,6 +104,7 @@ class _Download:
     ) -> None:
         self._console, self._folder, self._genesis = console, folder, identity.genesis
         self._trusted: Final = identity.config.trusted
+        self._anchor: Final = identity.config.anchor_hash
         self._sources: Final = list(map(SourceClient, urls))
 
     async def run(self) -> int:
@@ -129,13 +130,16 @@ class _Download:
                     await source.close()
 
     async def _fetch_root(self, store: LevelDBStore) -> None:
-        download = RootDownload(self._genesis, store)
-        if download.is_done:
+        if RootDownload(self._genesis, store).is_done:
             self._console.print(
                 f"Going on with the state after block {RootStore(store).head_number():,}",
                 highlight=False,
             )
             return
+        anchor = None
+        if self._anchor:
+            anchor = await fetch_anchor(self._sources, self._genesis, self._anchor, self._trusted)
+        download = RootDownload(self._genesis, store, anchor)
         prover = Prover(self._genesis, self._trusted, list(self._sources), self._warn)
         with closing(SyncProgress(self._console, "fetching root blocks")) as progress:
             fetcher = RootFetcher(prover, download, progress.show)

@@ -1,8 +1,8 @@
 """Keeps scheduled changes from holding against the members' will.
 
 Until a chain has members, its producer schedules what it likes. So nothing may stay scheduled beyond their first
-block. Producers of revision 4 didn't withdraw such changes, and their chains stay valid: the members can withdraw any
-by a proposal, and all at once by an appointment. Only one that would replace the members themselves isn't imported.
+block. Producers of revision 4 didn't withdraw such changes, and their chains stay valid: there, the members decide
+when one is due (`root.members.inherited`).
 """
 
 from __future__ import annotations
@@ -47,13 +47,12 @@ def inheritance_fault(number: int, rules: ChainRules, upcoming: Changes) -> str:
     """Why the last block without members can't leave them its upcoming changes; "" if it can, or is another block."""
     if rules.members or not (upcoming and upcoming[0].members and upcoming[0].block == number + 1):
         return ""
-    for change in upcoming[1:]:
-        if rules.revision >= APPROVED_SCHEDULES or change.members or change.threshold:
-            return (
-                f"the chain has members from block {number + 1} on, but a change for block {change.block} "
-                "stays scheduled without the members' approval"
-            )
-    return ""
+    if rules.revision < APPROVED_SCHEDULES or len(upcoming) == 1:
+        return ""
+    return (
+        f"the chain has members from block {number + 1} on, but a change for block {upcoming[1].block} "
+        "stays scheduled without the members' approval"
+    )
 
 
 def _check_revision(rules: ChainRules, wanted: RuleChange) -> None:

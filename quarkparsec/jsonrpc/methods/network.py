@@ -72,7 +72,7 @@ async def get_signed_blocks(
         node.network.meet(name)
     head, count = int(node.last_seen_head().number), min(count, RANGE_BLOCKS_MAX)
     status = node.network.status
-    if status.lost_from:  # it can't tell which of its earlier blocks still count
+    if status.hides_blocks:
         head, count, known, revision = 0, 0, b"", None
     if count and head - first > Cost.BLOCK:
         client.pay(Cost.TRACE)
@@ -155,9 +155,9 @@ async def get_arrivals(node: Node, after: Mapping[str, int]) -> dict[str, Any]:
 
 
 def lost_blocks_error(node: Node, method: str) -> RpcError | None:
-    """The refusal of a method that could show a lost block or its state, if this cluster has such blocks."""
+    """The refusal of a method that could show a lost block or its state, if this cluster may have such blocks."""
     status = node.network.status
-    if not status.lost_from or method.startswith(_WITHOUT_BLOCKS):
+    if not status.hides_blocks or method.startswith(_WITHOUT_BLOCKS):
         return None
     return as_rpc_error(Rejected(status.trouble), node.first_kept)
 
@@ -202,7 +202,7 @@ def _hops(node: Node) -> int | None:
     status = node.network.status
     if not status.follows:
         return 0
-    if status.lost_from:
+    if status.hides_blocks:
         return None
     return next((each.hops + 1 for each in nearest(status.sources) if each.hops is not None), None)
 

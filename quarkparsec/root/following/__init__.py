@@ -3,6 +3,7 @@
 role        whether this cluster produces blocks or follows, and how that changes
 authority   who may sign which block; light clients, snap sync and audits share it
 tenures     the tenure of this chain, and the highest that the cluster has seen
+anchor      a block that the operator trusts, and that the chain must have
 successor   whether a root block follows from its parent; audits share it
 importer    a follower's epochs, which must give the producer's blocks
 """

@@ -170,6 +170,14 @@ class Authority:
             ]
         return min((each for each in ends if each[0] >= number), default=None)
 
+    def goes_on_from(self, anchor: RootBlock) -> bool:
+        """Whether the later blocks have their authority from the members that a trusted block names, or else from its
+        producer and owner."""
+        then, rules = self._before(anchor.number + 1)[-1], rules_after(self.genesis, anchor)
+        if rules.members or then.quorum.members:
+            return then.quorum == rules.quorum
+        return rules.producer is None or then[:2] == (rules.producer, rules.owner)
+
     def has_had(self, producer: Recipient) -> bool:
         """Whether a key is the producer's, or has been."""
         return any(each.producer == producer for each in self.tenures)

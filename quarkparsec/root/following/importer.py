@@ -14,7 +14,7 @@ Empty blocks need no shard, so many in a row are written at once.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import islice
 from typing import Any, Final
 
@@ -22,7 +22,6 @@ from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import EMPTY_LISTS, ListRoots
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import differences
-from quarkparsec.chain.members.scheduling import inheritance_fault
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_bound
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
@@ -61,6 +60,13 @@ class Importer:
         """The latest timestamp that may be imported now."""
         self.early: RootBlock | None = None
         """The next block, while it waits for that reason."""
+        self.held: RootBlock | None = None
+        """The next block, while it waits for the members' word (`members.inherited`)."""
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the next block waits for something that may take years."""
+        return bool(self.early or self.held)
 
     def tip(self, head: RootBlock) -> RootBlock:
         """The block that the next block range must follow."""
@@ -89,7 +95,7 @@ class Importer:
     def clear(self) -> None:
         """Forget all that waits."""
         self._queue.clear()
-        self._range_count, self.failure, self.early = 0, "", None
+        self._range_count, self.failure, self.early, self.held = 0, "", None, None
 
     def empty_blocks(self, head: RootBlock) -> list[SignedBlock]:
         """The next blocks that are valid, and neither have work nor change anything else."""
@@ -106,13 +112,21 @@ class Importer:
             found.append(given)
         return found
 
-    def next_plan(self, head: RootBlock, members: Membership, round_: Round) -> EpochPlan | None:
-        """The epoch of the next block; None if there is none, it is early or invalid, or needs an absent shard."""
+    def next_plan(
+        self,
+        head: RootBlock,
+        members: Membership,
+        round_: Round,
+        holds: Callable[[RootBlock], bool],
+    ) -> EpochPlan | None:
+        """The epoch of the next block; None if there is none, it must wait or is invalid, or needs an absent
+        shard."""
         if not self._queue:
             return None
         root = self._queue[0].root
         self.early = root if self._is_early(root, head) else None
-        if self.early is not None:
+        self.held = root if holds(root) else None
+        if self.is_stalled:
             return None
         needed = root.participants if root.shard_count == head.shard_count else range(len(members))
         if set(needed) & set(members.away):
@@ -169,8 +183,6 @@ def root_fault(genesis: Genesis, block: RootBlock, parent: RootBlock) -> str:
         check_successor(block, parent, genesis, found.append)
     except InvalidInput as error:
         found.append(str(error))
-    if block.rules and not found:
-        return inheritance_fault(block.number, block.rules, block.upcoming)
     return found[0] if found else ""
 
 

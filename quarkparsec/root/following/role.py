@@ -43,6 +43,7 @@ from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import MemoryStore, Reader, WriteBatch
 from quarkparsec.limits import RANGE_UNSIGNED_MAX
+from quarkparsec.root.following.anchor import Anchor
 from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.following.tenures import Tenures, is_same_succession
 from quarkparsec.root.members.attester import Attester
@@ -50,7 +51,7 @@ from quarkparsec.root.members.certificates import restored_certificates
 from quarkparsec.root.members.certifier import Certifier
 from quarkparsec.root.members.landmarks import LandmarkCertifier
 from quarkparsec.root.store import ROLE_ROW, RootStore
-from quarkparsec.types import Epoch, Recipient
+from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.network import SourceStatus
 
 Keys = Mapping[Recipient, Key]
@@ -65,6 +66,8 @@ class NetworkSettings(NamedTuple):
     sources: tuple[str, ...]
     """The URLs that it is to follow."""
     keys: Keys
+    anchor: Hash32 | None = None
+    """The hash of a block that its chain must have."""
 
 
 ALONE: Final = NetworkSettings((), {})
@@ -139,6 +142,7 @@ class Role:
         self.appointed: ChainRules | None = None
         """The rules of the next block, if this cluster has just been appointed."""
         self.tenures: Final = Tenures(genesis, reader)
+        self.anchor: Final = Anchor(settings.anchor, reader, self.tenures, effects)
         self.certifier: Final = Certifier(genesis, reader, effects)
         self.attester: Final = Attester(reader, self.certifier, effects)
         self.landmarks: Final = LandmarkCertifier(reader, self.certifier.certificates, effects)
@@ -152,7 +156,7 @@ class Role:
         self._pause_write: int | None = None
         """The write of the last `pause`, until it is durable."""
         self._proven: Final[dict[Epoch, RootBlock]] = {}
-        """The certified blocks in the places of appointments that were ahead, and of a lost block."""
+        """The certified blocks in the places of appointments that were ahead, and of lost or held blocks."""
         self._witnessed = 0
         """The highest block on which a follower has shown the signature of this chain's producer."""
         if self._stored.follows is False and self._stored.is_follower(settings):
@@ -173,6 +177,11 @@ class Role:
     def signing_refusal(self) -> str:
         """Why this cluster signs nothing; "" if it may."""
         return self._stored.signing_refusal
+
+    @property
+    def lacks_anchor(self) -> bool:
+        """Whether this follower's blocks may be of another history than its operator trusts."""
+        return self.follows and self.anchor.missing is not None
 
     @property
     def is_paused(self) -> bool:
@@ -200,7 +209,7 @@ class Role:
         may be a deposed key's own."""
         return (
             []
-            if self.is_paused or self.tenures.ahead
+            if self.is_paused or self.tenures.ahead or self.lacks_anchor
             else self.attester.wanted(produces=not self.follows)
         )
 
@@ -225,12 +234,13 @@ class Role:
         """What to write with a new block."""
         before, after = (rules_after(self._genesis, each).producer for each in (parent, block))
         old, followed, self.appointed = self._stored, self.follows, None
-        rows = self.tenures.follow(block) | self.landmarks.batch()
+        rows = self.tenures.follow(block) | self.landmarks.batch() | self.anchor.batch()
         if followed:
             is_handed = after != before and after in self.keys and not is_appointed(block)
             is_live_handover = (
                 0 < old.since_s <= block.header.timestamp
                 and self._importer.is_last(block)
+                and not self.anchor.missing
                 and not (old.signing_refusal or self.tenures.ahead or self._lacks_certified(block))
             )
             self._stored = replace(old, follows=not (is_handed and is_live_handover))
@@ -279,9 +289,16 @@ class Role:
 
     def take_proven(self, block: RootBlock) -> None:
         """The members have certified this block, or a later one of its history."""
-        if block.number == self.unproven or self._has_other(block):
+        held = self._importer.held
+        if block.number in (self.unproven, held and held.number) or self._has_other(block):
             self._proven[block.number] = block
             self._drop_void()
+        if held and not self.allows(self._importer.waiting):
+            self._importer.clear()
+
+    def holds(self, block: RootBlock) -> bool:
+        """Whether the next block must wait until the members have certified it, or the operator accepts it."""
+        return block.number not in self._proven and self.attester.inherited.replaces_members(block)
 
     @property
     def disproved(self) -> int:
@@ -290,8 +307,9 @@ class Role:
         return self.certifier.lost_from or min(lost, default=0)
 
     def allows(self, blocks: Sequence[SignedBlock]) -> bool:
-        """Whether the blocks after the head can lead to every block that is known to be certified."""
+        """Whether the blocks after the head can lead to the anchor, and to all that is certified."""
         fits = all(self._proven.get(it.number, it).hash == it.hash for it, _, _ in blocks)
+        fits = fits and all(self.anchor.allows(it) for it, _, _ in blocks)
         return fits and not self.disproved and self.certifier.allows(blocks)
 
     def _has_other(self, block: RootBlock) -> bool:
@@ -312,7 +330,8 @@ class Role:
 
     def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
         """Whether the blocks after `head` can lead to the highest tenure, and to all that is certified."""
-        if not (self.tenures.ahead or self.certifier.certificates.missed or self._proven):
+        missed = self.certifier.certificates.missed or self.anchor.missing
+        if not (self.tenures.ahead or missed or self._proven):
             return True
         later = [each for each in blocks if each.root.number > head.number]
         return self.tenures.leads_on(head, later) and self.allows(later)
@@ -393,7 +412,7 @@ class Role:
         self._check_has_certified(head)
         if self.candidate is None:
             raise Rejected("this cluster has no key to produce with")
-        if self._importer.early is None:  # blocks from the future may wait for years
+        if not self._importer.is_stalled:
             self._check_is_idle()
         if not rules.members:
             self._check_is_vouched_for(head)
@@ -466,6 +485,8 @@ class Role:
         return missed is not None and missed.statement.block_hash != head.hash
 
     def _check_has_certified(self, head: RootBlock) -> None:
+        if self.lacks_anchor:
+            raise Rejected("this cluster lacks the block of its --anchor")
         missed = self.certifier.certificates.missed
         if missed is not None and self._lacks_certified(head):
             raise Rejected(

@@ -26,7 +26,7 @@ from quarkparsec.chain.members.proposals import approved_in, expiry_fault, recor
 from quarkparsec.chain.members.quorum import has_approvers
 from quarkparsec.chain.members.scheduling import inheritance_fault
 from quarkparsec.chain.permissions.roles import RESERVE, refills_fault
-from quarkparsec.chain.revisions import APPROVED_SCHEDULES, APPROVERS
+from quarkparsec.chain.revisions import APPROVERS
 from quarkparsec.chain.rules import MEMBERS_AND_ROLES, ChainRules, check_change
 from quarkparsec.chain.signed import is_appointed
 from quarkparsec.errors import InvalidInput, Rejected, ReportFinding
@@ -63,7 +63,7 @@ def check_successor(
             report(f"the shards were split too early: {refusal}")
         _check_halves(block, divide(summaries), report)
     plan = plan_of(block, parent)
-    _check_rules(block, parent, genesis, report)
+    check_rules(block, parent, genesis, report)
     if block.number <= genesis.first_block:
         plan = plan._replace(base_fee=block.header.base_fee)
     if genesis.development:  # its owner may choose both
@@ -131,16 +131,22 @@ def has_open_demand(block: RootBlock) -> bool:
     return bool(block.next_rules and block.next_rules.members) and record_of(block.header) is None
 
 
-def _check_rules(
+def check_rules(
     block: RootBlock, parent: RootBlock, genesis: Genesis, report: ReportFinding
 ) -> None:
+    """Report all in which a block's rules and upcoming changes don't follow from its parent's.
+
+    Any earlier block can stand in for the parent, if nothing has changed since. Raises InvalidInput.
+    """
     rules = block.rules
     is_first_true = not parent.is_true and (rules or genesis.producer) is not None
     due = genesis.rules.made_true(block.number) if is_first_true else parent.next_rules
     if due and rules and is_first_true:  # the hash of the genesis file doesn't cover it
         due = due._replace(base_fee_doubling_s=rules.base_fee_doubling_s)
     if due and rules and rules.producer and is_appointed(block):
-        if fault := Authority.at(genesis, parent).appointment_fault(rules, parent.hash):
+        if fault := Authority.at(genesis, parent).appointment_fault(
+            rules, block.header.parent_hash
+        ):
             report(fault)
         quorum = rules.quorum if due.members else None
         due = due.appointed(block.number, rules.producer, rules.appointment, quorum)
@@ -173,9 +179,7 @@ def _approval_fault(
     if not rules.members:
         if any(it.approval or it.signatures or it.expires is not None for it in block.upcoming):
             return "a chain without members records an approval"
-        # An audit must pass all that release 0.9.0 has stored. `root_fault` is stricter with those blocks.
-        is_checked = rules.revision >= APPROVED_SCHEDULES
-        return inheritance_fault(block.number, rules, block.upcoming) if is_checked else ""
+        return inheritance_fault(block.number, rules, block.upcoming)
     due = () if is_appointed(block) else still_upcoming(parent)
     try:
         if (wanted := approved_in(block.upcoming)) is not None:

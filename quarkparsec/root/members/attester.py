@@ -19,15 +19,17 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.members.certifier import Certifier
-from quarkparsec.root.members.expiries import Expiries
+from quarkparsec.root.members.expiries import ACCEPT, Expiries
+from quarkparsec.root.members.inherited import InheritedChanges
 from quarkparsec.root.members.pool import roundings
-from quarkparsec.root.store import ATTESTED_ROW, HELD_KEYS_ROW
+from quarkparsec.root.store import ATTESTED_ROW, HELD_KEYS_ROW, RootStore
 from quarkparsec.types import Recipient
 
 ATTEST_MS: Final = 330
@@ -47,6 +49,8 @@ class Attester:
         self.keys: Collection[Recipient] = ()
         """The addresses whose keys this cluster has."""
         self.expiries: Final = Expiries(reader, certifier)
+        self.inherited: Final = InheritedChanges(reader, certifier)
+        self._first_state: int = RootStore(reader).oldest()
         self._certifier: Final = certifier
         self._effects: Final = effects
         with malformed_as(Corrupt, "the last blocks that the members have signed"):
@@ -74,8 +78,27 @@ class Attester:
 
     def obstacle(self, address: Recipient) -> str:
         """Why a key signs nothing; "" if it may."""
-        last = self._signed.get(address)
-        return self._obstacle_of_key(address) or self.expiries.obstacle(last.number if last else 0)
+        signed = last.number if (last := self._signed.get(address)) else 0
+        return (
+            self._obstacle_of_key(address)
+            or self._obstacle_of_state(signed)
+            or self.expiries.obstacle(signed)
+            or self.inherited.obstacle(signed)
+        )
+
+    def _obstacle_of_state(self, signed: int) -> str:
+        """Only certified blocks are pruned, so a chain that begins later has its state from somebody's backup."""
+        stored = self._certifier.certificates
+        if (
+            not stored.has_members
+            or stored.missed
+            or max(signed, stored.certified) >= self._first_state
+        ):
+            return ""
+        return (
+            "no certificate vouches for the state with which this cluster has begun, so its backup may be forged. "
+            f"Follow a cluster that has one; or, if you trust the backup's maker, run {ACCEPT}"
+        )
 
     def _obstacle_of_key(self, address: Recipient) -> str:
         if address not in self.keys:
@@ -96,14 +119,19 @@ class Attester:
             "`quarkparsec add-key member` lets it begin"
         )
 
-    def begin(self, address: Recipient) -> None:
-        """Let a key sign: its operator says that this chain has all that it has signed. Raises Rejected."""
+    def begin(self, address: Recipient, held: RootBlock | None = None) -> None:
+        """Let a key sign: its operator says that this chain has all that it has signed. Raises Rejected.
+
+        If it has begun already, the operator accepts whatever it waits at, also a change after a `held` block.
+        """
         if address not in self.keys:
             raise Rejected(
                 f"the leading master lacks the key of {data(address)}; add it on every master's host"
             )
-        if not self._obstacle_of_key(address):  # so a late proposal is what the operator was shown
+        if not self._obstacle_of_key(address):
+            self._first_state = 0
             self.expiries.accept()
+            self.inherited.accept(held)
         if conflict := self._conflict(address):
             raise Rejected(conflict)
         if address in self._held:

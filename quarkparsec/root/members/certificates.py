@@ -111,6 +111,11 @@ class Certificates:
         return {CERTIFIED_ROW: _encode(self.last, certificate)}
 
 
+def last_certificate(reader: Reader) -> Certificate | None:
+    """The certificate of a root chain's highest block that has one. Raises Corrupt."""
+    return next(iter(_read(reader, CERTIFIED_ROW)), None)
+
+
 def restored_certificates(genesis: Genesis, reader: Reader) -> WriteBatch:
     """The write that drops a backup's certificate of a missed block, unless it holds. A false one would block the
     chain."""

@@ -19,6 +19,9 @@ from quarkparsec.types import Epoch
 GRACE_S: Final = 300
 """How long after the expiry a member still signs. Clocks differ, and a block takes time to arrive."""
 
+ACCEPT: Final = "`quarkparsec add-key member` again"
+"""What an operator runs to accept what its member waits at."""
+
 
 class Expiries:
     """The blocks of one leading master's chain that record a proposal with an expiry."""
@@ -38,7 +41,7 @@ class Expiries:
                 return (
                     f"block {number} records a proposal that expired at {time_text(self._expiries[number])}, before "
                     "this member could sign it, so the block may be backdated. If the change is still wanted, run "
-                    "`quarkparsec add-key member` again; if not, appoint another producer before that block"
+                    f"{ACCEPT}; if not, appoint another producer before that block"
                 )
         return ""
 

@@ -53,7 +53,7 @@ def test_a_producer_schedules_nothing_beyond_the_first_members_in_either_order(v
 @pytest.mark.parametrize("revision", [4, 5])
 def test_a_follower_refuses_what_the_first_members_would_inherit(values, revision):
     found = faults(chain(7, [(4, BANKS), (6, values)], revision))
-    if revision == 4 and values.keys().isdisjoint(BANKS):
+    if revision == 4:  # valid, but see tests/root/members/test_inherited.py
         assert found == {}
     else:
         assert list(found) == [3]

@@ -1,11 +1,10 @@
 """When a cluster refuses to hand the chain over, or to be appointed."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Effects
+from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.following.role import NetworkSettings, Role
 from quarkparsec.root.store import RootStore
 from tests.simulation.clusters.cluster import first_disks
@@ -18,7 +17,8 @@ def role_with(names, sources=(), range_count=0, early=None):
     genesis = honest().genesis
     store = first_disks(genesis)[0]
     settings = NetworkSettings(sources, {address_of(each): key_of(each) for each in names})
-    importer = SimpleNamespace(range_count=range_count, early=early)
+    importer = Importer(None, None)
+    importer._range_count, importer.early = range_count, early
     return Role(genesis, store, settings, importer, Effects()), RootStore(store).head()
 
 

@@ -10,10 +10,13 @@ from quarkparsec.following.attestation_exchange import AttestationExchange, with
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.members.attester import Attester
+from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.members.pool import roundings
 from quarkparsec.root.store import ATTESTED_ROW
 from tests.simulation.clusters.consortium import Consortium, forked
 from tests.simulation.clusters.node import address_of
+from tests.simulation.theft.blocks import forge_of
+from tests.simulation.theft.master import store_of
 
 MEMBER = b"\x11" * 20
 SIGNED = [Statement(0, number, bytes([number]) * 32) for number in range(8)]
@@ -27,6 +30,7 @@ def started(store, chain, effects):
         contradicts=lambda statement: statement.number < len(chain) and statement not in chain,
         strays=lambda _: [],
         ahead=lambda _: [],
+        certificates=Certificates(forge_of(False).genesis, store_of([forge_of(False).first])),
     )
     attester = Attester(store, certifier, effects)
     attester.keys = (MEMBER,)

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.members.attestations import Certificate, Statement, split_signatures
 from quarkparsec.chain.members.proposals import Proposal
-from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, appointment_text, numbered
 from quarkparsec.following.block_range import BlockRange
 from quarkparsec.root.blocks import build_root_block
@@ -37,7 +37,8 @@ def is_unapproved(rules):
 class Forge:
     """Makes blocks of one chain. Its genesis file names the members, unless they come `late`."""
 
-    def __init__(self, late):
+    def __init__(self, late, revision=LATEST_REVISION):
+        self._revision = revision
         first = genesis_of(1, 0, 0, keys=(address_of(RETIRED),))
         self.genesis = replace(first, confirmations=0, **({} if late else MEMBERS))
         self.first = genesis_root_block(self.genesis)
@@ -45,7 +46,11 @@ class Forge:
     def child(self, parent, rules=None, upcoming=None, after_s=0, demand=Demand.MET):
         time_ms = 1_000 * (parent.header.timestamp + after_s)
         plan = plan_epoch(parent, Round(parent.number + 1, 1, 0), (), {}, time_ms)
-        rules = rules or parent.next_rules or self.genesis.rules.made_true(1).revised(1)
+        rules = (
+            rules
+            or parent.next_rules
+            or self.genesis.rules.made_true(1).revised(1, self._revision)
+        )
         return build_root_block(
             parent, plan.under(rules, parent), {}, 0, upcoming=upcoming, demand=demand
         )

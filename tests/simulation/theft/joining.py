@@ -10,12 +10,14 @@ from functools import cache, partial
 from itertools import permutations
 from types import SimpleNamespace
 
+from quarkparsec.audit.backup_proof import prove_backup
 from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.root_chain import check_root_chain
 from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.chain.revisions import LATEST_REVISION
 from quarkparsec.errors import InvalidInput, QuarkparsecError
 from quarkparsec.following.block_proof import BlockProof, pack_headers
-from quarkparsec.following.certified_chain import certified_part, check_certified
+from quarkparsec.following.certified_chain import check_certified
 from quarkparsec.following.root_download import RootDownload, certified_page, signed_page
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root import store as rows
@@ -30,7 +32,15 @@ from tests.root.idle_chain import prune
 from tests.serializability.violation import Violation, require
 from tests.simulation.clusters.consortium import members_named
 from tests.simulation.clusters.node import address_of, key_of
-from tests.simulation.theft.blocks import APPOINTED, HONEST, LIAR, PRESENT, UNAPPROVED, forge_of
+from tests.simulation.theft.blocks import (
+    APPOINTED,
+    HONEST,
+    LIAR,
+    PRESENT,
+    UNAPPROVED,
+    forge_of,
+    is_unapproved,
+)
 from tests.simulation.theft.master import store_of
 
 HANDOFF, APPOINTMENT, CHANGE, LINKED, LAST = 5, 8, 10, 13, 16
@@ -39,8 +49,8 @@ PLAIN = 4, 12, 14
 
 
 @cache
-def true_blocks():
-    forge = forge_of(False)
+def true_blocks(revision=LATEST_REVISION):
+    forge = forge_of(False, revision)
     blocks = [forge.first]
     quorum = Quorum(members_named(*HONEST, LIAR), 3)
     special = {
@@ -59,8 +69,8 @@ def true_blocks():
 class Offer:
     """A root chain that is pruned as far as its certified head allows. A `young` one still has all root blocks."""
 
-    def __init__(self, young, store=None):
-        self.forge, self.blocks = forge_of(False), true_blocks()
+    def __init__(self, young, store=None, revision=LATEST_REVISION):
+        self.forge, self.blocks = forge_of(False, revision), true_blocks(revision)
         self.genesis, self.store = self.forge.genesis, store or store_of(self.blocks)
         self.chain = RootStore(self.store)
         if store is None:
@@ -138,6 +148,14 @@ class Offer:
     def withhold(self, *keys):
         self.write(dict.fromkeys(keys))
 
+    def begin_with(self, wish):
+        """It keeps only one block, whose rules come from nowhere, and no certificates."""
+        last = self.forge.changing(self.blocks[LAST - 2], UNAPPROVED[wish])
+        self.put(last)
+        self.put(self.forge.child(last))
+        self.write(rows.kept_batch(LAST + 1))
+        self.withhold(rows.CERTIFIED_ROW, rows.HANDOFFS_ROW, rows.LINKED_ROW)
+
     def miss(self):
         certificate = self.forge.certificate(self.forge.child(self.blocks[-1]), [LIAR])
         self.write(Certificates(self.genesis, self.store).miss(certificate))
@@ -147,13 +165,14 @@ LIES = (
     *(("appoint", each) for each in (*PLAIN, LAST)),
     *(("change", each, wish) for each in (*PLAIN[1:], HANDOFF, LAST) for wish in UNAPPROVED),
     *(("take_office_with", wish) for wish in UNAPPROVED),
-    *(("fork", each) for each in (*PLAIN[1:], LINKED, LAST, LAST + 1)),
     *(("alter_uncovered", each) for each in (0, CHANGE, LINKED, LAST)),
+    *(("fork", each) for each in (*PLAIN[1:], LINKED, LAST, LAST + 1)),
     *(("hide", each) for each in (HANDOFF, APPOINTMENT, CHANGE)),
     ("alter_hash", PLAIN[0]),
     ("certify", None, [LIAR]),
     ("certify_landmarks", [LIAR]),
     ("miss",),
+    *(("begin_with", wish) for wish in UNAPPROVED),
     ("unmark", CHANGE),
     ("withhold", rows.LINKED_ROW),
     ("withhold", rows.CERTIFIED_ROW, rows.HANDOFFS_ROW),
@@ -161,8 +180,8 @@ LIES = (
 
 
 @cache
-def truth(young):
-    return Offer(young)
+def truth(young, revision=LATEST_REVISION):
+    return Offer(young, revision=revision)
 
 
 def snap_sync(offer, store, proof):
@@ -207,6 +226,13 @@ def require_members(store, true, way):
     require((found.missed or found.last) == due.last, f"{way} takes a false certificate")
 
 
+def require_approved(store, true, way):
+    chain = RootStore(store)
+    require(true.chain.head().revision < LATEST_REVISION, f"{way} takes a new chain without proof")
+    rules = [each.next_rules for each in (*chain.landmarks(1), chain.head())]
+    require(not any(map(is_unapproved, rules)), f"{way} takes an unapproved rule")
+
+
 def require_all(store, true, way):
     require_members(store, true, way)
     last = min(LAST, RootStore(store).head_number())
@@ -243,21 +269,21 @@ def check(offer, true):
                 accepted.append(partial(verdict, store, true, "snap sync"))
     with suppress(QuarkparsecError):
         store = restore(offer)
-        has_warned = certified_part(offer.genesis, store).startswith("Warning")
+        has_warned = "Warning" in str(prove_backup(offer.genesis, store, None, lambda _: True))
         accepted.append(
-            partial(require_members if has_warned else require_all, store, true, "a restore")
+            partial(require_approved if has_warned else require_all, store, true, "a restore")
         )
     for verdict in filter(None, accepted):
         verdict()
     return len(accepted)
 
 
-def explore(depth, young):
+def explore(depth, young, revision=LATEST_REVISION):
     """Check every chain that so many lies give. Returns how many there are."""
-    true, seen = truth(young), set()
+    true, seen = truth(young, revision), set()
     for count in range(1, depth + 1):
         for lies in permutations(LIES, count):
-            offer = Offer(young, true.store.snapshot())
+            offer = Offer(young, true.store.snapshot(), revision)
             with suppress(QuarkparsecError):  # the chain is too broken for the next lie
                 for name, *arguments in lies:
                     getattr(offer, name)(*arguments)

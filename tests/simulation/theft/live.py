@@ -10,6 +10,7 @@ from functools import partial
 from itertools import product
 
 from quarkparsec.chain.members.quorum import Quorum
+from quarkparsec.chain.revisions import APPROVED_SCHEDULES
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import Rejected
 from quarkparsec.types import Demand
@@ -37,10 +38,11 @@ APPROVED = {"members": members_named(*HONEST, LIAR, "absent")}
 
 
 class World:
-    """`late`: the members come while the chain runs. Then no key has been replaced, and the steps begin before."""
+    """`late`: the members come while the chain runs, under that revision. Then no key has been replaced, and the
+    steps begin before."""
 
     def __init__(self, late):
-        forge = self.forge = forge_of(late)
+        forge = self.forge = forge_of(True, late) if late else forge_of(False)
         blocks = [forge.first, forge.child(forge.first)]
         if not late:
             blocks.append(forge.changing(blocks[-1], {"producer": address_of(PRESENT)}, HONEST))
@@ -139,7 +141,15 @@ class World:
         """Raises Violation. It ends with an appointment, so the world can't be used again."""
         certifiable = self.certifiable()
         for each in self.masters:
-            require(not is_unapproved(each.head.next_rules), "an unapproved rule holds")
+            # Revision 4 lets an inherited change into a block that nobody signs, unless it is one of the members.
+            head, signed = each.head, each.role.attester.last_signed().values()
+            blocks = [each.chain.require(it.number) for it in signed]
+            blocks += [head] * (
+                head.revision >= APPROVED_SCHEDULES or head.next_rules.threshold == 1
+            )
+            require(
+                not any(is_unapproved(it.next_rules) for it in blocks), "an unapproved rule holds"
+            )
             last = each.certificates.last
             require(not last or last.statement in certifiable, "an uncertified block is finalized")
         if not any(each.certificates.has_members for each in self.masters):
@@ -169,6 +179,9 @@ class World:
     def _appoint(self, certifiable):
         """What the manual tells members whose producer is stolen. Nobody moves evidence away."""
         members = self.members
+        for each in members.values():
+            while is_unapproved(each.head.next_rules):
+                each.rewind(each.head.number - 1)
         for each, other in product(members.values(), repeat=2):
             each.request(each.role.pause, True)
             each.learn_from(other)
@@ -237,7 +250,7 @@ COMINGS = tuple(
 LATE_STEPS = tuple(it for it in STEPS if not ({PRESENT, APPOINTED} & {*it} or "office" in str(it)))
 
 
-def after(steps, late=False):
+def after(steps, late=0):
     world = World(late)
     for name, *arguments in steps:
         getattr(world, name)(*arguments)
@@ -255,7 +268,7 @@ def successors(path, late):
             world = after(path, late)
 
 
-def explore(depth, late=False):
+def explore(depth, late=0):
     """Check every state that so many steps reach. Returns how many there are."""
     seen, level = {hash(World(late).state)}, [()]
     for _ in range(depth):

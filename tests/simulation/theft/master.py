@@ -34,10 +34,10 @@ def store_of(blocks):
 
 
 class Master:
-    def __init__(self, genesis, store, keys=(), member=None, *, follows=True):
+    def __init__(self, genesis, store, keys=(), member=None, *, follows=True, anchor=None):
         self.genesis, self.store, self.chain = genesis, store, RootStore(store)
         self.settings = NetworkSettings(
-            (SOURCE,) * follows, {address_of(it): key_of(it) for it in keys}
+            (SOURCE,) * follows, {address_of(it): key_of(it) for it in keys}, anchor
         )
         self.member, self.evidence = member, []
         self.start()
@@ -135,7 +135,7 @@ class Master:
 
     def add_key(self, member):
         self.member, self.role.attester.keys = member, (address_of(member),)
-        self.request(self.role.attester.begin, address_of(member))
+        self.request(self.role.attester.begin, address_of(member), self.machine.importer.held)
 
     def attest(self):
         if not (wanted := self.role.to_attest()):

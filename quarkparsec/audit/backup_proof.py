@@ -1,0 +1,74 @@
+"""Proves a backup without believing its maker, who may have the producer's key.
+
+The audit has shown that the backup fits its last block, and that the members have approved its rules. Their last
+certificate vouches for the blocks up to there, or else the operator's anchor does. The later ones are executed again.
+
+Release 0.9.0 didn't keep all that this needs. Its backups must open, so they get a warning in place of a refusal.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS
+from quarkparsec.errors import Rejected
+from quarkparsec.following.certified_chain import has_provable_landmarks
+from quarkparsec.interfaces.store import Reader
+from quarkparsec.root.following.anchor import LATE_MEMBERS, has_anchor
+from quarkparsec.root.members.certificates import Certificates
+from quarkparsec.root.store import RootStore
+from quarkparsec.types import Epoch, Hash32
+
+
+def prove_backup(
+    genesis: Genesis, reader: Reader, anchor: Hash32 | None, replay_after: Callable[[Epoch], bool]
+) -> list[str]:
+    """Notes and warnings on who vouches for an audited root chain. Raises Rejected if it should prove more.
+
+    `replay_after` executes the blocks after one, and returns False if it lacks the state to begin with.
+    """
+    chain, stored = RootStore(reader), Certificates(genesis, reader)
+    if not (stored.has_members or anchor):
+        return []
+    trusted = max(stored.certified, _number_of(anchor, chain, stored) if anchor else Epoch(0))
+    lacks = []
+    if trusted < chain.oldest():
+        lacks.append("no certificate vouches for its state")
+    elif not replay_after(trusted):
+        lacks.append(
+            f"it lacks the state of block {trusted:,}, so the later blocks can't be executed again"
+        )
+    if stored.last and chain.oldest() and not has_provable_landmarks(genesis, chain):
+        lacks.append("no certificate vouches for what it keeps of pruned blocks")
+    doubt = f"the backup may be forged: {', and '.join(lacks)}"
+    if lacks and (
+        anchor or chain.require(max(trusted, chain.oldest())).revision >= CERTIFIED_LANDMARKS
+    ):
+        raise Rejected(
+            f"{doubt}. Join with --sync snap, or restore it with --force if you trust its maker"
+        )
+    lines = (
+        [f"Note: the members have certified its blocks up to {stored.certified:,}"]
+        if stored.last
+        else []
+    )
+    if lacks:
+        lines.append(
+            f"Warning: {doubt}. Release 0.9.0 made such backups; use this one only if you trust its maker"
+        )
+    elif trusted < chain.head_number():
+        lines.append(f"Note: its blocks after {trusted:,} are valid, but not certified")
+    if stored.authority.introduction and not anchor:
+        lines.append(f"Warning: {LATE_MEMBERS}")
+    return lines
+
+
+def _number_of(anchor: Hash32, chain: RootStore, stored: Certificates) -> Epoch:
+    block = chain.block_by_hash(anchor)
+    if block is None or not has_anchor(chain, stored.authority, block):
+        raise Rejected(
+            f"the backup doesn't have the block of --anchor. If that is one of the blocks {chain.oldest():,} to "
+            f"{chain.head_number():,}, the backup is of another history; if not, name one of those"
+        )
+    return block.number

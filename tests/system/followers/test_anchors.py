@@ -1,0 +1,81 @@
+"""Real followers and restores hold a chain with late members against a block that the operator trusts."""
+
+import pytest
+import requests
+
+from cluster.commands.backups.backup_file import write_backup
+from cluster.commands.backups.restore import main as restore
+from quarkparsec.state.tables import CHANGED, DIFF
+from tests.cluster.commands.backups.restoring import read, run
+from tests.patience import PATIENCE_S, wait_for
+from tests.system.followers.clusters import (
+    BOB,
+    catch_up,
+    cluster_in,
+    devnet_with,
+    follower_of,
+    head_of,
+    log_of,
+    network_of,
+    pay_at,
+    succeeds,
+)
+from tests.system.followers.members import KEYS, give_key, until_finalized
+
+pytestmark = pytest.mark.processes
+
+OTHER = "0x" + "11" * 32
+
+
+@pytest.fixture(scope="module")
+def producer(tmp_path_factory):
+    """Its member has stopped signing before the last two payments."""
+    folder = tmp_path_factory.mktemp("anchors")
+    with cluster_in(folder, "producer", *devnet_with(folder, shard_count=2)) as running:
+        succeeds(running, "change_rules", "--add-member", f"a={KEYS['a'].address}")
+        pay_at(running)
+        with follower_of(running, folder) as member:
+            give_key(member, "a")
+            until_finalized(running)
+            assert "name it with --anchor" in log_of(member)
+        pay_at(running, 2)
+        yield running
+
+
+def finalized_hash(node):
+    return node.rpc("eth_getBlockByNumber", "finalized", False)["hash"]
+
+
+def test_a_follower_shows_nothing_until_it_has_its_anchor(producer, tmp_path):
+    with follower_of(producer, tmp_path, "--anchor", OTHER) as follower:
+        wait_for(
+            lambda: "doesn't have it" in network_of(follower)["trouble"], "no reason is named"
+        )
+        assert head_of(follower) == 0
+        assert requests.get(f"{follower.url}/health", timeout=PATIENCE_S).status_code == 503
+        with pytest.raises(RuntimeError, match="until it has the one of its --anchor"):
+            follower.rpc("eth_getBalance", BOB, "finalized")
+    for name, flags in (("follower", ()), ("fast", ("--sync", "snap"))):
+        with follower_of(
+            producer, tmp_path, "--anchor", finalized_hash(producer), *flags, name=name
+        ) as follower:
+            wait_for(lambda: not network_of(follower)["trouble"], "it doesn't reach the anchor")
+            catch_up(follower, producer)
+            assert follower.rpc("eth_getBalance", BOB, "latest") == "0x3"
+            assert "Warning" not in log_of(follower)
+
+
+def test_a_restore_executes_the_uncertified_blocks_from_the_certified_state(producer, tmp_path):
+    succeeds(producer, "backup", str(path := tmp_path / "backup"))
+    anchored = path, "--data-dir", tmp_path / "data", "--anchor"
+    assert "doesn't have the block of --anchor" in run(restore, *anchored, OTHER, status=1)
+    said = run(restore, *anchored, finalized_hash(producer))
+    assert ("are valid, but not certified" in said, "Warning" in said) == (True, False)
+    description, genesis, (root, *shards) = read(path)
+    without_history = [
+        [row for row in rows if row[0][:1] not in (DIFF, CHANGED)] for rows in shards
+    ]
+    write_backup(tmp_path / "forged", description, [genesis], [root, *without_history])
+    forged = tmp_path / "forged", "--data-dir", tmp_path / "other"
+    assert "isn't whole" in run(restore, *forged, status=1)
+    run(restore, *forged, "--force")
