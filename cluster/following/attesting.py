@@ -107,7 +107,7 @@ class Attesting:
             if wanted:
                 self.is_signing = True
                 # This may be called in the middle of a step.
-                asyncio.get_running_loop().call_soon(self._request, self._attester.reserve, wanted)
+                asyncio.get_running_loop().call_soon(self.request, self._attester.reserve, wanted)
 
     def close(self) -> None:
         """Sign nothing more."""
@@ -228,8 +228,8 @@ class Attesting:
             self._on_certificate()
         self.go_on()
 
-    def _request(self, act: Callable[..., None], *arguments: object) -> None:
-        # If the machine has stopped, the master will be closed.
+    def request(self, act: Callable[..., None], *arguments: object) -> None:
+        """Run `act` as a step of the machine. Errors are ignored: if it has stopped, the master will be closed."""
         with contextlib.suppress(QuarkparsecError):
             self._driver.run(lambda: self._machine.request(now_ms(), act, *arguments))
 

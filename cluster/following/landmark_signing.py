@@ -4,9 +4,7 @@ quarkparsec/root/members/landmarks.py decides."""
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
-from collections.abc import Callable
 from typing import Annotated, Final
 
 import msgspec
@@ -15,7 +13,6 @@ from cluster.following.attesting import Attesting
 from cluster.following.fetching import Quantity
 from cluster.following.signing import Signing
 from cluster.following.source_client import SourceClient
-from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.following.attestation_exchange import SHOWN_MAX
@@ -45,14 +42,12 @@ class LandmarkSigning:
         self,
         genesis_hash: Hash32,
         machine: RootMachine,
-        driver: Driver,
         signing: Signing,
         attesting: Attesting,
     ) -> None:
         self._genesis_hash: Final = genesis_hash
         self._machine: Final = machine
         self._landmarks: Final = machine.role.landmarks
-        self._driver: Final = driver
         self._signing: Final = signing
         self._attesting: Final = attesting
         self._round: asyncio.Task[None] | None = None
@@ -73,7 +68,7 @@ class LandmarkSigning:
         signed = [
             (read_certificate(it).attestations[0], Recipient(by)) for it, by in query.signatures
         ]
-        self._request(self._landmarks.take, signed)
+        self._attesting.request(self._landmarks.take, signed)
         return Attestations(self._wanted, self._landmarks.shown())
 
     async def keep_exchanging(self, url: str) -> None:
@@ -99,7 +94,7 @@ class LandmarkSigning:
         answer = await client.call(_Signatures, "qp_exchangeLandmarkSignatures", offer)
         theirs = list(map(parse_data, answer.signatures))
         signed = landmark_signers(self._genesis_hash, theirs)
-        self._request(self._landmarks.take, signed, int(answer.wanted, 16))
+        self._attesting.request(self._landmarks.take, signed, int(answer.wanted, 16))
         return theirs
 
     async def _sign(self, number: int) -> None:
@@ -109,11 +104,11 @@ class LandmarkSigning:
                 scan = await self._signing.read(
                     lambda it: landmarks.scan.towards(it.chain, number)
                 )
-                self._request(landmarks.keep, scan)
+                self._attesting.request(landmarks.keep, scan)
             digest = await self._signing.read(lambda it: landmarks.scan.digest(it.chain))
             statement = landmarks.statement(number, digest)
             signed = [await self._attesting.attest(it, statement) for it in self._signers(number)]
-            self._request(landmarks.take, filter(None, signed))
+            self._attesting.request(landmarks.take, filter(None, signed))
         except QuarkparsecError as error:  # a later certificate may have let the block be pruned
             log.info("the landmarks up to block %d aren't signed: %s", number, error)
         await asyncio.sleep(IDLE_S if self._signers(number) else 0)
@@ -126,8 +121,3 @@ class LandmarkSigning:
         role = self._machine.role
         keys = self._landmarks.signers(number, role.attester.keys) if number else ()
         return [each for each in keys if not (role.is_paused or role.attester.obstacle(each))]
-
-    def _request(self, act: Callable[..., None], *arguments: object) -> None:
-        # If the machine has stopped, the master will be closed.
-        with contextlib.suppress(QuarkparsecError):
-            self._driver.run(lambda: self._machine.request(now_ms(), act, *arguments))

@@ -71,7 +71,7 @@ class SourcePoller:
         )
         self.attesting: Final = Attesting(identity, machine, driver, reader, self._certified)
         self.landmarks: Final = LandmarkSigning(
-            identity.genesis.hash, machine, driver, signing, self.attesting
+            identity.genesis.hash, machine, signing, self.attesting
         )
         self._had_members = False
         """Whether the tasks exchange attestations, too."""
