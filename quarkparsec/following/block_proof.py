@@ -22,6 +22,7 @@ from quarkparsec.chain.header import Header
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.chain.signed import SignedBlock
 from quarkparsec.codec import rlp
+from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.following.block_range import BlockRange, inflate, read_root, vouch, whole_root
@@ -128,7 +129,10 @@ class BlockProof(msgspec.Struct, frozen=True, omit_defaults=True):
             )
         signers = {each.signer(authority.genesis.hash) for each in certificate.attestations}
         labels = ", ".join(label for address, label in members if address in signers)
-        voucher = f"{len(signers)} of {len(members)} members have certified ({labels})"
+        verb = "has" if len(signers) == 1 else "have"
+        voucher = (
+            f"{len(signers)} of {counted(len(members), 'member')} {verb} certified ({labels})"
+        )
         return Proven(block, authority, voucher, certificate)
 
 

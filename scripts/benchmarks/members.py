@@ -28,6 +28,7 @@ from cluster.commands.loadtest.payments import Transfers
 from cluster.commands.members.add_key import main as add_key_command
 from cluster.configuration.genesis_file import DEVNET
 from cluster.following.keys import add_key
+from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
 
@@ -58,7 +59,7 @@ def members(results: Results, members: int, seconds: int, transactions: int, rou
     share = statistics.median(costs)
     results.saved.update(extra_cores=costs, delays_ms=[light_ms, full_ms])
     results.show(
-        f"{members} members",
+        counted(members, "member"),
         ("", "measured"),
         [
             ("more CPU of the producer, % of a core", summary((100 * it for it in costs), 1)),

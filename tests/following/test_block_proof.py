@@ -72,7 +72,7 @@ def test_every_finalized_block_is_proved():
         proven = proof(number).check(run.genesis, None)
         assert proven.block == run.nodes["heir"].chain.require(number)
         vouchers.add(proven.voucher.partition(" (")[0])
-    assert "1 of 1 members have certified" in vouchers
+    assert "1 of 1 member has certified" in vouchers
     assert len(vouchers) == 2
 
 

@@ -23,6 +23,7 @@ from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import ask_network
 from quarkparsec.chain.signed import appointment_summary
+from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import Rejected, Unavailable
@@ -203,7 +204,9 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
             data(sign_text(text, read_key(options["owner_key"], options["password"])))
         )
     if not signatures:
-        who = f"{int(rules['threshold'], 16)} members" if rules.get("members") else "The owner"
+        who = (
+            counted(int(rules["threshold"], 16), "member") if rules.get("members") else "The owner"
+        )
         state = _PAUSED if status["network"].get("paused") else "Nothing was changed."
         click.echo(
             f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"

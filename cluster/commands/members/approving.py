@@ -18,6 +18,7 @@ from cluster.disk.durable import write_file
 from quarkparsec.chain.members.proposals import SIGNABLE_BYTES, Proposal, expiry_fault
 from quarkparsec.chain.revisions import SUMMARIES
 from quarkparsec.codec.durations import parse_duration_ms
+from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.codec.times import TIME_MAX_S
@@ -83,7 +84,7 @@ def write_proposal(
         write_file(each, content.encode())
     name = shlex.quote(str(path))
     click.echo(
-        f"Nothing has changed yet: {threshold} members must approve {path}. "
+        f"Nothing has changed yet: {counted(threshold, 'member')} must approve {path}. "
         "Each reads it, and signs it, with its approver's key if it has one, such as with\n\n"
         f'  cast wallet sign --interactive "$(cat {name})"\n\n'
         f"Then run\n\n  quarkparsec {then.format(name)} --signature 0x… --signature 0x…"

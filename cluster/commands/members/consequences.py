@@ -8,6 +8,7 @@ from typing import Any
 from cluster.commands.allow_lists import withdrawals
 from cluster.commands.members.options import same_member
 from quarkparsec.chain.revisions import APPROVED_SCHEDULES
+from quarkparsec.codec.plurals import counted
 
 View = Mapping[str, Any]
 
@@ -76,9 +77,9 @@ def threshold_warning(status: View, change: View, at_block: int | None) -> str:
     if (count := len(after["members"]) - len(silent)) >= threshold:
         return ""
     return (
-        f"Warning: {threshold} members must sign from then on, but this cluster sees only {count} of their keys "
-        f"sign today; not yet: {', '.join(silent)}. finalized will stand still until enough of those follow the "
-        "chain and have run `quarkparsec add-key member`"
+        f"Warning: {counted(threshold, 'member')} must sign from then on, but this cluster sees only {count} "
+        f"of their keys sign today; not yet: {', '.join(silent)}. finalized will stand still until enough of those "
+        "follow the chain and have run `quarkparsec add-key member`"
     )
 
 

@@ -20,6 +20,7 @@ from quarkparsec.chain.rules import (
     USUAL_PERMISSIONS,
     RuleChange,
 )
+from quarkparsec.codec.plurals import counted
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Epoch
 
@@ -43,7 +44,7 @@ _RULES: Final = {
     "senderRoles": "{} roles for senders",
     "deployerRoles": "{} roles for deployers",
     "roleAdmins": "{} as admins of roles",
-    "members": "{} members",
+    "members": "{}",
     "threshold": "{:,} must sign",
     "reserveRefills": "refill {:,} of the reserve allowed",
     "directMints": "{} direct mints",
@@ -57,7 +58,7 @@ def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableTyp
     title = Text.assemble(
         ("block ", "dim"),
         (f"{int(view['epoch'], 16):,}", "bold"),
-        f"   {len(view['shards'])} shards, {replicas} replica{'s' if replicas > 1 else ''} of each",
+        f"   {len(view['shards'])} shards, {counted(replicas, 'replica')} of each",
     )
     verdict = [Text("Everything works.", "green")] if not problems else []
     return Group(
@@ -169,9 +170,7 @@ def _network(view: View) -> Iterator[tuple[str, str]]:
     if network is None or not (network["producer"] or network["sources"]):
         return
     followers = int(network["followers"], 16)
-    role = (
-        f"{network['role']}, {followers} follower{'' if followers == 1 else 's'} at this gateway"
-    )
+    role = f"{network['role']}, {counted(followers, 'follower')} at this gateway"
     is_mute = network["role"] == "producer" and network["trouble"]
     yield "network", f"{role}; {network['trouble']}" if is_mute else role
     if (tenure := network.get("tenure")) and tenure["number"] != "0.0":
@@ -192,7 +191,7 @@ def _members(view: View) -> Iterator[tuple[str, str]]:
     threshold, members = int(certification["threshold"], 16), certification["members"]
     yield (
         "finalized",
-        f"block {int(certification['finalized'], 16):,}; {threshold} of {len(members)} members must sign",
+        f"block {int(certification['finalized'], 16):,}; {threshold} of {counted(len(members), 'member')} must sign",
     )
     if (held_bytes := int(view["network"].get("unfinalizedBytes", "0x0"), 16)) >= 10**6:
         yield (
@@ -236,7 +235,7 @@ def _value(name: str, value: str | bool | list[str]) -> str | int:
     if isinstance(value, bool):
         return "with" if value else "without"
     if name == "members":
-        return str(len(value))
+        return counted(len(value), "member")
     if isinstance(value, list):
         return how_many(value, EVERYBODY if name in ("senders", "deployers") else NOBODY)
     if name in FEE_RULES:

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 from cluster.configuration.cluster_file import GATEWAY_PROCESSES_MAX, ClusterConfig
 from cluster.local.directory.shape import SLAVES
+from quarkparsec.codec.plurals import counted
 
 SLAVES_MAX: Final = 64
 """The slaves of a new cluster on one machine. Each slave has a connection to every other one."""
@@ -45,10 +46,10 @@ def shards_for(cores: int) -> int:
 
 def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
     """The lines that tell what a new cluster has got, and how to get more if it has too few shards for its cores."""
-    slaves = _counted(len(config.slaves), "slave")
-    gateways = _counted(len(config.gateway_names), "gateway")
+    slaves = counted(len(config.slaves), "slave")
+    gateways = counted(len(config.gateway_names), "gateway")
     yield (
-        f"A new cluster for {_counted(cores, 'core')}: {slaves} and {gateways}. "
+        f"A new cluster for {counted(cores, 'core')}: {slaves} and {gateways}. "
         f"--slaves and --gateways choose others."
     )
     enough = shards_for(cores)
@@ -58,12 +59,8 @@ def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
             if config.follow
             else f"start a new chain with --shards {enough}, or run quarkparsec reshard and quarkparsec run-slave"
         )
-        yield f"With {_counted(shards, 'shard')}, some of these cores stay idle. For more, {how}."
+        yield f"With {counted(shards, 'shard')}, some of these cores stay idle. For more, {how}."
 
 
 def _room_for_slaves(cores: int) -> int:
     return min(max(SLAVES, 2 * cores // 3), SLAVES_MAX)
-
-
-def _counted(count: int, noun: str) -> str:
-    return f"{count} {noun}{'' if count == 1 else 's'}"

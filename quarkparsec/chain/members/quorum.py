@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
+from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.signatures import signer_of_text
 from quarkparsec.errors import InvalidInput, Rejected
@@ -83,10 +84,10 @@ class Quorum(NamedTuple):
         if len({each.label.lower() for each in self.members}) < count:
             return "two members have the same label"
         if threshold > count:
-            return f"a threshold of {threshold} can't be reached by {count} members"
+            return f"a threshold of {threshold} can't be reached by {counted(count, 'member')}"
         if count and 2 * threshold <= count:
             return (
-                f"the threshold must be above half of the {count} members, so at least {count // 2 + 1}, "
+                f"the threshold must be above half of the {counted(count, 'member')}, so at least {count // 2 + 1}, "
                 "or two groups of them could each certify a history"
             )
         return ""
@@ -145,7 +146,7 @@ class Quorum(NamedTuple):
         if len(by_member) < self.threshold:
             lacking = ", ".join(each.label for each in self.members if each not in by_member)
             raise Rejected(
-                f"{self.threshold} members must sign, but only {len(by_member)} did; not yet: {lacking}"
+                f"{counted(self.threshold, 'member')} must sign, but only {len(by_member)} did; not yet: {lacking}"
             )
         return tuple([by_member[each] for each in sorted(by_member)])
 

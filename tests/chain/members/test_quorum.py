@@ -15,6 +15,7 @@ THREE = members_named("a", "b", "c")
     ("members", "threshold", "words"),
     [
         (THREE, 4, "can't be reached"),
+        (THREE[:1], 0, "half of the 1 member, so"),
         (members_named(*"abcd"), 2, "at least 3"),
         ((*THREE, ChainMember(address_of("a"), "d")), 3, "same address"),
         ((*THREE, ChainMember(address_of("d"), "A")), 3, "same label"),

@@ -12,6 +12,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
+from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
@@ -77,7 +78,7 @@ def _encode(types: Types, kind: str, value: object) -> bytes:
     if array is not None:
         items = _list(value)
         if array[2] and int(array[2]) != len(items):
-            raise InvalidInput(f"a value of type {kind} has {len(items)} members")
+            raise InvalidInput(f"a value of type {kind} has {counted(len(items), 'member')}")
         return keccak(b"".join([_encode(types, array[1], item) for item in items]))
     if kind in types:
         return bytes(32) if value is None else hash_struct(types, kind, value)

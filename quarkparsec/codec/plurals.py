@@ -1,0 +1,8 @@
+"""Numbers with their nouns, for messages."""
+
+from __future__ import annotations
+
+
+def counted(count: int, noun: str) -> str:
+    """A count with its noun, such as "1 member" or "2 members"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
