@@ -194,6 +194,7 @@ class Signing:
                 change = RuleChange(
                     Epoch(order.block),
                     producer=Recipient(order.producer),
+                    expires=order.expires,
                     signatures=order.signatures or None,
                 )
                 role.check_hands_over(head, Recipient(order.producer))

@@ -154,6 +154,8 @@ class HandOverTo(BusMessage, frozen=True):
     is_dry_run: bool
     signatures: bytes = b""
     """The members' signatures of that change, in a row."""
+    expires: int | None = None
+    """When their proposal expires, in seconds since 1970."""
 
 
 class Resume(BusMessage, frozen=True):

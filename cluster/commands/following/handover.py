@@ -16,15 +16,17 @@ from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, Url, UserPath, data_dir_option
 from cluster.command_line.private_keys import password_option, read_key
 from cluster.commands.following.pause import set_paused
-from cluster.commands.members.approving import read_signature, write_proposal
+from cluster.commands.members.approving import expires_option, read_signature, write_proposal
 from cluster.commands.members.consequences import next_rules
 from cluster.commands.members.options import edited_members, member_edits
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.joining.chain import ask_network
+from quarkparsec.chain.revisions import EXPIRIES
 from quarkparsec.chain.signed import appointment_summary
 from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data, parse_data
+from quarkparsec.codec.times import time_text
 from quarkparsec.crypto.signatures import sign_text
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.following.urls import check_url, shown_url
@@ -72,6 +74,7 @@ _PAUSED: Final = (
     help="The owner's signature of the message that --appoint prints, or @FILE. On a chain with members, that of one "
     "of them, also for the proposal to hand over. Can be repeated.",
 )
+@expires_option
 @click.option(
     "--output",
     type=UserPath(),
@@ -105,6 +108,8 @@ def main(
         raise click.UsageError("name either the URL of a follower, --appoint or --resume")
     if not url and (options["address"] or options["at_block"]):
         raise click.UsageError("--address and --at-block belong to the URL of a follower")
+    if options["expires"] and not url:
+        raise click.UsageError("--expires belongs to the URL of a follower")
     for name in ("force", "add_member", "remove_member", "approver", "threshold"):
         if options[name] and not appoint:
             raise click.UsageError(f"--{name.replace('_', '-')} belongs to --appoint")
@@ -131,9 +136,10 @@ def _risk_of_resuming(status: Mapping[str, Any]) -> str:
 
 
 def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: bool) -> None:
-    address, block = options["address"], options["at_block"] or 0
-    # A master of an earlier release refuses a further argument.
-    signed = [list(map(read_signature, options["signature"]))] if options["signature"] else []
+    address, block, expires = options["address"], options["at_block"] or 0, options["expires"]
+    signed = list(map(read_signature, options["signature"]))
+    # A master of an earlier release refuses further arguments.
+    approval = (signed, expires) if expires else (signed,) * bool(signed)
     name, (_, view) = shown_url(url), asyncio.run(ask_network(url))
     if view.genesis_hash != data(load_identity(DataDirectory(data_dir).config).genesis.hash):
         raise Rejected(f"{name} has another chain")
@@ -144,23 +150,42 @@ def _hand_over(data_dir: Path, url: str, options: Mapping[str, Any], *, yes: boo
     candidate = data(parse_data(view.candidate, size=20))
     if address is not None and data(address) != candidate:
         raise Rejected(f"{name} would produce as {candidate}, not as {data(address)}")
-    plan = ask_admin(data_dir, "admin_handOver", candidate, url, block, True, *signed)
+    plan = _plan(data_dir, (candidate, url, block, True, *approval), expires)
     if "proposal" in plan and not signed:
         click.echo(f"{name} would produce as {candidate}.")
         then = f"handover URL --at-block {block}" if block else "handover URL"
+        then += f" --expires {time_text(expires)}" if expires else ""
         write_proposal(
             plan["proposal"], options["output"], int(plan["before"]["threshold"], 16), then
         )
         return
     final = "" if signed else ", and only it can give the chain back"
     _confirm(f"{name} will produce as {candidate}{final}.", yes=yes)
-    rest = (False, *signed) if signed else ()
+    rest = (False, *approval) if signed else ()
     first = int(ask_admin(data_dir, "admin_handOver", candidate, url, block, *rest)["atBlock"], 16)
     click.echo(f"Recorded: {name} produces from block {first:,} on, and this cluster follows it.")
     if not block and not asyncio.run(_has_taken_over(url)):
         raise Unavailable(
             f"{name} hasn't taken over yet, so the chain stands still; `quarkparsec status` there says why"
         )
+
+
+def _plan(data_dir: Path, params: tuple[object, ...], expires: int | None) -> Any:
+    """The answer to a dry run. Raises Rejected."""
+    try:
+        plan = ask_admin(data_dir, "admin_handOver", *params)
+    except Rejected as error:
+        if "another text" not in str(error):
+            raise
+        raise Rejected(
+            f"{error}. Name the same --at-block and --expires as the proposal, with its date instead of a duration"
+        ) from error
+    # A master of release 0.9.0 ignores the expiry.
+    if expires and time_text(expires) not in plan.get("proposal", ""):
+        raise Rejected(
+            f"an expiry needs revision {EXPIRIES} of the rules; upgrade every process first"
+        )
+    return plan
 
 
 async def _has_taken_over(url: str) -> bool:

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
 import click
 
@@ -41,6 +41,14 @@ class Expiry(ValueType[int]):
         if not now_s < time_s <= TIME_MAX_S:
             self.fail(f"{value} must be in the future, and before the year 10000", param, ctx)
         return time_s
+
+
+expires_option: Final = click.option(
+    "--expires",
+    type=Expiry(),
+    help="When the proposal expires: in 12h or 7d, or at a date, in UTC unless it names a zone.",
+    show_default="never",
+)
 
 
 def _time_of(text: str, now_s: int) -> int:

@@ -25,7 +25,7 @@ from cluster.commands.allow_lists import (
     later_edits,
 )
 from cluster.commands.members.approving import (
-    Expiry,
+    expires_option,
     read_proposal,
     read_signature,
     write_proposal,
@@ -201,12 +201,7 @@ class _Number(ValueType[int]):
     help="First block with the new rules.",
     show_default="the next after the one that records the change",
 )
-@click.option(
-    "--expires",
-    type=Expiry(),
-    help="When the proposal expires: in 12h or 7d, or at a date, in UTC unless it names a zone.",
-    show_default="never",
-)
+@expires_option
 @click.option(
     "--output",
     type=UserPath(),

@@ -82,7 +82,7 @@ def parse_rule_change(value: object) -> WantedChange:
         reserve_refills=optional(members, "reserveRefills", _parse_number),
         direct_mints=optional(members, "directMints", parse_bool),
         next_revision=optional(members, "revision", _parse_positive),
-        expires=optional(members, "expires", _parse_time),
+        expires=optional(members, "expires", parse_expiry),
         signatures=optional(members, "signatures", parse_signatures) or None,
     )
     if not change.values:
@@ -134,7 +134,8 @@ def _parse_positive(value: object) -> int:
     return number
 
 
-def _parse_time(value: object) -> int:
+def parse_expiry(value: object) -> int:
+    """When a proposal expires, in seconds since 1970."""
     if (time_s := _parse_positive(value)) > TIME_MAX_S:
         raise InvalidInput("expected seconds since 1970, up to the year 9999")
     return time_s

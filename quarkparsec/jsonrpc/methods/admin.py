@@ -14,6 +14,7 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.network import parse_number
 from quarkparsec.jsonrpc.arguments.rule_change import (
     WantedChange,
+    parse_expiry,
     parse_quorum,
     parse_rule_change,
     parse_signatures,
@@ -77,13 +78,11 @@ async def hand_over(
     block: int,
     is_dry_run: bool,
     signatures: bytes,
+    expires: int | None,
 ) -> dict[str, Any]:
     """Make the follower with this address and URL the producer from a block on, and follow it. 0 is the earliest."""
-    done = answer_of(
-        "the master",
-        await operator.change_producer(HandOverTo(producer, url, block, is_dry_run, signatures)),
-        RulesChanged,
-    )
+    order = HandOverTo(producer, url, block, is_dry_run, signatures, expires)
+    done = answer_of("the master", await operator.change_producer(order), RulesChanged)
     return _changed_view(done)
 
 
@@ -221,6 +220,7 @@ _METHODS: Final = (
             Argument("block number", parse_number, 0),
             Argument("dry run", parse_bool, False),
             Argument("signatures", parse_signatures, b""),
+            Argument("expires", parse_expiry, None),
         ),
         Cost.MEMORY,
     ),

@@ -2,11 +2,13 @@
 
 import click
 import pytest
+from click.testing import CliRunner
 
+from cluster.commands.following import handover
 from cluster.commands.members.approving import Expiry
 from cluster.commands.members.consequences import notes, threshold_warning
 from cluster.commands.members.options import edited_members
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, Rejected
 
 A, B, C = ({"address": f"0x{label}", "label": label} for label in "abc")
 COLD = {"approver": "0xd"}
@@ -75,3 +77,16 @@ def test_an_expiry_is_a_duration_or_a_date_in_the_future(monkeypatch):
     for text in ("0", "7", "soon", "1970-01-01", "999999999d", "1970-02-30"):
         with pytest.raises(click.BadParameter):
             Expiry().convert(text, None, None)
+
+
+@pytest.mark.parametrize("plan", [{}, {"proposal": "a text without an expiry"}])
+def test_a_handover_stops_if_an_old_master_ignores_its_expiry(plan, tmp_path, monkeypatch):
+    monkeypatch.setattr(handover, "ask_admin", lambda *_: plan)
+    with pytest.raises(Rejected, match="upgrade every process"):
+        handover._plan(tmp_path, (), 86_400)
+
+
+@pytest.mark.parametrize("way", ["--appoint", "--resume"])
+def test_only_a_handover_to_a_url_can_expire(way, tmp_path):
+    done = CliRunner().invoke(handover.main, [way, "--expires=1d", f"--data-dir={tmp_path}"])
+    assert "--expires belongs to the URL" in done.output

@@ -8,6 +8,8 @@ from types import SimpleNamespace
 import pytest
 import requests
 
+from cluster.local.directory.admin_port import ask_admin
+from quarkparsec.errors import Rejected
 from tests.patience import PATIENCE_S, wait_for
 from tests.system.followers.clusters import (
     catch_up,
@@ -181,6 +183,29 @@ def test_a_restored_member_signs_only_once_its_operator_lets_it(tmp_path):
         assert finalized_of(producer) == finalized_of(member) == head
         give_key(member, "a")
         until_finalized(producer, member)
+
+
+def test_a_proposal_to_hand_over_holds_only_with_its_expiry(tmp_path):
+    genesis = devnet_with(tmp_path, shard_count=1, members=listed("a"))
+    with (
+        cluster_in(tmp_path, "producer", *genesis) as producer,
+        follower_of(producer, tmp_path) as heir,
+    ):
+        pay_at(producer)
+        give_key(heir, "a")
+        until_finalized(producer, heir)
+        command, path = ("handover", heir.url), tmp_path / "proposal.txt"
+        said = succeeds(producer, *command, "--expires=1d", f"--output={path}")
+        date = re.search(r"1 member must approve .* --expires (\S+)", said)[1]
+        assert f"Expires at {date}\n" in path.read_text()
+        signed = signatures(path.read_text(), "a")
+        assert "instead of a duration" in fails(producer, *command, "--expires=2d", *signed)
+        late = network_of(heir)["candidate"], heir.url, 0, True, [], 1
+        with pytest.raises(Rejected, match="expired at 1970"):
+            ask_admin(producer.data_dir, "admin_handOver", *late)
+        succeeds(producer, *command, f"--expires={date}", *signed)
+        pay_at(heir)
+        until_finalized(heir, producer)
 
 
 def test_one_command_runs_a_network_with_members_and_runs_it_again(tmp_path):
