@@ -100,3 +100,16 @@ def test_a_key_cannot_begin_on_a_follower_that_may_be_behind(is_syncing, trouble
     status = SimpleNamespace(follows=True, is_syncing=is_syncing, trouble=trouble)
     with pytest.raises(Rejected, match="may lack blocks"):
         Attesting.begin(None, address_of("a"), status)
+
+
+@pytest.mark.slow
+def test_the_producer_alone_splits_the_shards_and_the_members_follow_and_certify():
+    run = Consortium(0, (3, 2))
+    with pytest.raises(Rejected, match="follow"):
+        run.nodes["M0"].machine.reshard(run.now_ms, 2)
+    run.clusters["A"].master.do(lambda it: it.reshard(run.now_ms, 2))
+    run.run(lambda: run.nodes["A"].chain.head().shard_count == 2)
+    split = head_of(run)
+    run.run(lambda: all(run.finalized(name) > split for name in run.clusters))
+    assert [len(each.shards) for each in run.clusters.values()] == [2] * 4
+    assert run.nodes["A"].chain.head().rules.proposals == 0

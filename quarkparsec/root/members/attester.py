@@ -32,7 +32,7 @@ from quarkparsec.root.members.pool import roundings
 from quarkparsec.root.store import ATTESTED_ROW, HELD_KEYS_ROW, RootStore
 from quarkparsec.types import Recipient
 
-ATTEST_MS: Final = 330
+ATTEST_MS: Final = 334
 """The pause between a member's rounds of signing. It bounds what members cost a chain with many blocks."""
 
 

@@ -1,10 +1,14 @@
 """A gateway verifies a token once, and follows its files while it runs."""
 
+import asyncio
+from types import SimpleNamespace
+
 import pytest
 
 from cluster.access import tokens, users
 from cluster.access.users import Users
 from cluster.configuration.cluster_file import Authentication
+from cluster.gateway.port.tokens import until_invalid
 from tests.cluster.access.keys import foreign_token, private_key, public_pem
 
 SETTINGS = Authentication(public_key="public.pem", algorithm="ES256")
@@ -65,3 +69,26 @@ def test_another_issuers_token_needs_permissions_and_its_time_but_no_audience(fo
     assert not identify(foreign_token("ES256", iss="x", aud="y")).refusal("eth_call")
     assert identify(foreign_token("ES256", permissions=None)).refusal("eth_call")
     assert identify(foreign_token("ES256", nbf=2**40)).fault == "the token isn't valid yet"
+
+
+@pytest.mark.parametrize("reason", ["the token was withdrawn", "the token has expired"])
+@pytest.mark.parametrize("socket_looks_s", [0, 0.25, 0.499, 0.75, 0.999])
+def test_a_token_and_its_socket_end_within_a_second(tmp_path, monkeypatch, reason, socket_looks_s):
+    """The token ends at second 1000, just after a request has made the gateway read its files."""
+    clock = SimpleNamespace(now_s=999.9999, time=lambda: clock.now_s)
+
+    async def sleep(delay_s):
+        clock.now_s += delay_s
+
+    monkeypatch.setattr(users, "time", clock)
+    monkeypatch.setattr(asyncio, "sleep", sleep)
+    (tmp_path / "public.pem").write_bytes(public_pem(private_key("ES256")))
+    gateway = Users(tmp_path, SETTINGS)
+    token = foreign_token("ES256", sub="ann", exp=1000 if "expired" in reason else 1100)
+    assert gateway.identify(token).grant
+    if "withdrawn" in reason:
+        (tmp_path / SETTINGS.withdrawn).write_text("until 1000 user ann")
+    clock.now_s += socket_looks_s
+    assert asyncio.run(until_invalid(gateway, SimpleNamespace(token=token))) == reason
+    assert gateway.identify(token).fault == reason
+    assert clock.now_s <= 1001

@@ -1,5 +1,7 @@
 """Roles decide who may send and create, in every lane and on every shard, and a follower agrees."""
 
+from collections import Counter
+
 import pytest
 from msgspec.structs import replace
 
@@ -11,6 +13,7 @@ from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.transaction import check_permitted
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.limits import SUPPLY_MAX
 from quarkparsec.root import rule_changes
 from quarkparsec.runners.evm import outermost
@@ -21,8 +24,8 @@ from quarkparsec.wire.lanes import LaneMessages
 from tests.runners.assembler import assemble
 from tests.simulation.contracts import words
 from tests.simulation.lockstep.cluster import Cluster, new_disks
-from tests.simulation.lockstep.scenes import Clients, genesis_with, user
-from tests.simulation.scenery import ledger_of
+from tests.simulation.lockstep.scenes import ENTRANCE, Clients, genesis_with, user
+from tests.simulation.scenery import ledger_of, relay_of
 
 ADMIN, CUSTOMER, OTHER = user(0), user(1), user(2)
 FACTORY = b"\xfa" * 16 + (3).to_bytes(4, "big")
@@ -42,10 +45,16 @@ class Chain:
     """A producer whose every block is followed at once."""
 
     def __init__(
-        self, shard_count=4, contracts=(SENDER_LIST, DEPLOYER_LIST, MINTER), wei=0, **fields
+        self,
+        shard_count=4,
+        contracts=(SENDER_LIST, DEPLOYER_LIST, MINTER),
+        wei=0,
+        enabled=(),
+        **fields,
     ):
         first = genesis_with(shard_count)
-        more = {each: first_entry(each, {ADMIN.recipient: ListRole.ADMIN}) for each in contracts}
+        roles = dict.fromkeys(enabled, ListRole.ENABLED) | {ADMIN.recipient: ListRole.ADMIN}
+        more = {each: first_entry(each, roles) for each in contracts}
         more[FACTORY] = GenesisEntry(
             3, 1, wei, assemble("0 0 0 CREATE ISZERO 0 MSTORE 0 MLOAD 0 0 LOG1"), {}
         )
@@ -382,3 +391,64 @@ def test_a_listed_deployer_needs_no_role():
     chain = Chain(1, permissions=Permissions(deployers=only(CUSTOMER), deployer_roles=True))
     receipts = chain.run(*(chain.clients.call(it, None, b"\0") for it in (CUSTOMER, OTHER)))
     assert list(map(bool, receipts)) == [True, False]
+
+
+@pytest.mark.parametrize("by_roles", [False, True], ids=["lists", "roles"])
+@pytest.mark.parametrize("deployer", ["bundler", "entry point", "factory"])
+def test_of_a_bundle_of_erc_4337_only_the_bundler_and_the_factory_are_checked(deployer, by_roles):
+    """Contracts that pass calls on stand for the entry point and the wallet. Neither may send."""
+    account = {"bundler": CUSTOMER.recipient, "entry point": ENTRANCE, "factory": FACTORY}[
+        deployer
+    ]
+    if by_roles:
+        chain = Chain()
+        chain.set(ListRole.ENABLED, CUSTOMER.recipient)
+        chain.set(ListRole.ENABLED, account, contract=DEPLOYER_LIST)
+    else:
+        chain = Chain(
+            permissions=Permissions(senders=only(CUSTOMER), deployers=frozenset({account}))
+        )
+    payment, before = words(relay_of(2), ADMIN.recipient), chain.balance(ADMIN.recipient)
+    receipts = chain.run(
+        *(chain.clients.call(it, ENTRANCE, payment, 7) for it in (CUSTOMER, OTHER))
+    )
+    assert list(map(bool, receipts)) == [True, False]
+    assert chain.balance(ADMIN.recipient) == before + 7
+    (receipt,) = chain.run(chain.clients.call(CUSTOMER, ENTRANCE, words(FACTORY)))
+    has_created = (FACTORY, (words(0),), b"") in map(tuple, receipt.logs)
+    assert has_created == (deployer != "entry point")
+
+
+def work_with_roles(count, monkeypatch):
+    """What it takes to give one more account a role, to check it, and to take the role away."""
+    # With the same last byte, all are in one of the list's 256 parts.
+    others = [keccak(words(it))[:19] + CUSTOMER.recipient[-1:] for it in range(count)]
+    assert len({role_place(SENDER_LIST, it)[0] for it in (*others, CUSTOMER.recipient)}) == 1
+    chain, work = Chain(2, (SENDER_LIST,), enabled=others), Counter()
+    get, scan, write = MemoryStore.get, MemoryStore.scan, MemoryStore.write
+
+    def noted(value):
+        work.update(rows=1, bytes=len(value or b""))
+        return value
+
+    def write_noted(store, batch, *, sync):
+        write(store, {key: noted(value) for key, value in batch.items()}, sync=sync)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(MemoryStore, "get", lambda *it: noted(get(*it)))
+        patch.setattr(
+            MemoryStore, "scan", lambda *it: ((key, noted(row)) for key, row in scan(*it))
+        )
+        patch.setattr(MemoryStore, "write", write_noted)
+        for role in (ListRole.ENABLED, ListRole.NONE):
+            assert chain.set(role, CUSTOMER.recipient).status
+            assert chain.may_send(CUSTOMER) == bool(role)
+    return work
+
+
+@pytest.mark.slow
+def test_a_role_takes_hardly_more_work_in_a_part_as_full_as_with_two_million_accounts(monkeypatch):
+    few, many = (work_with_roles(it // 256, monkeypatch) for it in (20_000, 2_000_000))
+    # Only the path through the part's trie gets longer.
+    assert many["rows"] < 1.1 * few["rows"]
+    assert many["bytes"] < 1.25 * few["bytes"]

@@ -2,11 +2,13 @@
 
 import contextlib
 import logging
+import re
 
 import aiohttp
 import orjson
 import pytest
 
+from cluster import ROOT
 from cluster.access import users
 from cluster.access.rpc_client import RpcClient
 from cluster.access.tokens import create_key, make_token
@@ -220,5 +222,39 @@ def test_whoever_knows_a_filters_id_can_use_it(port):
             assert (
                 await bob.call("eth_getFilterChanges", await ann.call("eth_newBlockFilter")) == []
             )
+
+    run(scene)
+
+
+WALLET_METHODS = (
+    *("web3_clientVersion", "net_version", "eth_chainId", "eth_blockNumber", "eth_getBalance"),
+    *("eth_getCode", "eth_call", "eth_getLogs", "eth_getBlockByNumber", "eth_feeHistory"),
+    *("eth_gasPrice", "eth_maxPriorityFeePerGas", "eth_estimateGas", "eth_getTransactionCount"),
+    *("eth_sendRawTransaction", "eth_getTransactionByHash", "eth_getTransactionReceipt"),
+)
+
+
+def test_the_permissions_that_the_manual_gives_a_wallet_open_its_methods(port):
+    page = (ROOT / "docs/how-to/users.md").read_text()
+    token = port.token(*re.search(r"\| a wallet \| `(.+)` \|", page)[1].split(","))
+
+    async def scene():
+        async with port.serving() as url:
+            for method in WALLET_METHODS:
+                _, body = await post(f"{url}/token/{token}/", orjson.dumps(call(method)))
+                # A call that is refused for its arguments has got past the permissions.
+                assert orjson.loads(body).get("error", {}).get("code") in (None, -32602), method
+            assert (await ask(url, "qp_getCluster", token))[0] == 401
+
+    run(scene)
+
+
+def test_there_is_no_login(port):
+    login = orjson.dumps({"username": "ann", "password": "secret"})
+
+    async def scene():
+        async with port.serving() as url:
+            assert (await post(f"{url}/login", login))[0] == 401
+            assert (await post(f"{url}/token/{port.token()}/login", login))[0] == 404
 
     run(scene)
