@@ -120,4 +120,5 @@ class LandmarkSigning:
     def _signers(self, number: int) -> list[Recipient]:
         role = self._machine.role
         keys = self._landmarks.signers(number, role.attester.keys) if number else ()
-        return [each for each in keys if not (role.is_paused or role.attester.obstacle(each))]
+        waits = role.is_paused or role.lacks_anchor
+        return [each for each in keys if not (waits or role.attester.obstacle(each))]

@@ -42,7 +42,7 @@ from quarkparsec.audit.root_chain import (
     check_root_chain,
     fees_allowed,
 )
-from quarkparsec.audit.tables import TableAudit, is_shown
+from quarkparsec.audit.tables import TableAudit, check_codes_and_diffs, is_shown
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, PrunedHistory, ReportFinding
@@ -165,19 +165,30 @@ class Auditor:
         if (first_block := self._genesis.first_block) and not self.first_kept:
             self._replay(first_block, first_block, first_block)
 
+    def can_replay_after(self, trusted: Epoch) -> bool:
+        """Whether a state is kept from which the blocks after a trusted one can be run again."""
+        return not self.first_kept or self._shows(trusted) or self._is_idle_after(trusted)
+
     def replay_after(self, trusted: Epoch) -> bool:
-        """Run the blocks after a trusted one again. Returns False if no state is kept to begin with."""
-        head = self._chain.head()
-        if trusted and all(each.shard_header().number <= trusted for each in head.summaries):
-            return True  # the later blocks are empty
-        if trusted < max(map(read_oldest, self._stores.values())):
-            if self.first_kept:
-                return False
-            trusted = self._genesis.first_block
-        if not trusted:  # a shard without blocks is compared with nothing else
+        """Run the blocks after a trusted one again, and check its state. Returns `can_replay_after`."""
+        for shard_id, store in self._stores.items():
+            with self.findings.at(trusted, shard_id, "state") as report:
+                check_codes_and_diffs(store, trusted, report)
+        if not self.can_replay_after(trusted):
+            return False
+        is_idle = self._is_idle_after(trusted)
+        first = trusted if is_idle or self._shows(trusted) else self._genesis.first_block
+        if not first:  # a shard without blocks is compared with nothing else
             check_root_chain(self._chain, self._genesis, [0], self.findings)
-        self._replay(trusted, head.number, head.number)
+        if not is_idle:
+            self._replay(first, self.head(), self.head())
         return True
+
+    def _shows(self, epoch: Epoch) -> bool:
+        return epoch >= max(self._genesis.first_block, *map(read_oldest, self._stores.values()))
+
+    def _is_idle_after(self, epoch: Epoch) -> bool:
+        return all(each.shard_header().number <= epoch for each in self._chain.head().summaries)
 
     def check_last_state(self) -> None:
         """Check only the state of all shards at the head, and the supply."""

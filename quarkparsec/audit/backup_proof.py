@@ -8,7 +8,7 @@ Release 0.9.0 didn't keep all that this needs. Its backups must open, so they ge
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS
@@ -17,6 +17,7 @@ from quarkparsec.following.certified_chain import has_provable_landmarks
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.following.anchor import LATE_MEMBERS, has_anchor
 from quarkparsec.root.members.certificates import Certificates
+from quarkparsec.root.members.inherited import InheritedChanges
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, Hash32
 
@@ -31,17 +32,16 @@ def prove_backup(
     chain, stored = RootStore(reader), Certificates(genesis, reader)
     if not (stored.has_members or anchor):
         return []
-    trusted = max(stored.certified, _number_of(anchor, chain, stored) if anchor else Epoch(0))
-    lacks = []
-    if trusted < chain.oldest():
-        lacks.append("no certificate vouches for its state")
-    elif not replay_after(trusted):
-        lacks.append(
-            f"it lacks the state of block {trusted:,}, so the later blocks can't be executed again"
-        )
-    if stored.last and chain.oldest() and not has_provable_landmarks(genesis, chain):
+    anchored = _number_of(anchor, chain, stored) if anchor else Epoch(0)
+    first = stored.authority.introduction
+    knows_members = first is None or anchored >= first.number
+    trusted = max(stored.certified, anchored) if knows_members or not anchor else anchored
+    lacks = [*_lacks(reader, stored, trusted, replay_after)]
+    # Before the first certificate, nobody but the producer can vouch for pruned blocks.
+    needs_landmarks = stored.last or (stored.has_members and anchored > stored.certified)
+    if needs_landmarks and chain.oldest() and not has_provable_landmarks(genesis, chain):
         lacks.append("no certificate vouches for what it keeps of pruned blocks")
-    doubt = f"the backup may be forged: {', and '.join(lacks)}"
+    doubt = f"the backup isn't proved: {', and '.join(lacks)}"
     if lacks and (
         anchor or chain.require(max(trusted, chain.oldest())).revision >= CERTIFIED_LANDMARKS
     ):
@@ -57,11 +57,24 @@ def prove_backup(
         lines.append(
             f"Warning: {doubt}. Release 0.9.0 made such backups; use this one only if you trust its maker"
         )
-    elif trusted < chain.head_number():
-        lines.append(f"Note: its blocks after {trusted:,} are valid, but not certified")
-    if stored.authority.introduction and not anchor:
+    elif stored.has_members and stored.certified < chain.head_number():
+        lines.append(f"Note: its blocks after {stored.certified:,} are valid, but not certified")
+    if not knows_members:
         lines.append(f"Warning: {LATE_MEMBERS}")
     return lines
+
+
+def _lacks(
+    reader: Reader, stored: Certificates, trusted: Epoch, replay_after: Callable[[Epoch], bool]
+) -> Iterator[str]:
+    """Why the blocks after the trusted one aren't proved."""
+    if trusted < RootStore(reader).oldest():
+        yield "no certificate vouches for its state"
+    elif not replay_after(trusted):
+        yield f"it lacks the state of block {trusted:,}, so the later blocks can't be executed again"
+    inherited = InheritedChanges(reader, stored)
+    for block in filter(inherited.replaces_members, inherited.due()):
+        yield f"the members have neither approved nor certified those of block {block.number + 1:,}"
 
 
 def _number_of(anchor: Hash32, chain: RootStore, stored: Certificates) -> Epoch:

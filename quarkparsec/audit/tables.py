@@ -26,10 +26,11 @@ from quarkparsec.errors import ReportFinding
 from quarkparsec.interfaces.store import Reader, prefix_stop
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.account import Account, plain_user
-from quarkparsec.state.history import table_as_of
+from quarkparsec.state.history import changed_lists, table_as_of
 from quarkparsec.state.place import Place
 from quarkparsec.state.stored import (
     decode_account,
+    decode_flat_keys,
     read_code,
     read_head,
     read_oldest,
@@ -39,15 +40,22 @@ from quarkparsec.state.stored import (
 from quarkparsec.state.tables import (
     ACCOUNT,
     ACCOUNT_NODE,
+    CHANGED,
+    CODE,
+    DIFF,
+    EPOCH_BYTES,
     GARBAGE_STORAGE,
     STORAGE,
     STORAGE_NODE,
+    code_key,
+    decode_epoch,
+    diff_keys,
     storage_node_prefix,
 )
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.trie.building import Visit, rebuild
 from quarkparsec.trie.checking import pair_hash, sum_of_leaves
-from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId, Wei
+from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Epoch, Hash32, Recipient, ShardId, Wei
 
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
@@ -69,6 +77,27 @@ def oldest_shown(chain: RootStore, shards: Mapping[ShardId, Reader]) -> Epoch:
 
     numbers = range(chain.oldest(), chain.head_number())
     return Epoch(numbers.start + bisect_left(numbers, True, key=are_shown))
+
+
+def check_codes_and_diffs(reader: Reader, epoch: Epoch, report: ReportFinding) -> None:
+    """Check what reads use, but a rebuilt state doesn't: codes without an account, and the diffs after an epoch."""
+    for key, code in reader.scan(CODE, prefix_stop(CODE)):
+        if key != code_key(keccak(code)):
+            report(f"the code {key[len(CODE) :].hex()} has another hash")
+    after = max(epoch, read_oldest(reader))
+    listed = sum(
+        reader.get(diff) is not None
+        for key, keys in changed_lists(reader, after, max(after, read_head(reader).epoch))
+        if len(key) == len(CHANGED) + EPOCH_BYTES
+        for diff in diff_keys(set(decode_flat_keys(keys)), decode_epoch(key[-EPOCH_BYTES:]))
+    )
+    stored = 0
+    for key, _ in reader.scan(DIFF, prefix_stop(DIFF)):
+        flat_bytes = _SLOT_START + SLOT_BYTES * key.startswith(DIFF + STORAGE)
+        is_malformed = len(key) != len(DIFF) + flat_bytes + EPOCH_BYTES
+        stored += is_malformed + (decode_epoch(key[-EPOCH_BYTES:]) > after)
+    if stored != listed:
+        report(f"the history after block {after} has diffs that belong to no block")
 
 
 class TableAudit:
@@ -164,8 +193,14 @@ class TableAudit:
         if self._is_head and read_sweep(self._reader) != self._sweep:
             self._report("the database's sweep isn't the one in the root block")
 
+    def _rows(self, table: bytes) -> Iterator[tuple[bytes, bytes]]:
+        """A shard reads its head without the history, so a false diff must not hide a false row."""
+        if self._is_head:
+            return self._reader.scan(table, prefix_stop(table))
+        return table_as_of(self._reader, table, self._epoch)
+
     def _storage_roots(self) -> Iterator[tuple[Recipient, Hash32]]:
-        rows = table_as_of(self._reader, STORAGE, self._epoch)
+        rows = self._rows(STORAGE)
         for recipient, slots in groupby(rows, key=_recipient_of):
             if recipient in self._garbage:
                 continue
@@ -174,7 +209,7 @@ class TableAudit:
 
     def _leaves(self, storage_roots: dict[Recipient, Hash32]) -> Iterator[tuple[bytes, bytes]]:
         """The account trie's leaves. Removes from `storage_roots` those that have an account."""
-        for key, encoded in table_as_of(self._reader, ACCOUNT, self._epoch):
+        for key, encoded in self._rows(ACCOUNT):
             recipient = _recipient_of((key, encoded))
             account = decode_account(encoded)
             self._balances += account.balance if self._place.owns(account.shard_key) else 0

@@ -44,6 +44,8 @@ def check_members(genesis: Genesis, reader: Reader) -> Authority:
     chain, stored = RootStore(reader), Certificates(genesis, reader)
     authority, rules = Authority.first(genesis), rules_after(genesis, chain.head())
     if not rules.members and stored.authority.quorums == [Quorum()]:
+        if stored.last is not None:
+            raise InvalidInput("a chain without members has a certificate")
         return stored.authority
     # Snap sync of release 0.9.0 has stored no certificates at first.
     is_exempt = chain.head().revision < CERTIFIED_LANDMARKS

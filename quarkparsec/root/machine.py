@@ -430,8 +430,7 @@ class RootMachine:
             skipped = tuple([each.hash for each in empty[:-1]])
             return WritingRootBlock(empty[-1], self._write(empty[-1], splits=False), skipped)
         else:
-            round_ = self._schedule.next_round(head)
-            plan = self.importer.next_plan(head, members, round_, self.role.holds)
+            plan = self.importer.next_plan(head, members, self._schedule.next_round(head))
             self._rearrangement.splits = plan is not None and plan.splits(head)
             if self.role.is_paused and self.importer.is_stalled:
                 self.importer.clear()

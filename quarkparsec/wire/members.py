@@ -79,6 +79,8 @@ class BeginAttesting(BusMessage, frozen=True):
     """Let a member's key sign: Nothing."""
 
     address: bytes
+    accepted: int = 0
+    """A block at which the member waits for its operator."""
 
 
 MemberQuery = ShareAttestations | ReadCertificate | ReadQuorumChanges

@@ -49,6 +49,7 @@ from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import Replicas, RpcPorts, new_config
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.interfaces.progress import untracked
 from quarkparsec.root.following.role import restored_batch
 from quarkparsec.types import Hash32
 
@@ -114,11 +115,14 @@ def main(
     directory, shape = DataDirectory(data_dir), WantedShape(**options)
     with interruptible(), open_backup(path) as backup:
         if print_genesis:
+            if backup.summary:  # a restore would use that in the file's place
+                genesis_of(backup, untracked, checks_summary=True)
             for piece in backup.genesis_pieces():
                 click.echo(piece, nl=False)
             return
         with progress_bars() as track:
-            genesis, is_host = genesis_of(backup, track), directory.config.exists()
+            genesis = genesis_of(backup, track, checks_summary=bool(anchor))
+            is_host = directory.config.exists()
             fill = partial(unpack, backup, genesis, track=track, trusts_maker=force, anchor=anchor)
             vouchers = restore(backup, genesis, directory, shape, fill)
     click.echo(f"Verified and restored {backup.description}")

@@ -9,6 +9,8 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from msgspec.structs import replace
+
 from cluster.commands.backups.backup_file import BackupReader, Description, open_backup
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import shard_folder
@@ -38,13 +40,21 @@ def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:
     )
 
 
-def genesis_of(backup: BackupReader, track: Track) -> Genesis:
-    """The chain of a backup. Raises Corrupt."""
+def genesis_of(backup: BackupReader, track: Track, *, checks_summary: bool = False) -> Genesis:
+    """The chain of a backup. Raises Corrupt.
+
+    A large genesis file is slow to read. So its summary is believed, unless it names members or the caller asks.
+    """
     try:
-        if backup.summary is None:
+        if (summary := backup.summary) is None:
             return parse_genesis(backup.genesis, track=track)
-        alloc = Alloc(backup.summary.alloc, lambda: parse_accounts(backup.genesis, track), track)
-        return parse_genesis(backup.summary.fields, alloc)
+        alloc = Alloc(summary.alloc, lambda: parse_accounts(backup.genesis, track), track)
+        genesis = parse_genesis(summary.fields, alloc)
+        if checks_summary or genesis.members:
+            whole = parse_genesis(backup.genesis, track=track)
+            if (replace(whole, alloc=alloc), whole.alloc.summary) != (genesis, summary.alloc):
+                raise InvalidInput("its summary is of another one")
+        return genesis
     except InvalidInput as error:
         raise Corrupt(f"the genesis file in the backup is invalid: {error}") from error
 
@@ -60,7 +70,7 @@ def unpack(
 ) -> list[str]:
     """Create all databases in `folder`, and verify them. Raises Corrupt, DiskFull, Rejected.
 
-    Returns who vouches for them, in words, unless the caller `trusts_maker`.
+    Returns who vouches for them, in words. If the caller `trusts_maker`, no block is executed again.
     """
     said = backup.description
     with new_databases(folder, said.shards) as (root, shards), ExitStack() as opened:
@@ -87,9 +97,20 @@ def unpack(
         auditor = Auditor(Databases(genesis, root, replicas, (), True, empty_store), track)
         auditor.check_stored(builds_genesis=backup.summary is None)
         _check_findings(auditor)
-        lines = [] if trusts_maker else prove_backup(genesis, root, anchor, auditor.replay_after)
+        if trusts_maker:
+            return _warnings(genesis, root, auditor)
+        lines = prove_backup(genesis, root, anchor, auditor.replay_after)
         _check_findings(auditor)
         return lines
+
+
+def _warnings(genesis: Genesis, root: Store, auditor: Auditor) -> list[str]:
+    """Why whoever doesn't trust the maker would refuse a backup."""
+    try:
+        prove_backup(genesis, root, None, auditor.can_replay_after)
+    except Rejected as refusal:
+        return [f"Warning: {refusal}"]
+    return []
 
 
 def _check_findings(auditor: Auditor) -> None:

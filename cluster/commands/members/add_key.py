@@ -28,7 +28,6 @@ from cluster.local.directory.rollback import Rollback
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.following.urls import check_url
-from quarkparsec.root.members.expiries import ACCEPT
 from quarkparsec.types import Recipient
 
 CATCH_UP_WAIT_S: Final = 20
@@ -60,6 +59,12 @@ def _signer_option(
 @_signer_option("root-ca", UserPath(), "The authority of the signer's certificate, in PEM.")
 @_signer_option("client-cert", UserPath(), "The certificate that is shown to the signer, in PEM.")
 @_signer_option("client-private-key", UserPath(), "The key of that certificate, in PEM.")
+@click.option(
+    "--accept",
+    type=click.IntRange(1, 2**61),
+    metavar="BLOCK",
+    help="Let the member sign a block at which it waits for its operator, as `status` says.",
+)
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
 def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
@@ -68,12 +73,14 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
     A member's cluster must be running, and signs from then on. With several masters, run the command on each of their
     hosts. If the cluster has that address already, the new key or signer takes its place.
     """
+    if options["accept"] and (role != "member" or options["new"]):
+        raise click.UsageError("--accept belongs to the present key of a member")
     key = _key(options)
     DataDirectory(data_dir).check_is_there()
     if isinstance(key, RemoteKey):
         asyncio.run(_try_signer(key))
     path, address = data_dir / (MEMBER_KEY_FILE if role == "member" else KEY_FILE), address_of(key)
-    status = _caught_up(data_dir) if role == "member" else None
+    status = _caught_up(data_dir, options["accept"]) if role == "member" else None
     every_rules = (status["rules"], *status["rules"]["upcoming"]) if status else ()
     members = [it for each in every_rules for it in each.get("members", ())]
     if label := {it.get("approver"): it["label"] for it in members}.get(data(address)):
@@ -81,14 +88,12 @@ def main(role: str, yes: bool, data_dir: Path, **options: Any) -> None:
             f"that is {label}'s key for approvals, which must stay offline; name its key for blocks"
         )
     if status is not None and not options["new"]:
-        if objection := _objection(status["network"]):
-            click.echo(f"If this cluster has the key already, you now accept this: {objection}")
         _confirm(int(status["epoch"], 16), yes=yes)
     with Rollback() as rollback:
         rollback.watch(path)
         add_key(path, key)
         if status is not None:
-            _begin(data_dir, address, rollback)
+            _begin(data_dir, address, options["accept"], rollback)
     where = "The signer" if isinstance(key, RemoteKey) else "The key"
     click.echo(
         f"{where} of {data(address)} is in {path}. Keep that file secret; backups don't have it."
@@ -131,8 +136,9 @@ async def _try_signer(key: RemoteKey) -> None:
         await key.close()
 
 
-def _caught_up(data_dir: Path) -> Any:
-    """The cluster's status, once it has caught up or the time is over. Raises Unavailable."""
+def _caught_up(data_dir: Path, accepted: int | None) -> Any:
+    """The cluster's status, once it has caught up, waits at the accepted block, or the time is over. Raises
+    Unavailable."""
     deadline_s = time.monotonic() + CATCH_UP_WAIT_S
     while True:
         try:
@@ -143,15 +149,13 @@ def _caught_up(data_dir: Path) -> Any:
             ) from error
         network = status["network"]
         is_behind = network["role"] == "follower" and (network["syncing"] or network["trouble"])
-        if not is_behind or _objection(network) or time.monotonic() > deadline_s:
+        if (
+            not is_behind
+            or int(status["epoch"], 16) + 1 == accepted
+            or time.monotonic() > deadline_s
+        ):
             return status
         time.sleep(_POLL_S)
-
-
-def _objection(network: Any) -> str:
-    """What the cluster waits for its operator to accept; "" if nothing."""
-    troubles = network["trouble"], (network.get("certification") or {}).get("trouble")
-    return next((each for each in troubles if each and ACCEPT in each), "")
 
 
 def _confirm(head: int, *, yes: bool) -> None:
@@ -162,10 +166,10 @@ def _confirm(head: int, *, yes: bool) -> None:
     confirm(yes=yes)
 
 
-def _begin(data_dir: Path, address: Recipient, rollback: Rollback) -> None:
+def _begin(data_dir: Path, address: Recipient, accepted: int | None, rollback: Rollback) -> None:
     """Raises Rejected, Unavailable."""
     try:
-        ask_admin(data_dir, "admin_beginAttesting", data(address))
+        ask_admin(data_dir, "admin_beginAttesting", data(address), *filter(None, [accepted]))
     except Rejected as error:
         if "lacks the key" not in str(error):
             raise

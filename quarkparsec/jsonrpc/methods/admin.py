@@ -101,9 +101,9 @@ async def appoint(
     return answer_of("the master", await operator.change_producer(order), Encoded).value.decode()
 
 
-async def begin_attesting(operator: Operator, address: Recipient) -> bool:
+async def begin_attesting(operator: Operator, address: Recipient, accepted: int) -> bool:
     """Let a member's key sign: this cluster's chain has every block that it has signed before."""
-    await operator.change_producer(BeginAttesting(address))
+    await operator.change_producer(BeginAttesting(address, accepted))
     return True
 
 
@@ -238,7 +238,7 @@ _METHODS: Final = (
     Method(
         "admin_beginAttesting",
         begin_attesting,
-        (Argument("address", parse_recipient),),
+        (Argument("address", parse_recipient), Argument("accepted", parse_number, 0)),
         Cost.MEMORY,
     ),
     Method("admin_pause", pause, (Argument("paused", parse_bool, True),), Cost.MEMORY),

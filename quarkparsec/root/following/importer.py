@@ -60,8 +60,10 @@ class Importer:
         """The latest timestamp that may be imported now."""
         self.early: RootBlock | None = None
         """The next block, while it waits for that reason."""
+        self.holds: Callable[[RootBlock], bool] = lambda _: False
+        """Whether a block must wait for the members' word (`members.inherited`). The role sets this."""
         self.held: RootBlock | None = None
-        """The next block, while it waits for the members' word (`members.inherited`)."""
+        """The next block, while it waits for that."""
 
     @property
     def is_stalled(self) -> bool:
@@ -112,20 +114,14 @@ class Importer:
             found.append(given)
         return found
 
-    def next_plan(
-        self,
-        head: RootBlock,
-        members: Membership,
-        round_: Round,
-        holds: Callable[[RootBlock], bool],
-    ) -> EpochPlan | None:
+    def next_plan(self, head: RootBlock, members: Membership, round_: Round) -> EpochPlan | None:
         """The epoch of the next block; None if there is none, it must wait or is invalid, or needs an absent
         shard."""
         if not self._queue:
             return None
         root = self._queue[0].root
         self.early = root if self._is_early(root, head) else None
-        self.held = root if holds(root) else None
+        self.held = root if self.holds(root) else None
         if self.is_stalled:
             return None
         needed = root.participants if root.shard_count == head.shard_count else range(len(members))

@@ -150,6 +150,7 @@ class Role:
         self._chain: Final = RootStore(reader)
         self._configured: Final = settings.sources
         self._importer: Final = importer
+        importer.holds = self.holds
         self._effects: Final = effects
         self._stored = StoredRole.read(reader)
         self._has_resumed = False

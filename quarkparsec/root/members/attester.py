@@ -26,7 +26,7 @@ from quarkparsec.errors import Corrupt, Rejected, malformed_as
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import Reader
 from quarkparsec.root.members.certifier import Certifier
-from quarkparsec.root.members.expiries import ACCEPT, Expiries
+from quarkparsec.root.members.expiries import Expiries, accepting
 from quarkparsec.root.members.inherited import InheritedChanges
 from quarkparsec.root.members.pool import roundings
 from quarkparsec.root.store import ATTESTED_ROW, HELD_KEYS_ROW, RootStore
@@ -49,7 +49,7 @@ class Attester:
         self.keys: Collection[Recipient] = ()
         """The addresses whose keys this cluster has."""
         self.expiries: Final = Expiries(reader, certifier)
-        self.inherited: Final = InheritedChanges(reader, certifier)
+        self.inherited: Final = InheritedChanges(reader, certifier.certificates)
         self._first_state: int = RootStore(reader).oldest()
         self._certifier: Final = certifier
         self._effects: Final = effects
@@ -97,7 +97,7 @@ class Attester:
             return ""
         return (
             "no certificate vouches for the state with which this cluster has begun, so its backup may be forged. "
-            f"Follow a cluster that has one; or, if you trust the backup's maker, run {ACCEPT}"
+            f"Follow a cluster that has one; or, if you trust the backup's maker, run {accepting(self._first_state)}"
         )
 
     def _obstacle_of_key(self, address: Recipient) -> str:
@@ -119,27 +119,32 @@ class Attester:
             "`quarkparsec add-key member` lets it begin"
         )
 
-    def begin(self, address: Recipient, held: RootBlock | None = None) -> None:
+    def begin(self, address: Recipient, accepted: int = 0, held: RootBlock | None = None) -> None:
         """Let a key sign: its operator says that this chain has all that it has signed. Raises Rejected.
 
-        If it has begun already, the operator accepts whatever it waits at, also a change after a `held` block.
+        `accepted`: a block at which the members wait for the operator. It may be `held` before its import.
         """
         if address not in self.keys:
             raise Rejected(
                 f"the leading master lacks the key of {data(address)}; add it on every master's host"
             )
-        if not self._obstacle_of_key(address):
-            self._first_state = 0
-            self.expiries.accept()
-            self.inherited.accept(held)
         if conflict := self._conflict(address):
             raise Rejected(conflict)
+        if accepted:
+            self._accept(accepted, held)
         if address in self._held:
             self._held.remove(address)
             self._store_held()
         if self._obstacle_of_key(address):  # it is new here, or its last block is pruned
             self._signed[address] = None
         self._store()
+
+    def _accept(self, number: int, held: RootBlock | None) -> None:
+        if is_first := number == self._first_state and bool(self._obstacle_of_state(0)):
+            self._first_state = 0
+        found = is_first, self.expiries.accept(number), self.inherited.accept(number, held)
+        if not any(found) and number > self._certifier.certificates.certified:
+            raise Rejected(f"this member doesn't wait at block {number}; see `quarkparsec status`")
 
     def hold_keys_of_copy(self, copied_term: int, term: int) -> None:
         """This master's files were copied in `copied_term`. Let all keys wait for `begin`, unless a master has

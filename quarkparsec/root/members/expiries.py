@@ -19,8 +19,10 @@ from quarkparsec.types import Epoch
 GRACE_S: Final = 300
 """How long after the expiry a member still signs. Clocks differ, and a block takes time to arrive."""
 
-ACCEPT: Final = "`quarkparsec add-key member` again"
-"""What an operator runs to accept what its member waits at."""
+
+def accepting(number: int) -> str:
+    """What an operator runs to accept a block at which its member waits."""
+    return f"`quarkparsec add-key member` again with `--accept {number}`"
 
 
 class Expiries:
@@ -41,14 +43,15 @@ class Expiries:
                 return (
                     f"block {number} records a proposal that expired at {time_text(self._expiries[number])}, before "
                     "this member could sign it, so the block may be backdated. If the change is still wanted, run "
-                    f"{ACCEPT}; if not, appoint another producer before that block"
+                    f"{accepting(number)}; if not, appoint another producer before that block"
                 )
         return ""
 
-    def accept(self) -> None:
-        """The operator agrees to the blocks that are late now."""
-        for number in self._late():
+    def accept(self, number: int) -> bool:
+        """The operator agrees to a block. Returns whether that was late."""
+        if is_late := number in self._late():
             del self._expiries[number]
+        return is_late
 
     def _late(self) -> list[int]:
         self._search()

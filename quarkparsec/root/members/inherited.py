@@ -15,46 +15,47 @@ from typing import Final
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.interfaces.store import Reader
-from quarkparsec.root.members.certifier import Certifier
-from quarkparsec.root.members.expiries import ACCEPT
+from quarkparsec.root.members.certificates import Certificates
+from quarkparsec.root.members.expiries import accepting
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch
 
 
 class InheritedChanges:
-    """The inherited changes of one leading master's chain."""
+    """The inherited changes of one root chain."""
 
-    def __init__(self, reader: Reader, certifier: Certifier) -> None:
+    def __init__(self, reader: Reader, certificates: Certificates) -> None:
         self._chain: Final = RootStore(reader)
-        self._certifier: Final = certifier
+        self._certificates: Final = certificates
         self._changes: dict[Epoch, RuleChange] | None = None
 
     def obstacle(self, signed: int) -> str:
         """Why a key that has signed this block signs no later one; "" if it may."""
-        return next((self.objection(each) for each in self._due() if each.number > signed), "")
+        return next((self.objection(each) for each in self.due() if each.number > signed), "")
 
     def objection(self, block: RootBlock) -> str:
         """What an operator is told about the last block before an inherited change."""
         return (
             f"block {block.number + 1} changes {' and '.join(self._rules_in(block))} as the producer has scheduled "
             "before the members came, without their approval. A member that wants the change runs "
-            f"{ACCEPT}; if too few do, appoint another producer before block {block.number}"
+            f"{accepting(block.number)}; if too few do, appoint another producer before block {block.number}"
         )
 
     def replaces_members(self, block: RootBlock) -> bool:
         """Whether an inherited change sets the members or the threshold after this block."""
         return not {"members", "threshold"}.isdisjoint(self._rules_in(block))
 
-    def accept(self, held: RootBlock | None) -> None:
-        """The operator agrees to the changes that are due, also after a block that waits for its import."""
-        for block in filter(None, (*self._due(), held)):
-            self._unaccepted().pop(block.number, None)
+    def accept(self, number: int, held: RootBlock | None) -> bool:
+        """The operator agrees to a block, which may be `held` before its import. Returns whether a change was due."""
+        if is_due := any(each and each.number == number for each in (*self.due(), held)):
+            self._unaccepted().pop(Epoch(number), None)
+        return is_due
 
-    def _due(self) -> list[RootBlock]:
-        certified, head = self._certifier.certificates.certified, self._certifier.head
-        blocks = (
-            self._chain.block(each) for each in self._unaccepted() if certified < each <= head
-        )
+    def due(self) -> list[RootBlock]:
+        """The last blocks before the changes that the chain has reached, and that are neither certified nor
+        accepted."""
+        certified = self._certificates.certified
+        blocks = (self._chain.block(each) for each in self._unaccepted() if certified < each)
         return [each for each in blocks if each and self._rules_in(each)]
 
     def _rules_in(self, block: RootBlock) -> list[str]:
@@ -66,9 +67,7 @@ class InheritedChanges:
 
     def _unaccepted(self) -> dict[Epoch, RuleChange]:
         """The changes, each by the last block before it."""
-        if self._changes is None and (
-            first := self._certifier.certificates.authority.introduction
-        ):
+        if self._changes is None and (first := self._certificates.authority.introduction):
             later = self._chain.require(first.number).upcoming[1:]
             self._changes = {Epoch(each.block - 1): each for each in later}
         return self._changes or {}

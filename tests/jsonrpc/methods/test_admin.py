@@ -106,7 +106,8 @@ def test_the_producer_is_changed_by_three_orders(door, cluster) -> None:
 
 def test_a_members_key_begins_to_sign_by_an_order(door, cluster) -> None:
     assert door.request("admin_beginAttesting", "0x" + "07" * 20) is True
-    assert cluster.asked == [BeginAttesting(b"\7" * 20)]
+    assert door.request("admin_beginAttesting", "0x" + "07" * 20, 9) is True
+    assert cluster.asked == [BeginAttesting(b"\7" * 20, each) for each in (0, 9)]
 
 
 def test_a_pause_names_the_last_block_and_the_last_signed_one(door, cluster) -> None:

@@ -9,12 +9,14 @@ import pytest
 from quarkparsec.audit.backup_proof import prove_backup
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.following.block_proof import BlockProof, Proven
+from quarkparsec.following.certified_chain import check_certified
 from quarkparsec.following.follower import OTHER_HISTORY
 from quarkparsec.following.root_download import RootDownload, certified_page
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root import store as rows
-from quarkparsec.root.following.anchor import has_anchor
+from quarkparsec.root.following.anchor import LATE_MEMBERS, has_anchor
 from quarkparsec.root.following.tenures import stored_authority
+from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.store import RootStore
 from tests.simulation.clusters.consortium import members_named
 from tests.simulation.theft.blocks import LIAR, MEMBERS, RETIRED, UNAPPROVED, forge_of
@@ -121,3 +123,23 @@ def test_a_restart_needs_no_source_with_an_anchor_that_is_pruned_since():
     )
     master.start()
     assert not master.role.lacks_anchor
+
+
+def test_members_that_come_after_the_anchor_spare_a_backup_no_execution():
+    blocks, replayed = history("false", LAST), []
+    said = prove_backup(
+        forge_of(True).genesis,
+        store_of(blocks),
+        blocks[1].hash,
+        lambda it: not replayed.append(it),
+    )
+    assert (replayed, said) == ([1], [f"Warning: {LATE_MEMBERS}"])
+
+
+def test_a_backup_without_members_may_have_no_certificate():
+    forge, store = forge_of(True), store_of(blocks := history(None, 0))
+    store.write(
+        Certificates(forge.genesis, store).add(forge.certificate(blocks[-1], [LIAR])), sync=False
+    )
+    with pytest.raises(InvalidInput, match="without members has a certificate"):
+        check_certified(forge.genesis, store)

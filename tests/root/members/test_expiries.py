@@ -43,5 +43,5 @@ def test_a_member_signs_a_late_proposal_only_if_it_is_accepted_or_certified(is_l
     assert (run.finalized("A") < number) == is_late
     assert ("may be backdated" in third.attester.obstacle(address_of("M2"))) == is_late
     for name in BOTH:
-        run.add_key(name, name)
+        run.add_key(name, name, number)
     run.run(lambda: max(run.signed[address_of("M2")])[0] > number)

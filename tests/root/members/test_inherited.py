@@ -2,7 +2,9 @@
 
 import pytest
 
+from quarkparsec.audit.backup_proof import prove_backup
 from quarkparsec.chain.rules import RuleChange
+from quarkparsec.errors import Rejected
 from quarkparsec.following.sources import Answer
 from tests.simulation.clusters.node import address_of
 from tests.simulation.theft.blocks import HONEST, MEMBERS, RETIRED, UNAPPROVED, forge_of
@@ -40,15 +42,18 @@ def test_a_member_signs_an_inherited_change_only_once_its_operator_accepts_it(wi
         f"block 4 changes {' and '.join(UNAPPROVED[wish])} as the producer has scheduled" in said
     )
     assert signed(member) < LAST
-    member.add_key("M0")
+    assert f"--accept {LAST}`" in said
+    member.add_key("M0", LAST)
     assert signed(member) == LAST
     member.start()
     assert member.role.attester.obstacle(address_of("M0")) == ""
 
 
 @pytest.mark.parametrize("wish", UNAPPROVED)
-def test_adding_a_key_for_the_first_time_accepts_no_change(wish):
-    member = follower_of(*chain_with(wish))
+def test_adding_a_key_accepts_no_change_unless_its_block_is_named(wish):
+    member = follower_of(*chain_with(wish), "M0")
+    with pytest.raises(Rejected, match="doesn't wait at block 4"):
+        member.add_key("M0", LAST + 1)
     member.add_key("M0")
     assert signed(member) < LAST
 
@@ -77,3 +82,9 @@ def test_a_follower_imports_inherited_members_only_with_the_proof_of_that_very_b
     assert master.head == blocks[2 + is_certified]
     master.take(forge.packed([proven], RETIRED))
     assert master.head == proven
+
+
+def test_a_restore_takes_no_inherited_members_without_a_certificate():
+    forge, blocks = chain_with("members")
+    with pytest.raises(Rejected, match="neither approved nor certified those of block 4"):
+        prove_backup(forge.genesis, store_of(blocks), blocks[1].hash, lambda _: True)

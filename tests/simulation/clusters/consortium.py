@@ -116,12 +116,14 @@ class Consortium(Stage):
         self.clusters[name] = Cluster(self, name, sources)
         self.add_key(name, name)
 
-    def add_key(self, name, member):
+    def add_key(self, name, member, accepted=0):
         """Give a cluster one member's key, and let that sign."""
         node, address = self.nodes[name], address_of(member)
         node.member_keys = {address: key_of(member)}
         self.run(lambda: node.machine and address in node.machine.role.attester.keys)
-        node.cluster.master.do(lambda it: it.request(self.now_ms, it.role.attester.begin, address))
+        node.cluster.master.do(
+            lambda it: it.request(self.now_ms, it.role.attester.begin, address, accepted)
+        )
         self.run_for(50)
 
     def connect(self, name, *sources):

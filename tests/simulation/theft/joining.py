@@ -149,7 +149,7 @@ class Offer:
         self.write(dict.fromkeys(keys))
 
     def begin_with(self, wish):
-        """It keeps only one block, whose rules come from nowhere, and no certificates."""
+        """Keep only one block, whose rules come from nowhere, and no certificates."""
         last = self.forge.changing(self.blocks[LAST - 2], UNAPPROVED[wish])
         self.put(last)
         self.put(self.forge.child(last))

@@ -133,9 +133,11 @@ class Master:
 
     # --- what its operator and its member do
 
-    def add_key(self, member):
+    def add_key(self, member, accepted=0):
         self.member, self.role.attester.keys = member, (address_of(member),)
-        self.request(self.role.attester.begin, address_of(member), self.machine.importer.held)
+        self.request(
+            self.role.attester.begin, address_of(member), accepted, self.machine.importer.held
+        )
 
     def attest(self):
         if not (wanted := self.role.to_attest()):

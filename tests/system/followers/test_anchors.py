@@ -29,7 +29,7 @@ OTHER = "0x" + "11" * 32
 
 @pytest.fixture(scope="module")
 def producer(tmp_path_factory):
-    """Its member has stopped signing before the last two payments."""
+    """A producer whose member has stopped signing before the last two payments."""
     folder = tmp_path_factory.mktemp("anchors")
     with cluster_in(folder, "producer", *devnet_with(folder, shard_count=2)) as running:
         succeeds(running, "change_rules", "--add-member", f"a={KEYS['a'].address}")
