@@ -36,7 +36,7 @@ from quarkparsec.root.members.answers import certification, quorum_changes
 from quarkparsec.root.members.attester import ATTEST_MS, MaySign
 from quarkparsec.root.members.certifier import Equivocated
 from quarkparsec.root.store import RootStore
-from quarkparsec.types import Epoch, Recipient
+from quarkparsec.types import Recipient
 from quarkparsec.wire import members as wire
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.network import NetworkStatus
@@ -131,10 +131,9 @@ class Attesting:
             case wire.ReadQuorumChanges():
                 return quorum_changes(certificates, self._chain, query.skipped)
 
-    def begin(self, order: wire.BeginAttesting, status: NetworkStatus) -> None:
-        """Let a member's key sign. Raises Rejected."""
-        held, attester = self._machine.importer.held, self._attester
-        address, accepted = Recipient(order.address), Epoch(order.accepted)
+    def begin(self, address: Recipient, status: NetworkStatus, accepted: int = 0) -> None:
+        """Let a member's key sign, also the `accepted` block, if it waits there. Raises Rejected."""
+        held = self._machine.importer.held
         if status.follows and (status.is_syncing or status.trouble) and not held:
             raise Rejected(
                 "this cluster may lack blocks that the key has signed: "
@@ -142,7 +141,7 @@ class Attesting:
             )
         self._read_keys()
         self._driver.run(
-            lambda: self._machine.request(now_ms(), attester.begin, address, accepted, held)
+            lambda: self._machine.request(now_ms(), self._attester.begin, address, accepted, held)
         )
 
     # --- what the machine announces

@@ -66,7 +66,7 @@ from quarkparsec.root.states import (
 )
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
-from quarkparsec.types import Epoch
+from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Work
@@ -311,7 +311,8 @@ class Master:
         if isinstance(message, HandOverTo):
             self._hide_secrets([message.url])
         if isinstance(message, BeginAttesting):
-            self._poller.attesting.begin(message, self._poller.status)
+            address, status = Recipient(message.address), self._poller.status
+            self._poller.attesting.begin(address, status, message.accepted)
             self._poller.tick()
             return Nothing()
         if isinstance(message, PauseFollowing):

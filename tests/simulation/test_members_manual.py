@@ -98,8 +98,9 @@ def test_a_producer_stops_when_it_is_shown_the_certificate_of_a_block_that_it_la
 @pytest.mark.parametrize(("is_syncing", "trouble"), [(True, ""), (False, "no source answers")])
 def test_a_key_cannot_begin_on_a_follower_that_may_be_behind(is_syncing, trouble):
     status = SimpleNamespace(follows=True, is_syncing=is_syncing, trouble=trouble)
+    machine = SimpleNamespace(importer=SimpleNamespace(held=None))
     with pytest.raises(Rejected, match="may lack blocks"):
-        Attesting.begin(None, address_of("a"), status)
+        Attesting.begin(SimpleNamespace(_machine=machine), address_of("a"), status)
 
 
 @pytest.mark.slow

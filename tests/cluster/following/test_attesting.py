@@ -45,7 +45,7 @@ class Leader(Cluster):
 
     def ask_admin(self, _, method, *params):
         if method == "admin_beginAttesting":
-            return self.attesting.begin(parse_data(*params), PRODUCES)
+            return self.attesting.begin(parse_data(params[0]), PRODUCES, *params[1:])
         return {"epoch": "0x0", "rules": {"upcoming": []}, "network": {"role": "producer"}}
 
     def _drive(self, step):
@@ -86,3 +86,17 @@ def test_a_member_signs_after_a_failover_if_add_key_has_run_on_each_host(
     standby = Leader(tmp_path / "standby", leader.disks, monkeypatch)
     run_steadily(standby.make_blocks(1))
     assert bool(standby.signed_s) == ("standby" in hosts)
+
+
+def test_add_key_refuses_to_accept_a_block_at_which_the_member_does_not_wait(
+    tmp_path, monkeypatch
+):
+    keys.add_key(key := tmp_path / "key", key_of("a"))
+    monkeypatch.setattr(
+        add_key, "ask_admin", Leader(tmp_path, new_disks(GENESIS), monkeypatch).ask_admin
+    )
+    monkeypatch.setattr(add_key.DataDirectory, "check_is_there", lambda _: None)
+    done = CliRunner().invoke(
+        add_key.main, ["member", f"--file={key}", f"--data-dir={tmp_path}", "--accept=7"]
+    )
+    assert (done.exit_code, "doesn't wait at block 7" in done.output) == (1, True)
