@@ -3,7 +3,8 @@
 The audit has shown that the backup fits its last block, and that the members have approved its rules. Their last
 certificate vouches for the blocks up to there, or else the operator's anchor does. The later ones are executed again.
 
-Release 0.9.0 didn't keep all that this needs. Its backups must open, so they get a warning in place of a refusal.
+Release 0.9.0 didn't keep all that this needs, and neither does a chain that prunes before it has members. Such
+backups must open, so without an anchor, they get a warning in place of a refusal.
 """
 
 from __future__ import annotations
@@ -37,14 +38,14 @@ def prove_backup(
     knows_members = first is None or anchored >= first.number
     trusted = max(stored.certified, anchored) if knows_members or not anchor else anchored
     lacks = [*_lacks(reader, stored, trusted, replay_after)]
+    must_prove = chain.require(max(trusted, chain.oldest())).revision >= CERTIFIED_LANDMARKS
     # Before the first certificate, nobody but the producer can vouch for pruned blocks.
     needs_landmarks = stored.last or (stored.has_members and anchored > stored.certified)
     if needs_landmarks and chain.oldest() and not has_provable_landmarks(genesis, chain):
+        must_prove = must_prove and bool(lacks or _always_certifies_landmarks(genesis, chain))
         lacks.append("no certificate vouches for what it keeps of pruned blocks")
     doubt = f"the backup isn't proved: {', and '.join(lacks)}"
-    if lacks and (
-        anchor or chain.require(max(trusted, chain.oldest())).revision >= CERTIFIED_LANDMARKS
-    ):
+    if lacks and (anchor or must_prove):
         raise Rejected(
             f"{doubt}. Join with --sync snap, or restore it with --force if you trust its maker"
         )
@@ -55,13 +56,21 @@ def prove_backup(
     )
     if lacks:
         lines.append(
-            f"Warning: {doubt}. Release 0.9.0 made such backups; use this one only if you trust its maker"
+            f"Warning: {doubt}. An honest one may lack that; use it only if you trust its maker"
         )
     elif stored.has_members and stored.certified < chain.head_number():
         lines.append(f"Note: its blocks after {stored.certified:,} are valid, but not certified")
     if not knows_members:
         lines.append(f"Warning: {LATE_MEMBERS}")
     return lines
+
+
+def _always_certifies_landmarks(genesis: Genesis, chain: RootStore) -> bool:
+    """Whether no cluster can have pruned this chain before its members have certified the landmarks."""
+    return (
+        bool(genesis.members)
+        and next(chain.landmarks(1), chain.head()).revision >= CERTIFIED_LANDMARKS
+    )
 
 
 def _lacks(

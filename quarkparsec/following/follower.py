@@ -351,6 +351,8 @@ class Follower:
             if is_appointed
             else "the chain is handed over"
         )
+        if tenures.highest.quorum.members and not tenures.own.quorum.members:
+            news = f"the chain has members from block {tenures.highest.quorum.since} on"
         if self._lost_from:
             return (
                 f"{news}: {tenures.highest}. This cluster's blocks from {self._lost_from} on are lost; "

@@ -16,7 +16,7 @@ import click
 
 from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command, NotTried
-from cluster.command_line.options import UserPath, data_dir_option
+from cluster.command_line.options import UserPath, anchor_option, data_dir_option
 from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.backup_file import (
     SUMMARISED_BYTES_MIN,
@@ -37,6 +37,7 @@ from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
 from quarkparsec.interfaces.progress import Track
 from quarkparsec.root.following.role import without_urls
 from quarkparsec.root.store import RootStore, portable_rows
+from quarkparsec.types import Hash32
 
 BACKUP_RETRY_MS: Final = 2_000
 """The rest before a backup starts again: about as long as it takes to replace a leader."""
@@ -64,24 +65,27 @@ class _Destination(UserPath):
     is_flag=True,
     help="Make no backup, but verify the one at PATH. This needs no cluster.",
 )
+@anchor_option("With --verify, the backup must have it.")
 @click.option(
     "--retries",
     type=click.IntRange(0),
     default=10,
     help="How often to start again if a process is away, or shards split or move.",
 )
-def main(path: Path, data_dir: Path, is_check: bool, retries: int) -> None:
+def main(path: Path, data_dir: Path, is_check: bool, anchor: Hash32 | None, retries: int) -> None:
     """Back up a running or stopped cluster, and verify the backup.
 
     PATH is a new file, or a folder, where the file is named after the chain, the time and the block. The backup has
     everything up to one block, and no secrets. The chain doesn't pause. If the cluster has several hosts, run this on
     any one of them.
     """
+    if anchor and not is_check:
+        raise click.UsageError("--anchor belongs to --verify")
     try:
         with interruptible(), progress_bars() as track:
             if is_check:
                 with TemporaryDirectory(prefix=UNFINISHED_PREFIX) as folder:
-                    description = _verify(path, Path(folder), track, is_own=False)
+                    description = _verify(path, Path(folder), track, is_own=False, anchor=anchor)
             else:
                 path, description = back_up(data_dir, path, retries, track)
     except OSError as error:  # otherwise the data directory would be blamed
@@ -152,8 +156,11 @@ def _write(identity: Identity, draft: Path, track: Track) -> None:
         write_backup(draft, description, pieces_of(genesis), databases, summary)
 
 
-def _verify(path: Path, folder: Path, track: Track, *, is_own: bool) -> Description:
+def _verify(
+    path: Path, folder: Path, track: Track, *, is_own: bool, anchor: Hash32 | None = None
+) -> Description:
     with open_backup(path) as backup:
-        for line in unpack(backup, genesis_of(backup, track), folder, track, trusts_maker=is_own):
+        genesis = genesis_of(backup, track, checks_summary=bool(anchor))
+        for line in unpack(backup, genesis, folder, track, trusts_maker=is_own, anchor=anchor):
             click.echo(line, err=True)
         return backup.description

@@ -311,10 +311,11 @@ def _check_members(proven: Proven, options: dict[str, Any]) -> None:
     """Raises InvalidInput."""
     if options["members_from"] is not None:
         proven.check_members_from(options["members_from"])
-    elif proven.certificate and not options["anchor"] and (first := proven.authority.introduction):
+    elif proven.certificate and (first := proven.authority.introduction):
+        flag = "--anchor" if options["anchor"] else "--members-from"
         _warn(
             f"the producer has named the first members, in block {first.number}. Whoever has its key could "
-            f"name others. If the members confirm that block's hash, add --members-from {data(first.parent_hash)}"
+            f"name others. If the members confirm that block's hash, add {flag} {data(first.parent_hash)}"
         )
 
 

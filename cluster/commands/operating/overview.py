@@ -147,6 +147,8 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
         yield "", f"from block {int(change['atBlock'], 16):,}: {_values(change)}"
         if change in unapproved(view):
             yield "", "Warning: that was scheduled before the members came, without their approval"
+            for each in change.get("members", ()):
+                yield "", f"  {each['label']} {each['address']}"
     is_outdated = has_blocks and int(rules.get("revision", "0x0"), 16) < LATEST_REVISION
     if is_outdated and rules.get("members"):
         yield (

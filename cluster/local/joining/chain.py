@@ -17,10 +17,12 @@ from msgspec.structs import replace
 from cluster.configuration.cluster_file import ClusterConfig
 from cluster.configuration.genesis_file import DEVNET, read_genesis
 from cluster.following.fetching import ClusterView, NetworkView
+from cluster.following.proving import fetch_anchor
 from cluster.following.source_client import SourceClient, printable
 from cluster.local.directory.chosen_chain import new_chain
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.file import raw_fields
+from quarkparsec.chain.signed import rules_after
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import shown_url
@@ -92,9 +94,33 @@ def followed_chain(
         raise InvalidInput(
             "this chain was migrated, so its first blocks can't be executed; add --sync snap"
         )
-    if view and view.certification and not (genesis.members or joining.anchor):
-        click.echo(f"Warning: {LATE_MEMBERS}", err=True)
+    if (
+        view
+        and view.certification
+        and not genesis.members
+        and (doubt := asyncio.run(_doubt_of_members(genesis, joining)))
+    ):
+        click.echo(f"Warning: {doubt}", err=True)
     return text, genesis
+
+
+async def _doubt_of_members(genesis: Genesis, joining: Joining) -> str:
+    """Why the anchor doesn't show who the members are that have come late; "" if it does."""
+    if joining.anchor is None:
+        return LATE_MEMBERS
+    clients = list(map(SourceClient, joining.urls))
+    try:
+        anchor = await fetch_anchor(clients, genesis, joining.anchor, joining.trusted)
+    except Unavailable as error:
+        return str(error)
+    finally:
+        for each in clients:
+            await each.close()
+    return (
+        ""
+        if rules_after(genesis, anchor).members
+        else f"--anchor is from before the members, and {LATE_MEMBERS}"
+    )
 
 
 def begun_chain(path: Path, shards: int | None, track: Track) -> tuple[bytes, Genesis]:

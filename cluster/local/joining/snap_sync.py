@@ -203,6 +203,8 @@ class _Download:
                 raise Unavailable(
                     f"no source gives the state ({reason}); the same command goes on where this has stopped"
                 )
+            if rounds == ROUNDS_MAX // 2:
+                self._warn(f"no source gives the state yet ({reason})")
             await asyncio.sleep(2**rounds / 8)
 
 

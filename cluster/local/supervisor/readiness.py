@@ -113,7 +113,9 @@ class Readiness:
         for slave in cluster["slaves"]:
             if not slave["connected"]:
                 return f"{slave['name']} is not connected"
-        if cluster.get("network", {}).get("lostFrom"):  # it shows no balances
+        if any(
+            map(cluster.get("network", {}).get, ("lostFrom", "lacksAnchor"))
+        ):  # it shows no balances
             return ""
         if self._start_block and (block := int(cluster["epoch"], 16)) < self._start_block:
             if block > self._block:

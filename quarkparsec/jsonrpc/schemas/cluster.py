@@ -113,6 +113,7 @@ _NETWORK: Final = record(
         "lag": QUANTITY,
         "syncing": BOOLEAN,
         "paused": BOOLEAN,
+        "lacksAnchor": BOOLEAN,
         "trouble": or_null(TEXT),
         "evidence": BOOLEAN,
         "tenure": or_null(

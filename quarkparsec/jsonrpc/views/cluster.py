@@ -196,6 +196,7 @@ def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules)
         "lag": quantity(max(0, status.highest - head.number)),
         "syncing": status.is_syncing,
         "paused": status.is_paused,
+        "lacksAnchor": status.lacks_anchor,
         "trouble": status.trouble or None,
         "evidence": status.has_evidence,
         "tenure": status.tenure and _tenure_view(status.tenure),

@@ -21,7 +21,7 @@ from quarkparsec.types import Hash32
 
 LATE_MEMBERS: Final = (
     "the genesis file names no members, so the first producer's key could sign a history with false ones. "
-    "Ask a member for the hash of a finalized block, and name it with --anchor"
+    "Ask a member for the hash of a recent finalized block, and name it with --anchor"
 )
 
 

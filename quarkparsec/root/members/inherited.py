@@ -38,7 +38,8 @@ class InheritedChanges:
         return (
             f"block {block.number + 1} changes {' and '.join(self._rules_in(block))} as the producer has scheduled "
             "before the members came, without their approval. A member that wants the change runs "
-            f"{accepting(block.number)}; if too few do, appoint another producer before block {block.number}"
+            f"{accepting(block.number)}; if too few do, "
+            "rewind to before that block, and appoint another producer"
         )
 
     def replaces_members(self, block: RootBlock) -> bool:

@@ -19,7 +19,7 @@ from quarkparsec.root.following.tenures import stored_authority
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.store import RootStore
 from tests.simulation.clusters.consortium import members_named
-from tests.simulation.theft.blocks import LIAR, MEMBERS, RETIRED, UNAPPROVED, forge_of
+from tests.simulation.theft.blocks import HONEST, LIAR, MEMBERS, RETIRED, UNAPPROVED, forge_of
 from tests.simulation.theft.master import NOW_MS, Master, store_of
 
 INTRODUCTION, ANCHOR, LAST = 2, 4, 6
@@ -143,3 +143,15 @@ def test_a_backup_without_members_may_have_no_certificate():
     )
     with pytest.raises(InvalidInput, match="without members has a certificate"):
         check_certified(forge.genesis, store)
+
+
+def test_a_backup_that_was_pruned_before_the_members_came_opens_with_a_warning():
+    forge, store = forge_of(True), store_of(blocks := history())
+    store.write(
+        Certificates(forge.genesis, store).add(forge.certificate(blocks[-1], HONEST))
+        | rows.kept_batch(INTRODUCTION),
+        sync=False,
+    )
+    assert "of pruned blocks" in str(prove_backup(forge.genesis, store, None, lambda _: True))
+    with pytest.raises(Rejected, match="lacks the state"):
+        prove_backup(forge.genesis, store, None, lambda _: False)
