@@ -30,6 +30,7 @@ from cluster.following.source_client import SourceClient
 from cluster.local.directory.distribution import distribute
 from cluster.local.joining.progress import SyncProgress
 from cluster.local.joining.root_blocks import NothingCertified, RootFetcher
+from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.errors import DiskFull, InvalidInput, PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.following.root_download import RootDownload
@@ -37,7 +38,7 @@ from quarkparsec.following.snap_sync import ShardDownload
 from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.tables import ACCOUNT, STORAGE
-from quarkparsec.types import ShardId
+from quarkparsec.types import Hash32, ShardId
 
 ROUNDS_MAX: Final = 7
 """How often in a row every source may fail. The pauses between add up to half a minute."""
@@ -136,14 +137,28 @@ class _Download:
                 highlight=False,
             )
             return
-        anchor = None
-        if self._anchor:
-            anchor = await fetch_anchor(self._sources, self._genesis, self._anchor, self._trusted)
+        anchor = await self._fetch_anchor(self._anchor) if self._anchor else None
         download = RootDownload(self._genesis, store, anchor)
         prover = Prover(self._genesis, self._trusted, list(self._sources), self._warn)
         with closing(SyncProgress(self._console, "fetching root blocks")) as progress:
             fetcher = RootFetcher(prover, download, progress.show)
             await self._from_any(fetcher.fetch, download)
+
+    async def _fetch_anchor(self, block_hash: Hash32) -> RootBlock:
+        """Ask again for a while, because a source may fail, or be behind the anchor. Raises Unavailable."""
+        fetch = partial(fetch_anchor, self._sources, self._genesis, block_hash, self._trusted)
+        for rounds in range(1, ROUNDS_MAX + 1):
+            try:
+                return await fetch()
+            except Unavailable as error:
+                await self._pause(rounds, f"{error}. Trying again")
+        return await fetch()
+
+    async def _pause(self, rounds: int, warning: str) -> None:
+        """Wait after all sources have failed so often in a row."""
+        if rounds == ROUNDS_MAX // 2:
+            self._warn(warning)
+        await asyncio.sleep(2**rounds / 8)
 
     def _warn(self, words: str) -> None:
         self._console.print(f"Warning: {words}", markup=False, highlight=False, soft_wrap=True)
@@ -203,9 +218,7 @@ class _Download:
                 raise Unavailable(
                     f"no source gives the state ({reason}); the same command goes on where this has stopped"
                 )
-            if rounds == ROUNDS_MAX // 2:
-                self._warn(f"no source gives the state yet ({reason})")
-            await asyncio.sleep(2**rounds / 8)
+            await self._pause(rounds, f"no source gives the state yet ({reason})")
 
 
 async def _resume(

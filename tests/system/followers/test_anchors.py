@@ -1,5 +1,8 @@
 """Real followers and restores hold a chain with late members against a block that the operator trusts."""
 
+from itertools import count
+from types import SimpleNamespace
+
 import pytest
 import requests
 
@@ -23,6 +26,7 @@ from tests.system.followers.clusters import (
     succeeds,
 )
 from tests.system.followers.members import KEYS, give_key, until_finalized
+from tests.system.followers.sources import changing, source
 
 pytestmark = pytest.mark.processes
 
@@ -66,6 +70,21 @@ def test_a_follower_shows_nothing_until_it_has_its_anchor(producer, tmp_path):
             catch_up(follower, producer)
             assert follower.rpc("eth_getBalance", BOB, "latest") == "0x3"
     assert "Warning" not in log_of(follower)
+
+
+def test_snap_sync_asks_again_for_its_anchor_if_an_answer_is_cut(producer, tmp_path):
+    honest, asked = changing(producer.url), count()
+
+    def cutting(request):
+        (whole,) = honest(request)
+        is_cut = "eth_getBlockByHash" in str(request) and next(asked) < 3
+        yield whole[:20] if is_cut else whole
+
+    with source(cutting) as url:
+        behind = SimpleNamespace(url=url, data_dir=producer.data_dir)
+        flags = "--sync", "snap", "--anchor", hash_of(producer)
+        with follower_of(behind, tmp_path, *flags) as follower:
+            assert "Verified the state" in log_of(follower)
 
 
 def test_a_restore_executes_the_uncertified_blocks_from_the_certified_state(producer, tmp_path):
