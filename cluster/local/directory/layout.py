@@ -264,6 +264,10 @@ class DataDirectory:
         config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
         config = with_access(with_limits(config, options.limits), options.access, self.path)
         config = options.joining.applied_to(with_gateway_processes(config, options.gateways))
+        if options.joining.anchor and not config.follow:
+            raise InvalidInput(
+                "--anchor belongs to --follow; without a source, nothing is held against it"
+            )
         if options.min_epoch_ms is not None:
             plan = plan._replace(override=Override(options.min_epoch_ms, config.min_epoch_ms))
             config = replace(config, min_epoch_ms=options.min_epoch_ms)

@@ -55,6 +55,7 @@ REFUSALS = {
     f"{RUN} --genesis slower.json --slaves 7": "start it without --slaves",
     f"{RUN} --genesis nameless.json": "holds another chain",
     f"{RUN} --dev": "start it without --dev",
+    f"{RUN} --anchor 0x{'11' * 32}": "--anchor belongs to --follow",
     f"{RUN} --keep-blocks soon": "soon",
     "run --port {below_taken} --admin-port 0 --clusters 2 --no-page": "already in use",
     "run --clean --port {taken}": "already in use",
