@@ -77,14 +77,20 @@ class Attester:
         return {address: last for address, last in self._signed.items() if last is not None}
 
     def obstacle(self, address: Recipient) -> str:
-        """Why a key signs nothing; "" if it may."""
-        signed = last.number if (last := self._signed.get(address)) else 0
+        """Why a key doesn't sign the head; "" if it may."""
+        return self._obstacle_to_all(address) or self.inherited.obstacle(self._highest(address))
+
+    def _obstacle_to_all(self, address: Recipient) -> str:
+        """Why a key signs no block at all, not even those before an inherited change."""
+        signed = self._highest(address)
         return (
             self._obstacle_of_key(address)
             or self._obstacle_of_state(signed)
             or self.expiries.obstacle(signed)
-            or self.inherited.obstacle(signed)
         )
+
+    def _highest(self, address: Recipient) -> int:
+        return last.number if (last := self._signed.get(address)) else 0
 
     def _obstacle_of_state(self, signed: int) -> str:
         """Only certified blocks are pruned, so a chain that begins later has its state from somebody's backup."""
@@ -169,8 +175,8 @@ class Attester:
     def wanted(self, *, produces: bool) -> list[tuple[Recipient, Statement]]:
         """What the keys should sign now."""
         certifier = self._certifier
-        ready = [each for each in self.keys if not self.obstacle(each)]
-        last = self._last_to_sign(ready, produces=produces) if ready else 0
+        ready, limit = self._ready()
+        last = min(limit, self._last_to_sign(ready, produces=produces)) if ready else 0
         numbers = roundings(last, certifier.wanted_after) if last else []
         return [
             (address, statement)
@@ -203,6 +209,19 @@ class Attester:
         """Whether a key has vouched for this block already, so that signing it says nothing new."""
         signed = self._signed.get(address)
         return signed is not None and statement.number <= signed.number
+
+    def _ready(self) -> tuple[list[Recipient], int]:
+        """The keys that sign now, and the highest block that they may sign.
+
+        If all wait at an inherited change, they sign the blocks before it, as they would have if they had never been
+        away. That also makes it last that an earlier change was accepted.
+        """
+        able = [each for each in self.keys if not self._obstacle_to_all(each)]
+        ready = [each for each in able if not self.inherited.obstacle(self._highest(each))]
+        if ready or not able:
+            return ready, self._certifier.head
+        signed = min(map(self._highest, able))
+        return able, min(it.number for it in self.inherited.due() if it.number > signed) - 1
 
     def _last_to_sign(self, ready: Collection[Recipient], *, produces: bool) -> int:
         certifier = self._certifier

@@ -36,10 +36,15 @@ class InheritedChanges:
     def objection(self, block: RootBlock) -> str:
         """What an operator is told about the last block before an inherited change."""
         return (
+            f"{self.description(block)}. A member that wants the change runs {accepting(block.number)}; if too few "
+            f"do, rewind to block {block.number - 1} if there are later ones, and appoint another producer"
+        )
+
+    def description(self, block: RootBlock) -> str:
+        """The inherited change after a block, in words."""
+        return (
             f"block {block.number + 1} changes {' and '.join(self._rules_in(block))} as the producer has scheduled "
-            "before the members came, without their approval. A member that wants the change runs "
-            f"{accepting(block.number)}; if too few do, "
-            "rewind to before that block, and appoint another producer"
+            "before the members came, without their approval"
         )
 
     def replaces_members(self, block: RootBlock) -> bool:

@@ -58,6 +58,27 @@ def test_adding_a_key_accepts_no_change_unless_its_block_is_named(wish):
     assert signed(member) < LAST
 
 
+def test_a_member_that_was_away_signs_up_to_each_change_that_it_has_yet_to_accept():
+    forge = forge_of(True, 4)
+    later = (RuleChange(each, coinbase=address_of(f"thief {each}")) for each in (5, 9))
+    blocks = [forge.first, forge.child(forge.first, upcoming=(RuleChange(2, **MEMBERS), *later))]
+    while len(blocks) < 10:
+        blocks.append(forge.child(blocks[-1]))
+    member = follower_of(forge, blocks, "M0")
+    assert signed(member) == 3
+    member.add_key("M0", 4)
+    assert signed(member) == 7
+    member.start()
+    assert "--accept 8`" in member.role.attester.obstacle(address_of("M0"))
+    assert signed(member) < 8
+
+
+def test_a_member_is_told_the_last_block_after_which_an_appointment_withdraws_the_change():
+    forge, blocks = chain_with("a coinbase")
+    said = follower_of(forge, blocks, "M0").role.attester.obstacle(address_of("M0"))
+    assert f"rewind to block {LAST - 1} " in said
+
+
 def test_a_member_goes_on_once_the_others_have_certified_the_change():
     forge, blocks = chain_with("a coinbase")
     member = follower_of(forge, [*blocks, forge.child(blocks[-1])], "L")
