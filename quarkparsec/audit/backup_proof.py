@@ -45,6 +45,11 @@ def prove_backup(
         must_prove = must_prove and bool(lacks or _always_certifies_landmarks(genesis, chain))
         lacks.append("no certificate vouches for what it keeps of pruned blocks")
     doubt = f"the backup isn't proved: {', and '.join(lacks)}"
+    if lacks and anchor and not knows_members:
+        raise Rejected(
+            f"--anchor is from before the members, so their certificates don't count, and {doubt}. "
+            "Name a recent finalized block"
+        )
     if lacks and (anchor or must_prove):
         raise Rejected(
             f"{doubt}. Join with --sync snap, or restore it with --force if you trust its maker"
@@ -60,6 +65,12 @@ def prove_backup(
         )
     elif stored.has_members and stored.certified < chain.head_number():
         lines.append(f"Note: its blocks after {stored.certified:,} are valid, but not certified")
+    inherited = InheritedChanges(reader, stored)
+    lines += (
+        f"Warning: {inherited.description(each)}. A member signs that only if its operator accepts it"
+        for each in inherited.due()
+        if not inherited.replaces_members(each)
+    )
     if not knows_members:
         lines.append(f"Warning: {LATE_MEMBERS}")
     return lines

@@ -11,6 +11,7 @@ from cluster.configuration.genesis_file import DEVNET, summary_of
 from quarkparsec.audit.backup_proof import prove_backup
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.chain.genesis.file import with_fields
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.interfaces.progress import untracked
 from quarkparsec.root import store as rows
@@ -25,9 +26,9 @@ from tests.simulation.faults import Faults
 from tests.simulation.halves import small_pieces
 from tests.simulation.scenery import genesis_of
 from tests.simulation.split_work import SEED, work
-from tests.simulation.theft.blocks import HONEST
+from tests.simulation.theft.blocks import HONEST, MEMBERS, forge_of
 from tests.simulation.theft.joining import HANDOFF, LAST, Offer
-from tests.simulation.theft.master import Master
+from tests.simulation.theft.master import Master, store_of
 
 LACKS = {
     "no certificate vouches for its state": [rows.CERTIFIED_ROW],
@@ -61,6 +62,13 @@ def test_an_anchor_vouches_for_the_state_but_not_for_pruned_blocks():
     offer.withhold(rows.CERTIFIED_ROW, rows.LINKED_ROW)
     with pytest.raises(Rejected, match="what it keeps of pruned blocks"):
         prove_backup(offer.genesis, offer.store, offer.blocks[LAST].hash, lambda _: True)
+
+
+def test_a_refusal_blames_an_anchor_from_before_the_members():
+    forge = forge_of(True)
+    store = store_of([forge.first, forge.child(forge.first, upcoming=(RuleChange(2, **MEMBERS),))])
+    with pytest.raises(Rejected, match=r"--anchor is from before the members.*finalized block$"):
+        prove_backup(forge.genesis, store, forge.first.hash, lambda _: False)
 
 
 @pytest.mark.parametrize("is_accepted", [False, True])

@@ -109,3 +109,10 @@ def test_a_restore_takes_no_inherited_members_without_a_certificate():
     forge, blocks = chain_with("members")
     with pytest.raises(Rejected, match="neither approved nor certified those of block 4"):
         prove_backup(forge.genesis, store_of(blocks), blocks[1].hash, lambda _: True)
+
+
+def test_a_restore_names_an_inherited_change_that_is_due():
+    forge, blocks = chain_with("a coinbase")
+    for kept, is_named in ((blocks, True), (blocks[:LAST], False)):
+        said = prove_backup(forge.genesis, store_of(kept), blocks[1].hash, lambda _: True)
+        assert ("Warning: block 4 changes coinbase" in str(said)) == is_named
