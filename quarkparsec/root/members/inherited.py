@@ -37,7 +37,8 @@ class InheritedChanges:
         """What an operator is told about the last block before an inherited change."""
         return (
             f"{self.description(block)}. A member that wants the change runs {accepting(block.number)}; if too few "
-            f"do, rewind to block {block.number - 1} if there are later ones, and appoint another producer"
+            f"do, run `quarkparsec pause`, rewind to block {block.number - 1} if there are later ones, and appoint "
+            "another producer"
         )
 
     def description(self, block: RootBlock) -> str:

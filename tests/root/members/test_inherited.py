@@ -76,7 +76,7 @@ def test_a_member_that_was_away_signs_up_to_each_change_that_it_has_yet_to_accep
 def test_a_member_is_told_the_last_block_after_which_an_appointment_withdraws_the_change():
     forge, blocks = chain_with("a coinbase")
     said = follower_of(forge, blocks, "M0").role.attester.obstacle(address_of("M0"))
-    assert f"rewind to block {LAST - 1} " in said
+    assert f"`quarkparsec pause`, rewind to block {LAST - 1} " in said
 
 
 def test_a_member_goes_on_once_the_others_have_certified_the_change():
