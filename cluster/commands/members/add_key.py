@@ -31,7 +31,10 @@ from quarkparsec.following.urls import check_url
 from quarkparsec.types import Recipient
 
 CATCH_UP_WAIT_S: Final = 20
-"""How long the command waits for a follower that has just started."""
+"""How long the command waits for a follower that gets no nearer to its sources."""
+
+BEGIN_ATTEMPTS_MAX: Final = 5
+"""How often it waits again, because the follower has fallen behind in the meantime."""
 
 _POLL_S: Final = 0.2
 _FILES: Final = ("root_ca", "client_cert", "client_private_key")
@@ -137,9 +140,9 @@ async def _try_signer(key: RemoteKey) -> None:
 
 
 def _caught_up(data_dir: Path, accepted: int | None) -> Any:
-    """The cluster's status, once it has caught up, waits at the accepted block, or the time is over. Raises
+    """The cluster's status, once it has caught up, waits at the accepted block, or gets no nearer. Raises
     Unavailable."""
-    deadline_s = time.monotonic() + CATCH_UP_WAIT_S
+    deadline_s, least_lag = time.monotonic() + CATCH_UP_WAIT_S, None
     while True:
         try:
             status = ask_admin(data_dir, "admin_status")
@@ -149,6 +152,8 @@ def _caught_up(data_dir: Path, accepted: int | None) -> Any:
             ) from error
         network = status["network"]
         is_behind = network["role"] == "follower" and (network["syncing"] or network["trouble"])
+        if (lag := int(network["lag"], 16)) and (least_lag is None or lag < least_lag):
+            deadline_s, least_lag = time.monotonic() + CATCH_UP_WAIT_S, lag
         if (
             not is_behind
             or int(status["epoch"], 16) + 1 == accepted
@@ -168,10 +173,15 @@ def _confirm(head: int, *, yes: bool) -> None:
 
 def _begin(data_dir: Path, address: Recipient, accepted: int | None, rollback: Rollback) -> None:
     """Raises Rejected, Unavailable."""
-    try:
-        ask_admin(data_dir, "admin_beginAttesting", data(address), *filter(None, [accepted]))
-    except Rejected as error:
-        if "lacks the key" not in str(error):
-            raise
-        rollback.commit()  # another host's master leads, and needs its own copy
-        raise Rejected(f"this host has the key now, but {error}") from error
+    for attempts_left in reversed(range(BEGIN_ATTEMPTS_MAX)):
+        try:
+            ask_admin(data_dir, "admin_beginAttesting", data(address), *filter(None, [accepted]))
+        except Rejected as error:
+            if "lacks the key" in str(error):
+                rollback.commit()  # another host's master leads, and needs its own copy
+                raise Rejected(f"this host has the key now, but {error}") from error
+            if not (attempts_left and "is catching up" in str(error)):
+                raise
+            _caught_up(data_dir, accepted)
+        else:
+            return
