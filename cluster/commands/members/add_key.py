@@ -152,7 +152,8 @@ def _caught_up(data_dir: Path, accepted: int | None) -> Any:
             ) from error
         network = status["network"]
         is_behind = network["role"] == "follower" and (network["syncing"] or network["trouble"])
-        if (lag := int(network["lag"], 16)) and (least_lag is None or lag < least_lag):
+        lag = int(network["lag"], 16) if is_behind else 0
+        if lag and (least_lag is None or lag < least_lag):
             deadline_s, least_lag = time.monotonic() + CATCH_UP_WAIT_S, lag
         if (
             not is_behind
