@@ -17,7 +17,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from time import monotonic, thread_time
+from time import monotonic, perf_counter, thread_time
 from typing import Any, Final
 
 from cluster.disk.binding import plyvel
@@ -78,12 +78,19 @@ class Cursor:
             yield
 
     def _seek(self, key: bytes) -> bytes | None:
-        began_s = thread_time()  # the clock would also count the turns of other threads
         if self._iterator is None:
             self._iterator = self._database.raw_iterator(verify_checksums=True)
-        iterator = self._iterator
+        iterator, began_s = self._iterator, perf_counter()
         iterator.seek(key)
-        self._charge((thread_time() - began_s) * 1e6)
+        took_us = (perf_counter() - began_s) * 1e6
+        if took_us > SEEK_US:
+            # The clock also counts the turns of other threads. The thread's own time doesn't, but takes two system
+            # calls, which cost half a seek. So only a seek that seems slow is repeated with it.
+            began_s = thread_time()
+            iterator.seek(key)
+            self._charge(2 * (thread_time() - began_s) * 1e6)
+        elif self._delay_us:
+            self._charge(took_us)
         return iterator.value() if iterator.valid() and iterator.key() == key else None
 
     def _charge(self, took_us: float) -> None:

@@ -132,11 +132,21 @@ class _Counted:
 
 
 @pytest.mark.parametrize("key", [b"there", b"missing"])
-@pytest.mark.parametrize(("seek_us", "rests"), [(SEEK_US - 1, False), (2 * SEEK_US, True)])
+@pytest.mark.parametrize(
+    ("seek_us", "clock_us", "rests"),
+    [(SEEK_US - 1, SEEK_US - 1, False), (2 * SEEK_US, 2 * SEEK_US, True), (10, 5_000, False)],
+    ids=["quick", "slow", "interrupted"],
+)
 def test_the_iterator_rests_for_a_while_if_its_seeks_are_slow(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: bytes, seek_us: int, rests: bool
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    key: bytes,
+    seek_us: int,
+    clock_us: int,
+    rests: bool,
 ) -> None:
     monkeypatch.setattr("cluster.disk.cursor.thread_time", count(0, seek_us / 1e6).__next__)
+    monkeypatch.setattr("cluster.disk.cursor.perf_counter", count(0, clock_us / 1e6).__next__)
     monkeypatch.setattr("cluster.disk.cursor.monotonic", lambda: 0)
     with closing(plyvel.DB(str(tmp_path), create_if_missing=True)) as database:
         database.put(b"there", b"1")
