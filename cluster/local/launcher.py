@@ -68,12 +68,12 @@ from cluster.local.options.access_options import access_of, access_options
 from cluster.local.options.client_rules import rule_options, rules_of
 from cluster.local.options.limit_options import limit_options, limits_of
 from cluster.local.sizing.choice import SLAVES_MAX, describe
-from cluster.local.sizing.cores import usable_cores
 from cluster.local.supervisor.adding import add_slave
 from cluster.local.supervisor.log_files import open_console
 from cluster.local.supervisor.readiness import Readiness
 from cluster.local.supervisor.watchdog import Child, Watchdog
 from cluster.migration.directory import migrate, needs_migration
+from cluster.runtime.cores import usable_cores
 from cluster.runtime.engine import wanted_engine
 from cluster.runtime.freed_memory import return_small_objects
 from cluster.runtime.logs import LogOptions

@@ -358,6 +358,8 @@ class Master:
         self._health.hear_of_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
         if report.address is not None:
             self._addresses.hear(name, *report.address)
+        if report.cores is not None:
+            self.machine.balancer.cores.hear(name, report.cores, self._topology)
 
     def _look_around(self) -> None:
         """Look at the time, at the room on the disk, and who is there. Repeat that regularly.

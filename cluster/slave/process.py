@@ -25,6 +25,7 @@ from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
 from cluster.disk.free_space import check_room, shortage
 from cluster.limits import REPORT_MS
+from cluster.runtime.core_meter import CoreMeter
 from cluster.runtime.driver import clock_ahead_ms, now_ms
 from cluster.runtime.engine import start_engine, warn_of_fallbacks
 from cluster.runtime.exit_status import Removed
@@ -125,6 +126,7 @@ class Slave:
         self._first_states: Final = FirstStates(identity.genesis, self.registry.folders)
         self._pointers: Final = PointerStore()
         self._shortage = ""
+        self._core_meter: Final = CoreMeter()
         """What the last report said about the disk."""
         self._handlers: Final = self._request_handlers()
 
@@ -251,7 +253,8 @@ class Slave:
         if condition.shortage and not self._shortage:
             log.warning("%s; make room, and it accepts transactions again", condition.shortage)
         self._shortage = condition.shortage
-        self.tell_master(SlaveReport(self.registry.report(), condition, self._address))
+        cores = self._core_meter.read()
+        self.tell_master(SlaveReport(self.registry.report(), condition, self._address, cores))
 
     def _check_belongs(self, peer: Peer) -> None:
         """Raise Rejected for a slave that isn't in the known topology."""

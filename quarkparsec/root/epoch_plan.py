@@ -42,6 +42,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.epoch import LaneEnded
+from quarkparsec.wire.routing import NO_ROUTES, Routes
 
 _SEED_DOMAIN: Final = b"quarkparsec epoch seed"
 
@@ -75,6 +76,8 @@ class EpochPlan(NamedTuple):
 
     turn_gas: int = 0
     """The gas that every shard keeps free for it."""
+
+    routes: Routes = NO_ROUTES
 
     @property
     def is_true(self) -> bool:

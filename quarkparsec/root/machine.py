@@ -50,7 +50,7 @@ from quarkparsec.root.orders import Orders, seal_order
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.retention.window import Retention, Window
 from quarkparsec.root.rule_changes import Outlook, RuleChanges
-from quarkparsec.root.schedule import Pace, Schedule, TicketSupply
+from quarkparsec.root.schedule import Schedule, TicketSupply
 from quarkparsec.root.states import (
     AllUpgraded,
     AwaitingLane,
@@ -123,6 +123,8 @@ class RootMachine:
             self._rearrangement,
             self._rule_changes,
         )
+        self.pace: Final = self._schedule.pace
+        self.balancer: Final = self._schedule.balancer
 
     # --- what can be read
 
@@ -140,11 +142,6 @@ class RootMachine:
     def topology(self) -> Topology:
         """The last durable topology."""
         return self._rearrangement.topology
-
-    @property
-    def pace(self) -> Pace:
-        """When the epoch after the head opens."""
-        return self._schedule.pace
 
     @property
     def splits(self) -> bool:
@@ -478,7 +475,7 @@ class RootMachine:
         return self._open(following, following.plan.participants)
 
     def _seal(self, now: AwaitingLane) -> State:
-        self._schedule.lanes_ended(now.ended.values())
+        self._schedule.lanes_ended(self._now_ms, now.ended.values())
         awaiting = awaiting_seals(self._head, now)
         if now.plan.given and (fault := lane_fault(now, awaiting)):
             return self._refute(now, fault)

@@ -50,6 +50,7 @@ def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open
         plan.blocks.get(shard_id),
         shard_id == plan.turn,
         plan.turn_gas,
+        routes=plan.routes,
     )
 
 

@@ -50,6 +50,7 @@ from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
+from quarkparsec.root.load.balancer import Balancer
 from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.rule_changes import RuleChanges
@@ -336,6 +337,7 @@ class Schedule:
     ) -> None:
         self._genesis: Final = genesis
         self.pace: Final = Pace(genesis)
+        self.balancer: Final = Balancer(genesis.min_epoch_ms)
         self._term: Final = term
         self._tickets: Final = tickets
         self._members: Final = members
@@ -386,15 +388,18 @@ class Schedule:
         topology = self._rearrangement.topology
         slow = self.pace.slow_work(now_ms, self._members.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
-        return plan.under(rules, head)._replace(turn=slow.turn, turn_gas=slow.turn_gas)
+        routes = self.balancer.plan(now_ms, self._members.present, topology)
+        plan = plan._replace(turn=slow.turn, turn_gas=slow.turn_gas, routes=routes)
+        return plan.under(rules, head)
 
     def next_round(self, head: RootBlock) -> Round:
         """The next attempt at the epoch after `head`."""
         return Round(Epoch(head.number + 1), self._term, self._attempt)
 
-    def lanes_ended(self, reports: Iterable[LaneEnded]) -> None:
+    def lanes_ended(self, now_ms: int, reports: Collection[LaneEnded]) -> None:
         """The participants of the attempt have ended their last lane."""
         self.pace.lanes_ended(tuple(reports))
+        self.balancer.hear(now_ms, {each.shard_id: each.tallies for each in reports})
 
     def aborted(self) -> None:
         """The attempt has failed."""

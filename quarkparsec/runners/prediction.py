@@ -6,6 +6,11 @@ that CREATE2 has given it. So most of what a call uses is a formula over its sen
     allowance(owner, spender) of a token    the slot keccak(spender ‖ keccak(owner ‖ 2))
     the pair of the tokens a and b          the account keccak(0xff ‖ factory ‖ keccak(min(a, b) ‖ max(a, b)) ‖ …)
 
+Others follow from a stored word:
+
+    the owner of the next token             the slot keccak(the counter + 1 ‖ 2)
+    the balance of a trade's buyer          the slot keccak(the address in the slot keccak(id ‖ 0) ‖ 0)
+
 The `Finder` gets the formulas from the *preimages* of one call: the inputs of the hashes that it has computed.
 Whatever it can't explain, it takes for a constant. A formula is a guess, so a wrong one must cost only time.
 
@@ -20,7 +25,7 @@ from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.chain.rows import row_account
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, Recipient
+from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, WORD_MAX, Recipient
 
 PREIMAGE_BYTES_MAX: Final = 128
 """Longer inputs of a hash are messages rather than the names of slots or accounts."""
@@ -34,6 +39,10 @@ _STRUCT_WORDS: Final = 16
 """How many words after a hash may belong to the same value."""
 _ARGUMENTS_MAX: Final = 32
 """The arguments that are recognized although they are small numbers, or packed with other bytes."""
+_STEP_MAX: Final = 64
+"""A word that a call increases by at most this much may be a counter."""
+_ELEMENT_WORDS_MAX: Final = 8
+"""The size of the elements that a call may append to an array."""
 _WORD: Final = 32
 _PADDING: Final = bytes(_WORD - RECIPIENT_BYTES)
 _SMALL: Final = bytes(24)
@@ -54,8 +63,28 @@ class Called(Protocol):
     def data(self) -> bytes: ...
 
 
-Values = Mapping[int, bytes]
-"""The values for one call, by number. The first is the call itself: its sender ‖ its target ‖ its data."""
+ReadWord = Callable[[bytes, int], int]
+"""Gives the word in a contract ‖ slot as a call finds it. The second argument is what the call adds to it."""
+
+Words = Mapping[bytes, tuple[int, int]]
+"""By contract ‖ slot, the words before and after a call."""
+
+_NO_WORDS: Final[Words] = {}
+
+
+class Values(dict[int, bytes]):
+    """The values for one call, by number. The first is the call itself: its sender ‖ its target ‖ its data.
+
+    Each is computed when it is first used. Most slots of a call are in its own shard, and need no name.
+    """
+
+    __slots__ = ("read", "steps")
+    steps: Mapping[int, _Step]
+    read: ReadWord
+
+    def __missing__(self, number: int) -> bytes:
+        value = self[number] = self.steps[number].value(self)
+        return value
 
 
 class _Given(NamedTuple):
@@ -87,7 +116,7 @@ class _Hashed(NamedTuple):
 
 
 class _Member(NamedTuple):
-    """A later word of a struct."""
+    """A later word of a struct, or a later number of a counter."""
 
     first: int
     offset: int
@@ -97,12 +126,38 @@ class _Member(NamedTuple):
 
 
 class _AddressOf(NamedTuple):
-    """The address that a hash gives."""
+    """The address that a hash gives, or that is packed into a stored word."""
 
-    hashed: int
+    word: int
+    start: int = len(_PADDING)
 
     def value(self, values: Values) -> bytes:
-        return values[self.hashed][-RECIPIENT_BYTES:]
+        return values[self.word][self.start : self.start + RECIPIENT_BYTES]
+
+
+class _Stored(NamedTuple):
+    """The word in a slot. The call adds `step` to it."""
+
+    account: int
+    slot: int
+    step: int
+
+    def value(self, values: Values) -> bytes:
+        return values.read(values[self.account] + values[self.slot], self.step).to_bytes(_WORD)
+
+
+class _Appended(NamedTuple):
+    """A slot behind the last element of an array, whose own slot has its length."""
+
+    array: int
+    length: int
+    element_words: int
+    offset: int
+
+    def value(self, values: Values) -> bytes:
+        first, length = keccak(values[self.array]), int.from_bytes(values[self.length])
+        slot = int.from_bytes(first) + length * self.element_words + self.offset
+        return (slot & WORD_MAX).to_bytes(_WORD)
 
 
 class _Sorted(NamedTuple):
@@ -126,18 +181,7 @@ class _OfRows(NamedTuple):
         return row_account(values[self.seed], values[self.holder])
 
 
-_Step = _Given | _Joined | _Hashed | _Member | _AddressOf | _Sorted | _OfRows
-
-
-class _LazyValues(dict[int, bytes]):
-    """Computes a value when it is first used. Most slots of a call are in its own shard, and need no name."""
-
-    __slots__ = ("steps",)
-    steps: Mapping[int, _Step]
-
-    def __missing__(self, number: int) -> bytes:
-        value = self[number] = self.steps[number].value(self)
-        return value
+_Step = _Given | _Joined | _Hashed | _Member | _AddressOf | _Sorted | _OfRows | _Stored | _Appended
 
 
 class Formulas:
@@ -146,6 +190,9 @@ class Formulas:
     def __init__(self) -> None:
         self._constants: Final = {0: b""}
         self._steps: Final[dict[int, _Step]] = {}
+        self.reads_storage = False
+        self.holders: Final[dict[int, int]] = {}
+        """For the entries of mappings by address, the number of that address."""
 
     def __len__(self) -> int:
         return len(self._constants) + len(self._steps)
@@ -157,6 +204,7 @@ class Formulas:
             self._constants[number] = formula
         else:
             self._steps[number] = formula
+            self.reads_storage |= isinstance(formula, _Stored)
         return number
 
     def is_constant(self, number: int) -> bool:
@@ -169,10 +217,10 @@ class Formulas:
             return step.start - _DATA_START
         return None
 
-    def values(self, call: Called) -> Values:
+    def values(self, call: Called, read: ReadWord = lambda _key, _step: 0) -> Values:
         """The values for a call."""
-        values = _LazyValues(self._constants)
-        values[0], values.steps = _text_of(call), self._steps
+        values = Values(self._constants)
+        values[0], values.steps, values.read = _text_of(call), self._steps, read
         return values
 
     def preimages(self, values: Values) -> Iterator[bytes]:
@@ -185,7 +233,13 @@ class Formulas:
 class Finder:
     """Finds the formulas behind the accounts and slots of one call."""
 
-    def __init__(self, call: Called, keys: Iterable[bytes], preimages: Iterable[bytes]) -> None:
+    def __init__(
+        self,
+        call: Called,
+        keys: Iterable[bytes],
+        preimages: Iterable[bytes],
+        words: Words = _NO_WORDS,
+    ) -> None:
         """`keys`: the recipients, and recipients ‖ slots, that it has used."""
         self.formulas: Final = Formulas()
         self._text: Final = _text_of(call)
@@ -209,6 +263,14 @@ class Finder:
         """The accounts of rows that the call may have used, with their seeds."""
         self._numbers: Final[dict[tuple[type, _Step | bytes], int]] = {}
         self._hashed: Final[dict[bytes, int]] = {}
+        self._words: Final = dict(words)
+        """The stored words that may explain a value. One is left out while its own slot is explained."""
+        counters = [key for key, (old, new) in words.items() if 0 < new - old <= _STEP_MAX]
+        self._counters: Final = {
+            key: (*words[key], int.from_bytes(keccak(key[RECIPIENT_BYTES:])))
+            for key in sorted(counters, key=lambda each: each[RECIPIENT_BYTES:])
+        }
+        """Each with its two words, and its first element if it is an array's length. Variables come first."""
 
     def account(self, recipient: bytes, depth: int = 0) -> int:
         """The number of the formula for an account."""
@@ -221,22 +283,59 @@ class Finder:
             holder = self._preimages[seed][-RECIPIENT_BYTES:]
             parts = self._hash(seed, depth), self._holder(holder, depth)
             return self._derived(_OfRows(*parts), recipient, parts)
+        for key, (word, _) in [*self._words.items()] if not recipient.startswith(_PADDING) else ():
+            start = word.to_bytes(_WORD).find(recipient)
+            if start >= 0 and (stored := self._stored(key, depth)) is not None:
+                return self._number(_AddressOf(stored, start))
         return self._number(recipient)
 
-    def slot(self, slot: bytes) -> int:
+    def slot(self, slot: bytes, depth: int = 0) -> int:
         """The number of the formula for a slot."""
-        parts = self._word(slot, 0)
+        if (appended := self._appended(int.from_bytes(slot), depth)) is not None:
+            return appended
+        parts = self._word(slot, depth)
         return parts[0] if len(parts) == 1 else self._derived(_Joined(tuple(parts)), slot, parts)
+
+    def _stored(self, key: bytes, depth: int) -> int | None:
+        """The formula for the word in a slot; None if all calls find the same one, as a proxy's implementation."""
+        if depth >= _DEPTH_MAX or (both := self._words.pop(key, None)) is None:
+            return None
+        account = self.account(key[:RECIPIENT_BYTES], depth + 1)
+        slot = self.slot(key[RECIPIENT_BYTES:], depth + 1)
+        self._words[key] = both
+        step = both[1] - both[0] if key in self._counters else 0
+        is_fixed = not step and self.formulas.is_constant(slot)
+        return None if is_fixed else self._number(_Stored(account, slot, step))
+
+    def _counted(self, number: int, depth: int) -> int | None:
+        """The formula for a number that the call has drawn from a counter."""
+        for key, (old, new, _) in self._counters.items():
+            if old <= number <= new and (stored := self._stored(key, depth)) is not None:
+                return self._number(_Member(stored, number - old))
+        return None
+
+    def _appended(self, slot: int, depth: int) -> int | None:
+        """The formula for a slot of an element that the call has appended to an array."""
+        for key, (old, new, first) in self._counters.items():
+            for size in range(1, _ELEMENT_WORDS_MAX + 1):
+                offset = (slot - first - old * size) & WORD_MAX
+                if offset < (new - old) * size and (length := self._stored(key, depth)):
+                    array = self.slot(key[RECIPIENT_BYTES:], depth + 1)
+                    return self._number(_Appended(array, length, size, offset))
+        return None
 
     def _holder(self, holder: bytes, depth: int) -> int:
         return self.account(holder, depth + 1) if depth < _DEPTH_MAX else self._number(holder)
 
     def _word(self, word: bytes, depth: int, *, may_be_small: bool = False) -> list[int]:
         """The formulas for the parts of a word."""
-        if word.startswith(_SMALL):
-            start = self._arguments.get(word) if may_be_small and any(word) else None
-            return [self._number(word if start is None else _Given(start, _WORD))]
-        number = int.from_bytes(word)
+        number, is_small = int.from_bytes(word), word.startswith(_SMALL)
+        if is_small and may_be_small and number and (at := self._arguments.get(word)):
+            return [self._number(_Given(at, _WORD))]
+        if may_be_small and (counted := self._counted(number, depth)) is not None:
+            return [counted]
+        if is_small:
+            return [self._number(word)]
         for offset in range(_STRUCT_WORDS):
             if (first := (number - offset).to_bytes(_WORD)) in self._preimages:
                 hashed = self._hash(first, depth)
@@ -261,7 +360,11 @@ class Finder:
     def _hash(self, hashed: bytes, depth: int) -> int:
         if hashed not in self._hashed:
             parts = self._parts(self._preimages[hashed], depth + 1) if depth < _DEPTH_MAX else []
-            self._hashed[hashed] = self._derived(_Hashed(tuple(parts)), hashed, parts)
+            number = self._hashed[hashed] = self._derived(_Hashed(tuple(parts)), hashed, parts)
+            preimage = self._preimages[hashed]
+            for word in (preimage[:_WORD], preimage[_WORD:]) if parts else ():
+                if len(preimage) == 2 * _WORD and _is_address(word):
+                    self.formulas.holders[number] = self.account(word[len(_PADDING) :], depth + 1)
         return self._hashed[hashed]
 
     def _parts(self, preimage: bytes, depth: int) -> list[int]:

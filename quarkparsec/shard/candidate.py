@@ -182,6 +182,10 @@ class Candidate(Struct, frozen=True, gc=False):
             delays=0,
         )
 
+    def seeking(self, contract: Recipient) -> Candidate:
+        """The candidate whose destination is to say where a contract lives."""
+        return replace(self, sought=contract)
+
     def pinned(self, key: ShardKey) -> Candidate:
         """The candidate with its final key."""
         return replace(

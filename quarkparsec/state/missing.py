@@ -132,7 +132,16 @@ class StaleCopies:
 
     def word(self, recipient: Recipient, slot: Slot) -> int:
         """The word in a slot, or a guess if it has never been seen."""
-        word = self._words.get(recipient + slot)
+        word = self.seen_word(recipient + slot)
         if word is None:
             return 0 if is_variable(slot) else UNSEEN_AMOUNT
-        return int.from_bytes(word, "big")
+        return word
+
+    def seen_word(self, key: bytes) -> int | None:
+        """The word in a recipient ‖ slot; None if it has never been seen."""
+        word = self._words.get(key)
+        return None if word is None else int.from_bytes(word, "big")
+
+    def remember_word(self, key: bytes, word: bytes) -> None:
+        """Keep the word in a recipient ‖ slot."""
+        self._words.put(key, word)

@@ -47,6 +47,7 @@ from msgspec import Meta, Struct
 from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.amounts import AmountField, to_amount
 from quarkparsec.wire.development import AccountChange
+from quarkparsec.wire.routing import NO_ROUTES, Routes, Tally
 
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
 CountField = Annotated[int, Meta(ge=0)]
@@ -152,6 +153,9 @@ class LaneEnded(Struct, frozen=True, tag=True):
 
     turn_gas: CountField = 0
     """The highest gas limit of the transactions that wait for a turn."""
+
+    tallies: tuple[Tally, ...] = ()
+    """The calls that it has executed in this epoch, if no later lane can add any."""
 
 
 class Enlist(Struct, frozen=True, tag=True):
@@ -276,6 +280,8 @@ class Open(Struct, frozen=True, tag=True):
 
     late: OpenLane | None = None
     """The lane in which the shard begins, if lane 1 is over. Then it only serves other shards, not its pool."""
+
+    routes: Routes = NO_ROUTES
 
 
 class OpenLane(Struct, frozen=True, tag=True):

@@ -40,6 +40,7 @@ from quarkparsec.wire.borrowing import (
     RecipientField,
     RowCredit,
     ShardKeyField,
+    WordField,
 )
 from quarkparsec.wire.epoch import CountField, Round
 from quarkparsec.wire.queries import DecodedFields
@@ -83,15 +84,24 @@ Places = tuple[tuple[RecipientField, ShardKeyField], ...]
 """Contracts with their keys."""
 
 
+class StoredWord(Struct, frozen=True, array_like=True):
+    """The word in a contract ‖ slot, before and after a call."""
+
+    key: KeyField
+    before: WordField
+    after: WordField
+
+
 class Footprint(Struct, frozen=True, array_like=True):
     """What a call has used in all shards, from which similar calls are predicted (shard.lanes.predictor)."""
 
     uses: tuple[Use, ...]
     main: RecipientField | None = None
-    """The contract in whose shard it should run, unless that is its usual one."""
+    """The contract in whose shard it has its home, unless that is its usual one."""
     places: Places = ()
     preimages: tuple[bytes, ...] = ()
     """What it has hashed, as far as is known."""
+    words: tuple[StoredWord, ...] = ()
 
 
 Lessons = tuple[tuple[CountField, Footprint], ...]
@@ -162,6 +172,8 @@ class SubmitResponse(Struct, frozen=True, tag=True, array_like=True):
     """About some executed transactions for which another shard would have been better."""
     places: Places = ()
     """Where the contracts live that the submission has sought, and others that have the same home."""
+    executed: CountField = 0
+    """The transactions in that block so far, from all shards."""
 
 
 class TryLock(Struct, frozen=True, tag=True, array_like=True):
@@ -170,6 +182,8 @@ class TryLock(Struct, frozen=True, tag=True, array_like=True):
     ticket: CountField
     attempt: CountField
     needs: Needs
+    awaited: tuple[KeyField, ...] | None = None
+    """If given, only these slots are worth a wait. Other slots that a ticket holds are skipped, and get no copy."""
 
 
 class Locked(Struct, frozen=True, tag=True, array_like=True):

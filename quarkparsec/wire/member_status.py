@@ -16,6 +16,7 @@ from msgspec import Struct
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import CountField
 from quarkparsec.wire.queries import BusMessage
+from quarkparsec.wire.routing import CoreUse
 
 ProcessKind = Literal["master", "slave", "gateway", "etcd"]
 
@@ -81,6 +82,7 @@ class SlaveReport(Struct, frozen=True, tag=True):
     condition: Condition
     address: tuple[str, int] | None = None
     """The host and the port on which it listens."""
+    cores: CoreUse | None = None
 
 
 class StandbyReport(Struct, frozen=True, tag=True):

@@ -7,6 +7,7 @@ encoding, and the money of all shards is added up.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from functools import partial
 from random import Random
 from typing import Any, Final, NamedTuple
 
@@ -53,6 +54,7 @@ from quarkparsec.types import (
     shard_of,
 )
 from quarkparsec.wire.epoch import Tickets
+from quarkparsec.wire.routing import NO_ROUTES, Routes
 from tests.shard.shuffling import Lane, Shuffling
 from tests.simulation.wallet import CHAIN_ID, Wallet, wallets
 
@@ -273,6 +275,7 @@ class Neighbours:
         delay_ms: int = 0,
         turn: int | None = None,
         ticket_lead: int = 0,
+        routes: Routes = NO_ROUTES,
     ) -> Settled:
         """Run and commit one round, with these transactions in the pools of their senders' shards.
 
@@ -281,7 +284,7 @@ class Neighbours:
         the order in which they have asked.
         """
         here = tuple(map(ShardId, present))
-        works = self._run_in_shard(transactions, here, turn)
+        works = self._run_in_shard(transactions, here, turn, routes)
         network = Shuffling(random or Random(0), lost, repeated, delay_ms)
         asks = self.context().asks_homes
         neighbourhoods = {
@@ -304,6 +307,12 @@ class Neighbours:
             each: TransferLane(works[each], neighbourhoods[each]) for each in here
         }
         network.run(transfers)
+        self.tallies = {
+            each: work.tallies.report(
+                partial(self.caches[each].predictor.holder_of, work.draft.state.shard)
+            )
+            for each, work in works.items()
+        }
         return self._commit(works, network)
 
     def _run_in_shard(
@@ -311,6 +320,7 @@ class Neighbours:
         transactions: Iterable[Transaction | Candidate],
         here: tuple[ShardId, ...],
         turn: int | None,
+        routes: Routes,
     ) -> dict[ShardId, Worklist]:
         self.epoch += 1
         pools: dict[ShardId, list[Pooled]] = {shard_id: [] for shard_id in here}
@@ -327,7 +337,7 @@ class Neighbours:
             state, context = self.states[shard_id], self.context()
             stale = self.caches[shard_id].stale if len(here) == SHARD_COUNT else None
             draft = BlockDraft(context.working_state(state, state.place, stale), context)
-            work = Worklist(draft, has_turn=shard_id == turn)
+            work = Worklist(draft, routes, has_turn=shard_id == turn)
             lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here), context.asks_homes)
             caches = self.caches[shard_id]
             run_in_shard(work, pools[shard_id], lane_router, BlockTime(), caches)

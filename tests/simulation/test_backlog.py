@@ -4,8 +4,8 @@ from functools import cache
 
 import pytest
 
-from quarkparsec.shard.lanes.in_shard import Taker
 from quarkparsec.shard.lanes.predictor import NO_PREDICTION, Predictor
+from quarkparsec.shard.lanes.routes import Route, Router
 from quarkparsec.shard.lanes.tickets.submitter import Submitter
 from tests.serializability.violation import Violation, require
 from tests.simulation.backlog.loads import LOADS
@@ -44,14 +44,20 @@ def test_separate_pairs_on_eight_shards_are_five_times_as_fast_as_one_pool():
     assert usual_rate("pairs") > 5 * usual_rate("one pool")
 
 
+@pytest.mark.parametrize("load", ["coin", "shops", "children"])
+def test_a_dapp_under_one_key_is_twice_as_fast_if_cores_are_to_spare(load):
+    assert usual_rate(load) > 2 * BacklogWorld(load, BACKLOG, has_cores=False).run().per_s
+
+
 @pytest.mark.parametrize(
     ("load", "bug"),
     [
         ("one pool", Patch(Submitter, "_is_outside_window", lambda *_: False)),
-        ("pairs", Patch(Taker, "_route_of", lambda *_: (None, None))),
+        ("pairs", Patch(Router, "route", lambda _, __, usual_key: Route(usual_key))),
+        ("shops", Patch(Router, "_meeting", lambda *_: None)),
         ("one pool", Patch(Predictor, "predict", lambda *_: NO_PREDICTION)),
     ],
-    ids=["submits the whole backlog", "takes no routes", "predicts nothing"],
+    ids=["submits the whole backlog", "takes no routes", "knows no hot slot", "predicts nothing"],
 )
 def test_a_planted_bug_lowers_the_rate(load, bug, monkeypatch):
     best = usual_rate(load)

@@ -1,13 +1,19 @@
 """Calls through a router get the results of one plain chain wherever they run, despite crashes, lost messages and
-splits. The router is created during the run, and its callers change their targets, so many routes are wrong.
+splits. The router is created during the run, and its callers change their targets, so many routes are wrong. The
+master's routes are random.
 
 QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 8.
 """
 
 from random import Random
 
+import pytest
+
 from quarkparsec.chain.creation import PLACEMENT, create_address
-from quarkparsec.shard.lanes.predictor import Predictor
+from quarkparsec.root.load.balancer import Balancer
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.tallies import Tallies, changes_of
+from quarkparsec.wire.routing import Routes
 from tests.settings import amount
 from tests.simulation.contracts import ROUTER, labelled, words
 from tests.simulation.scenery import WALLETS_PER_SHARD, factory_of, ledger_of
@@ -41,20 +47,56 @@ def router_traffic(random, splits):
     return Traffic(shard_count, rows, splits=splits.times)
 
 
-def test_routes_change_no_result(monkeypatch):
-    main_contract, found = Predictor.main_contract, set()
+@pytest.fixture
+def routed(monkeypatch):
+    """Gives each epoch random routes, with any slots that calls have changed. Collects the calls that take one."""
+    changed, targets, found = {}, {}, set()
+    note, take_route = Tallies.note, Candidate.routed
 
-    def watching(predictor, call, shard):
-        if (main := main_contract(predictor, call, shard)) is not None:
-            found.add(call.hash)
-        return main
+    def noting(tallies, call, *more, **named):
+        journal = tallies._journal
+        for key in changes_of(journal, call):
+            changed[journal.contracts.spread_slots.get(key, key[:20]) + key[20:]] = None
+        targets[call.to or b""] = None
+        note(tallies, call, *more, **named)
 
-    monkeypatch.setattr(Predictor, "main_contract", watching)
-    for seed in range(amount("SIMULATION_SEEDS", 8, quick=3)):
-        traffic = router_traffic(Random(seed), draw_splits(seed))
+    def plan(_, now_ms, present, __):
+        random, shards = Random(now_ms), sorted(present)
+        some = random.sample([*changed][-30:], min(len(changed), random.choice((0, 2, 10))))
+        return Routes(
+            {each: random.choice(shards) for each in some if shards},
+            {each: random.random() < 0.7 for each in [*targets][-30:] if random.random() < 0.5},
+            tuple(each for each in shards if random.random() < 0.7),
+            tuple(each for each in shards if random.random() < 0.2),
+        )
+
+    def watching(candidate, *more):
+        found.add(candidate.transaction.hash)
+        return take_route(candidate, *more)
+
+    def run(seed, traffic):
+        changed.clear()
+        targets.clear()
         try:
             World(seed, Machines(), None, traffic, may_change_rules=True).run()
         except Exception as error:
             error.add_note(f"seed {seed}")
             raise
-    assert len(found) > 10, "hardly a call has had a route"
+        return len(found)
+
+    monkeypatch.setattr(Tallies, "note", noting)
+    monkeypatch.setattr(Balancer, "plan", plan)
+    monkeypatch.setattr(Candidate, "routed", watching)
+    return run
+
+
+def test_routes_change_no_result_of_calls_through_a_router(routed):
+    seeds = range(amount("SIMULATION_SEEDS", 8, quick=3))
+    counts = [routed(seed, router_traffic(Random(seed), draw_splits(seed))) for seed in seeds]
+    assert counts[-1] > 10, "hardly a call has had a route"
+
+
+@pytest.mark.slow
+def test_routes_change_no_result_of_any_traffic(routed):
+    counts = [routed(seed, None) for seed in range(amount("SIMULATION_SEEDS", 8))]
+    assert counts[-1] > 10, "hardly a call has had a route"

@@ -71,9 +71,14 @@ class BlockTime:
         """For how long the present job has run."""
         return self._watch.elapsed_ms()
 
+    @property
+    def run_ms(self) -> float:
+        """For how long the present transaction has run."""
+        return self._watch.elapsed_ms() - self._since_ms
+
     def left_ms(self, kind: Kind) -> float:
         """The time that transactions of a kind have left."""
-        return self._left_ms[kind] - (self.job_ms - self._since_ms if kind is self._kind else 0)
+        return self._left_ms[kind] - (self.run_ms if kind is self._kind else 0)
 
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
@@ -121,7 +126,7 @@ class BlockTime:
 
         `is_repeated`: whether its transaction had missed again and again before.
         """
-        took_ms = self._watch.elapsed_ms() - self._since_ms
+        took_ms = self.run_ms
         if is_repeated:
             self._unpaid_ms += took_ms
         return int(took_ms) + 1

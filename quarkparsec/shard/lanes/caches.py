@@ -22,8 +22,8 @@ class LaneCaches:
     """The memory of one shard's lanes. It is empty after a restart."""
 
     def __init__(self) -> None:
-        self.predictor: Final = Predictor()
         self.stale: Final = StaleCopies()
+        self.predictor: Final = Predictor(self.stale)
         self.round_trips: Final = RoundTrips()
         self.routed: Final[Cache[Hash32, ShardKey]] = Cache(ROUTED_MAX)
         """Where the latest routed calls were sent. Without that, each search for a receipt would ask all slaves."""

@@ -12,7 +12,7 @@ which keys are resolved. When it is taken, a transaction is
 - *invalid*: the runner refuses it. The pool drops it once the block is committed;
 - *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards;
 - *rerouted*, because its contract has another key than was known when it was sent, or has portable code, or
-  because it is predicted to write in another shard (`routes`);
+  because its route leads to another shard (`routes`);
 - *given another place*, because it touched a key outside its label. It is rolled back, and runs again with a larger
   label. The later ones of its sender follow it. If it misses again, its label becomes the whole shard.
 
@@ -59,20 +59,20 @@ from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import can_route
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
+from quarkparsec.shard.lanes.routes import Router
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.missing import KeysNeeded
-from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shard_of
+from quarkparsec.types import SELECTOR_BYTES, Epoch, Hash32, Recipient, ShardKey, shard_of
 from quarkparsec.wire.borrowing import Need
 
 STRAND_LENGTH: Final = 1_024
 """Transactions in lane 1 that share an executor and its messages. This many cost hardly more than one. All of them
 work on one journal in order anyway, and within a strand nothing waits for an account."""
 
-HOPS_MAX: Final = 4
-"""How often routes may change the destination of one sender's calls in a round. Each change waits for a whole batch,
-so its further calls go to their usual shard, where they share one."""
+SCOUTS_MAX: Final = 8
+"""After so many calls of a function in a row have lacked something, its further ones go to lane 2 without a run."""
 
 IN_JOURNAL: Final = None
 """The timeline's value for every key: the real one is in the journal."""
@@ -107,6 +107,7 @@ def run_in_shard(
     )
     engines.step(TransactionRequest(tuple(candidates)))
     engines.step(SealOrder(seed, ahead))
+    taker.router.gather()
 
 
 class Taker:
@@ -131,7 +132,9 @@ class Taker:
         """By sender, the nonces of transactions that get another place."""
         self._missed: set[Hash32] = set()
         """Transactions that have touched keys outside their label once."""
-        self._hops: Final = Counter[Recipient]()
+        self._lacked: Final = Counter[tuple[Recipient | None, bytes]]()
+        """By contract and selector, the calls in a row that have lacked something of other shards."""
+        self.router: Final = Router(work, lane_router, caches.predictor)
 
     def take(self, pooled: Pooled, _: Values) -> Ending:
         """Execute a transaction at its place. All keys of its label are resolved."""
@@ -192,32 +195,17 @@ class Taker:
 
     def _routed(self, candidate: Candidate) -> Candidate:
         """A call with the key that it requests for new contracts, or else with that of its route."""
-        transaction, router = candidate.transaction, self._lane_router
+        transaction = candidate.transaction
         if transaction.access_list and (key := requested_key(transaction)) is not None:
             return candidate.pinned(key)
-        key, sought = self._route_of(transaction)
-        if key is None or candidate.needs_turn:
-            return candidate
-        destination = router.shard_of_key(key)
-        if earlier := self._work.deferred.get(transaction.sender):
-            self._hops[transaction.sender] += router.destination_of(earlier[-1]) != destination
-            if self._hops[transaction.sender] > HOPS_MAX:
-                return candidate
-        if destination == router.destination_of(candidate) or destination not in router.present:
-            return candidate if sought is None else replace(candidate, sought=sought)
-        return candidate.routed(key, sought)
-
-    def _route_of(self, call: Transaction) -> tuple[ShardKey | None, Recipient | None]:
-        """The key of a call's route, if it has one. And its main contract, if that key is only its home."""
-        shard = self._draft.state.shard
-        main = self._predictor.main_contract(call, shard)
-        key = None if main is None else self._predictor.place_of(main, shard)
-        return (home_key(main), main) if main is not None and key is None else (key, None)
+        return self.router.routed(candidate)
 
     def _has_failed_route(self, candidate: Candidate) -> bool:
         """Whether batches can't finish a call on its route, or that would make it wait for an absent shard."""
         is_routed = candidate.frame_key != candidate.usual_key
-        return is_routed and (candidate.needs_turn or not self._lane_router.can_serve(candidate))
+        # The usual shard of a spread contract's call is its sender's, which has no more of the contract than another.
+        gains = candidate.needs_turn and candidate.usual_key != candidate.transaction.origin_key
+        return is_routed and (gains or not self._lane_router.can_serve(candidate))
 
     def _pin(self, candidate: Candidate, key: ShardKey) -> Candidate:
         self._predictor.forget_route(candidate.transaction, self._draft.state.shard)
@@ -247,14 +235,20 @@ class Taker:
     def _will_borrow(self, candidate: Candidate) -> bool:
         """Whether a call will probably need something of other shards, so that a run in this lane would be wasted.
 
-        If its sender's earlier ones go there, it follows them in any case.
+        If its sender's earlier ones go there, it follows them in any case. So does one whose contract's other calls
+        have left this shard: they can't begin before this lane has ended.
         """
         transaction = candidate.transaction
         is_next = transaction.sender not in self._work.deferred
         if not is_next or candidate.needs or not self._is_here(candidate):
             return False
-        needs = self._predictor.predict(transaction, self._draft.state.shard).needs
-        return bool(needs and self._lane_router.elsewhere(needs))
+        if self.router.leaves(transaction, candidate.lasting_key):
+            return True
+        if self._lacked and self._lacked[_function_of(transaction)] >= SCOUTS_MAX:
+            return True
+        return self._predictor.borrows(
+            transaction, self._draft.state.shard, self._lane_router.is_other
+        )
 
     def _choose_lane(self, candidate: Candidate, label: Label) -> Ending:
         """Execute the transaction now, or leave it to a later lane or to another block."""
@@ -292,6 +286,8 @@ class Taker:
                 key, needs = None, lacking.needs
             if key is None and not needs:
                 draft.include(transaction, candidate.frame_key, outcome)
+                if not is_payment(label):
+                    self._note_call(candidate)
                 return INCLUDED
             draft.journal.rollback(0)
             if key is not None:
@@ -301,9 +297,16 @@ class Taker:
             outcome = NeedKeys(needs, outcome.gas_used)
         candidate = candidate.abandoned(outcome.gas_used, outcome.needs, self._time.abandon_run())
         self._work.learn(candidate)
+        self._lacked[_function_of(transaction)] += 1
         if not self._lane_router.can_reach(outcome.needs):
             return self._wait_for_shards(transaction)
         return self._defer(candidate)
+
+    def _note_call(self, candidate: Candidate) -> None:
+        """The block has included a transaction that may have run code."""
+        self._work.tallies.note(candidate.transaction, candidate.lasting_key, self._time.run_ms)
+        if self._lacked:
+            self._lacked.pop(_function_of(candidate.transaction), None)
 
     def _unsent(self, done: Done) -> tuple[Need, ...]:
         """The rows that a run has credited, if the shard of one is away."""
@@ -347,3 +350,7 @@ class Taker:
             return False
         nonces.discard(transaction.nonce)  # this is its next place
         return any(nonce < transaction.nonce for nonce in nonces)
+
+
+def _function_of(call: Transaction) -> tuple[Recipient | None, bytes]:
+    return call.to, call.data[:SELECTOR_BYTES]

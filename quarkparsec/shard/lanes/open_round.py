@@ -127,7 +127,7 @@ def begin_round(
     return OpenRound(
         event.round,
         opening,
-        Worklist(draft, has_turn=event.has_turn),
+        Worklist(draft, event.routes, has_turn=event.has_turn),
         LaneRouter(
             state.shard_id,
             event.shard_count,

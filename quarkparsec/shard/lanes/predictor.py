@@ -2,13 +2,14 @@
 
 The `learner` takes the *footprint* of a call that wasn't predicted well. The predictor turns that into a *pattern*:
 a formula (`runners.prediction`) for each account and slot, and for the *main contract*, in whose shard such calls
-should run (`routes`). A call gets the pattern of the most similar one. In this order, they have
+have their home (`routes`). A call gets the pattern of the most similar one. In this order, they have
 
 1. the same function, the same contracts in their data, and the same sender. That is for slots which only the
    sender's state explains;
 2. the same function, and the same contracts in their data. Two tokens may keep their balances in different places;
 3. the same function: its contract, its selector, and the length of its data, because arrays shift the arguments;
-4. the same function of another contract with the same code, such as another user's Safe.
+4. the same function of another contract with the same code, such as another user's Safe. If this shard doesn't know
+   the code, any contract's function with that selector and length will do.
 
 Shards teach each other patterns, as footprints: a *lesson* goes to the shard that has sent a call to the wrong place,
 and along with the first call of a function that is routed to a shard.
@@ -19,30 +20,35 @@ A wrong prediction changes no result. What is missing is found in a run, and a n
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from enum import IntEnum
 from itertools import groupby
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.prediction import Finder, Formulas, Values
+from quarkparsec.shard.lanes.stored_words import StoredWords
 from quarkparsec.state.account import Spread
-from quarkparsec.state.missing import is_variable
+from quarkparsec.state.missing import StaleCopies, is_variable
 from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.spreading import part_of
 from quarkparsec.structures.cache import Cache
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     SELECTOR_BYTES,
+    Hash32,
     LockType,
     Recipient,
     ShardId,
     ShardKey,
     Slot,
     home_key,
+    shard_of,
 )
 from quarkparsec.wire.borrowing import Need, code_key_of, is_slot
-from quarkparsec.wire.lanes import Footprint, Needs, Use
+from quarkparsec.wire.lanes import Footprint, Needs, StoredWord, Use
 
 FORMULAS_MAX: Final = 250_000
 """The formulas and slots in all patterns of a shard: at most 50 MB. A swap's pattern has about 50."""
@@ -52,6 +58,9 @@ GROUPS_MAX: Final = 8_192
 
 PLACES_MAX: Final = 32_768
 """The contracts of other shards whose keys a shard remembers. Each takes about 150 bytes."""
+
+COMPUTED_MAX: Final = 2_048
+"""The calls whose values a shard keeps, at most 3 KB each. A call of a backlog is routed anew in each epoch."""
 
 _NAMED_MAX: Final = 4
 """The contracts by which calls are told apart: the tokens of a swap over three pools."""
@@ -64,6 +73,7 @@ class Likeness(IntEnum):
     CONTRACTS = 1
     FUNCTION = 2
     CODE = 3
+    LAYOUT = 4
 
 
 class _Account(NamedTuple):
@@ -80,9 +90,11 @@ class Pattern(NamedTuple):
     formulas: Formulas
     accounts: tuple[_Account, ...]
     main: int | None
-    """The formula of the main contract; None if they run in their usual shard."""
+    """The formula of the main contract; None if their home is their usual shard."""
     named: tuple[int, ...]
     """Where their data names contracts whose storage they use."""
+    stays: bool = False
+    """Whether they take no route, because one of them had to leave its route."""
 
     @property
     def size(self) -> int:
@@ -130,21 +142,32 @@ class Match(NamedTuple):
     pattern: Pattern
     likeness: Likeness
 
-    def main_contract(self, call: Transaction, values: Values | None = None) -> Recipient | None:
+    def main_contract(self, values: Values) -> Recipient | None:
         """The call's main contract, if the pattern knows one. A constant says nothing about other markets."""
-        formulas, _, main, _ = self.pattern
+        formulas, _, main, _, _ = self.pattern
         if main is None or (self.likeness > Likeness.CONTRACTS and formulas.is_constant(main)):
             return None
-        return Recipient((values or formulas.values(call))[main])
+        return Recipient(values[main])
+
+
+class Forecast(NamedTuple):
+    """What decides a call's route."""
+
+    main: Recipient | None
+    changed: Sequence[bytes]
+    """What it changes of the accounts that were asked about."""
+    is_whole: bool
+    """Whether the pattern has all that the call uses, so that any shard can borrow that beforehand."""
 
 
 class Prediction(NamedTuple):
     """What a call will probably need of other shards."""
 
     needs: Needs = ()
-    main: Recipient | None = None
     lacks_reference: bool = False
     """Whether it needs a contract only because this shard has no reference to it."""
+    guesses: tuple[tuple[bytes, int | None], ...] = ()
+    """The words of other shards on which that rests. If one has never been seen, the needs are only those words."""
 
     def codes(self) -> Needs:
         """The codes of the needed accounts."""
@@ -158,9 +181,11 @@ NO_PREDICTION: Final = Prediction()
 class Predictor:
     """The patterns that one shard knows, and where their contracts live."""
 
-    def __init__(self) -> None:
+    def __init__(self, stale: StaleCopies) -> None:
+        self._stale: Final = stale
         self._patterns: Final = _Patterns()
         self._places: Final[Cache[Recipient, ShardKey]] = Cache(PLACES_MAX)
+        self._computed: Final[Cache[Hash32, tuple[Formulas, Values]]] = Cache(COMPUTED_MAX)
         self._backoffs: Final[Cache[bytes, tuple[int, int]]] = Cache(GROUPS_MAX)
         """For calls with the same contracts: how often their pattern was learned, and when to record again."""
         self._taught: Final[Cache[tuple[ShardId, bytes], bool]] = Cache(GROUPS_MAX)
@@ -168,16 +193,30 @@ class Predictor:
 
     # --- predicting
 
-    def predict(self, call: Transaction, shard: ShardReader) -> Prediction:
-        """What a call needs if it runs in this shard."""
+    def words(self, shard: ShardReader, given: Iterable[StoredWord] = ()) -> StoredWords:
+        """The stored words for calls that run one after the other."""
+        return StoredWords(shard, self._stale, given)
+
+    def predict(
+        self,
+        call: Transaction,
+        shard: ShardReader,
+        words: StoredWords | None = None,
+        target_key: ShardKey | None = None,
+    ) -> Prediction:
+        """What a call needs if it runs in this shard. `target_key`: where its `to` probably lives."""
         match = self._match(call, shard)
         if match is None:
             return NO_PREDICTION
-        values, needs, lacks_reference = match.pattern.formulas.values(call), list[Need](), False
+        values, words = self._values(call, match.pattern.formulas, shard, words)
+        needs, lacks_reference = list[Need](), False
         for number, lock_type, slots in match.pattern.accounts:
             recipient = Recipient(values[number])
             known = shard.contract(recipient)
-            key = self._key_of(recipient) if known is None else known.shard_key
+            if known is None:
+                key = self._key_of(recipient, target_key if recipient == call.to else None)
+            else:
+                key = known.shard_key
             if known is not None and known.spread is Spread.STORAGE:
                 needs += _of_parts(recipient, [(values[it], lock) for it, lock in slots], shard)
                 slots = ()
@@ -187,16 +226,66 @@ class Predictor:
             if lock_type is not None or not (known or slots):
                 needs.append(Need(recipient, key, lock_type or LockType.READ))
                 lacks_reference |= lock_type is None
-        return Prediction(tuple(needs), match.main_contract(call, values), lacks_reference)
+        guesses = words.take_guesses() if words else ()
+        if guesses and (unseen := [key for key, word in guesses if word is None]):
+            needs = [need for need in needs if need.key in unseen]
+        return Prediction(tuple(needs), lacks_reference, guesses)
+
+    def borrows(
+        self, call: Transaction, shard: ShardReader, is_other: Callable[[ShardId], bool]
+    ) -> bool:
+        """Whether `predict` would name a key of a shard that `is_other`. This stops at the first."""
+        match = self._match(call, shard)
+        if match is None:
+            return False
+        values, _ = self._values(call, match.pattern.formulas, shard)
+        for number, lock_type, slots in match.pattern.accounts:
+            recipient = Recipient(values[number])
+            known = shard.contract(recipient)
+            if known is not None and known.spread is Spread.STORAGE:
+                for slot, _ in slots:
+                    part = part_of(recipient, Slot(values[slot]))
+                    if is_other(shard_of(home_key(part), shard.shard_count)):
+                        return True
+                slots = ()
+            if slots or lock_type is not None or known is None:
+                key = self._key_of(recipient) if known is None else known.shard_key
+                if is_other(shard_of(key, shard.shard_count)):
+                    return True
+        return False
 
     def knows(self, call: Transaction, shard: ShardReader) -> bool:
-        """Whether there is a pattern for a call."""
-        return self._match(call, shard) is not None
-
-    def main_contract(self, call: Transaction, shard: ShardReader) -> Recipient | None:
-        """The contract in whose shard a call should run; None for its usual shard."""
+        """Whether there is a pattern for a call's code."""
         match = self._match(call, shard)
-        return None if match is None else match.main_contract(call)
+        return match is not None and match.likeness < Likeness.LAYOUT
+
+    def forecast(
+        self, call: Transaction, shard: ShardReader, asked: Collection[bytes] = ()
+    ) -> Forecast | None:
+        """What decides a call's route, if it may take one. `asked`: the accounts whose changes matter."""
+        match = self._match(call, shard)
+        if match is None or (pattern := match.pattern).stays:
+            return None
+        if pattern.main is None and not asked:
+            return Forecast(None, (), bool(pattern.accounts))
+        values, words = self._values(call, pattern.formulas, shard)
+        main, changed = match.main_contract(values), []
+        if words and any(word is None for _, word in words.take_guesses()):
+            main = None
+        for number, lock_type, slots in pattern.accounts if asked else ():
+            if (recipient := values[number]) in asked:
+                changed += [recipient + values[it] for it, lock in slots if lock is LockType.WRITE]
+                changed += [recipient] * (lock_type is LockType.WRITE)
+        return Forecast(main, changed, bool(pattern.accounts))
+
+    def holder_of(self, shard: ShardReader, call: Transaction, key: bytes) -> bytes:
+        """The address whose entry of a mapping a call's contract ‖ slot is; b"" if no formula knows one."""
+        match = self._match(call, shard)
+        if match is None:
+            return b""
+        formulas, slot = match.pattern.formulas, key[RECIPIENT_BYTES:]
+        values = formulas.values(call, self.words(shard).read)
+        return next((values[it] for at, it in formulas.holders.items() if values[at] == slot), b"")
 
     def place_of(self, contract: Recipient, shard: ShardReader) -> ShardKey | None:
         """The key of a contract; None if only its home can tell."""
@@ -216,6 +305,22 @@ class Predictor:
         count, due = self._backoffs.get(self._names_of(call)[Likeness.CONTRACTS]) or (0, 0)
         return count >= due and any(is_slot(key) and key not in predicted for key in needs)
 
+    def _values(
+        self,
+        call: Transaction,
+        formulas: Formulas,
+        shard: ShardReader,
+        words: StoredWords | None = None,
+    ) -> tuple[Values, StoredWords | None]:
+        """A call's values, and the stored words from which they follow, if any do."""
+        if formulas.reads_storage:
+            words = words or self.words(shard)
+            return formulas.values(call, words.read), words
+        known = self._computed.get(call.hash)
+        if known is None or known[0] is not formulas:
+            self._computed.put(call.hash, known := (formulas, formulas.values(call)))
+        return known[1], None
+
     # --- learning
 
     def learn(
@@ -228,23 +333,32 @@ class Predictor:
         """
         self.learn_places(footprint.places)
         match, kept, preimages = self._match(call, shard), list[Use](), footprint.preimages
+        words = self.words(shard, footprint.words)
+        words.remember(footprint.words)
         if match is not None:
-            values = match.pattern.formulas.values(call)
+            values = match.pattern.formulas.values(call, words.peek)
             before = [] if forgets else [*match.pattern.uses(values)]
-            main = match.main_contract(call, values)
-            if not forgets and _is_right(footprint, [use for use, _ in before], main):
+            is_right = _is_right(
+                footprint, [use for use, _ in before], match.main_contract(values)
+            )
+            if is_right and not (forgets or match.pattern.stays):
                 return
             for pattern in match.pattern, self._patterns.get(_function_of(call)) or match.pattern:
-                preimages += (*pattern.formulas.preimages(pattern.formulas.values(call)),)
+                formulas = pattern.formulas
+                preimages += (*formulas.preimages(formulas.values(call, words.peek)),)
             # Another sender's slot, taken for a constant, would be locked by all shards.
             is_own = match.likeness is Likeness.SENDER
             kept = [use for use, is_chance in before if is_own or not is_chance]
-        pattern, likeness = _pattern_of(call, footprint, kept, preimages), match and match.likeness
+        footprint = replace(
+            footprint, preimages=preimages, words=words.as_read() + footprint.words
+        )
+        pattern, likeness = _pattern_of(call, footprint, kept), match and match.likeness
         if likeness is not Likeness.SENDER and not (
             forgets and self._patterns.get(_function_of(call))
         ):
             self._patterns.put(_function_of(call), pattern)
             self._patterns.put(_code_of(call, shard), pattern)
+            self._patterns.put(_layout_of(call), pattern)
         own, alike = self._names_of(call)
         if likeness is not Likeness.SENDER:
             self._patterns.put(alike, pattern)
@@ -264,9 +378,11 @@ class Predictor:
     def forget_route(self, call: Transaction, shard: ShardReader) -> None:
         """Let calls with the same contracts run in their usual shard again."""
         match = self._match(call, shard)
-        if match is not None and match.pattern.main is not None:
+        if match is not None and not match.pattern.stays:
+            if match.likeness > Likeness.FUNCTION:  # only a function has narrower patterns
+                self._patterns.put(_function_of(call), match.pattern)
             name = self._names_of(call)[min(match.likeness, Likeness.CONTRACTS)]
-            self._patterns.put(name, match.pattern._replace(main=None))
+            self._patterns.put(name, match.pattern._replace(stays=True))
 
     # --- teaching
 
@@ -275,21 +391,20 @@ class Predictor:
         match = self._match(call, shard)
         if match is None:
             return None
-        formulas = match.pattern.formulas
-        values = formulas.values(call)
-        uses, main = (
-            [use for use, _ in match.pattern.uses(values)],
-            match.main_contract(call, values),
-        )
+        formulas, words = match.pattern.formulas, self.words(shard)
+        values = formulas.values(call, words.peek)
+        uses, main = [use for use, _ in match.pattern.uses(values)], match.main_contract(values)
         accounts = [Recipient(use.key) for use in uses if not is_slot(use.key)]
         places = self._places.get_all([*accounts, *filter(None, [main])])
-        return Footprint((*uses,), main, (*places.items(),), (*formulas.preimages(values),))
+        preimages = tuple(formulas.preimages(values))
+        return Footprint((*uses,), main, (*places.items(),), preimages, words.as_read())
 
     def first_lesson(
         self, call: Transaction, pupil: ShardId, shard: ShardReader
     ) -> Footprint | None:
         """The lesson about a call, unless that shard has had one about its function."""
-        name = pupil, _function_of(call)
+        function = _function_of(call)
+        name = pupil, function if self._patterns.get(function) else _code_of(call, shard)
         if self._taught.get(name):
             return None
         self._taught.put(name, True)
@@ -304,7 +419,8 @@ class Predictor:
         general = patterns.get(_function_of(call))
         if general is None:
             twin = patterns.get(_code_of(call, shard))
-            return None if twin is None else Match(twin, Likeness.CODE)
+            likeness = Likeness.CODE if shard.contract(call.to) else Likeness.LAYOUT
+            return None if twin is None else Match(twin, likeness)
         own, alike = self._names_of(call)
         if (pattern := patterns.get(own)) is not None:
             return Match(pattern, Likeness.SENDER)
@@ -320,8 +436,9 @@ class Predictor:
         alike = b"".join([function, *named])
         return alike + call.sender + b"sender", alike + b"contracts"
 
-    def _key_of(self, recipient: Recipient) -> ShardKey:
+    def _key_of(self, recipient: Recipient, hint: ShardKey | None = None) -> ShardKey:
         key = self._places.get(recipient)
+        key = hint if key is None else key
         return home_key(recipient) if key is None else key
 
 
@@ -331,7 +448,7 @@ def _function_of(call: Transaction) -> bytes:
 
 def _code_of(call: Transaction, shard: ShardReader) -> bytes:
     contract = shard.contract(call.to) if call.to else None
-    return (contract.code_hash if contract else call.to or b"") + _layout_of(call) + b"code"
+    return contract.code_hash + _layout_of(call) + b"code" if contract else _layout_of(call)
 
 
 def _layout_of(call: Transaction) -> bytes:
@@ -359,15 +476,16 @@ def _is_right(footprint: Footprint, predicted: Sequence[Use], main: Recipient | 
     return has_all and main == footprint.main
 
 
-def _pattern_of(
-    call: Transaction, footprint: Footprint, kept: Iterable[Use], preimages: Iterable[bytes]
-) -> Pattern:
+def _pattern_of(call: Transaction, footprint: Footprint, kept: Iterable[Use]) -> Pattern:
     """The pattern for a footprint, and for what is kept of an earlier one as long as that is no more."""
     locks = {use.key: use.lock_type for use in footprint.uses}
     more = {use.key: use.lock_type for use in kept}
     for key, lock_type in more.items() if len(more.keys() - locks) <= len(locks) else ():
         locks[key] = max(lock_type, locks.get(key), key=_strength)
-    finder = Finder(call, [*locks, *filter(None, [footprint.main])], preimages)
+    words = {
+        it.key: (int.from_bytes(it.before), int.from_bytes(it.after)) for it in footprint.words
+    }
+    finder = Finder(call, [*locks, *filter(None, [footprint.main])], footprint.preimages, words)
     # First, so that a route needs only the first formulas.
     main = None if footprint.main is None else finder.account(footprint.main)
     accounts = []

@@ -1,8 +1,14 @@
-"""Routing by data affinity: a call runs in the shard whose storage it writes, not in that of the contract it enters.
+"""Routing: a call runs where there is time, and calls that change the same hot slot meet in one shard.
 
-Most traffic enters through a few contracts, such as routers and forwarders. If calls ran there, one shard would
-execute them all. So the shard that has executed a call looks at what it wrote, and names its *main contract*. The
-sender's shard predicts that contract for later calls (`predictor`), and sends them there.
+The sender's shard predicts what a call changes (`predictor`), and looks that up in the epoch's routes, which the
+master has chosen by the measured load (`root.load`):
+
+    the call                                        runs in
+    changes a hot slot                              the shard in which that slot's calls meet
+    is of a busy contract in a bottleneck           its sender's shard
+    anything else                                   its home: the shard of its main contract
+
+Work that needs several meeting places runs in that of the hottest slot of all, where one batch borrows for all of it.
 
 A route is a guess, and blocks contain nothing of it. A wrong one only means more borrowing. A call goes back to its
 *usual* key, that of its contract, if it needs a turn or an absent shard, or creates a contract.
@@ -10,65 +16,122 @@ A route is a guess, and blocks contain nothing of it. A wrong one only means mor
 
 from __future__ import annotations
 
-from collections import Counter
-from typing import Final
+from collections.abc import Iterable
+from itertools import pairwise
+from typing import Final, NamedTuple
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.state.entry import Entry
-from quarkparsec.state.journal import Journal
-from quarkparsec.state.missing import is_variable
-from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, Recipient, Slot
-from quarkparsec.wire.borrowing import is_slot
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.lanes.frame_keys import can_route
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.predictor import Predictor
+from quarkparsec.shard.lanes.worklist import Worklist
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, ShardKey, home_key
 
-VARIABLE_WEIGHT: Final = 16
-"""A changed variable, such as a pool's reserves, counts as this many entries of mappings, such as balances. All
-callers write the same variable, so shards that borrowed it would wait for each other."""
-
-LEFT_BEHIND_MAX: Final = 32
-"""A call stays with the contract that it enters if it uses this many more slots of that. Elsewhere it would have to
-borrow them."""
-
-_HANDLE_OPS: Final = frozenset(map(bytes.fromhex, ("1fad948c", "765e827f")))
-"""The selectors of `handleOps` in ERC-4337's entry points: v0.6, and all later ones."""
+HOPS_MAX: Final = 4
+"""How often the shard may change between one sender's calls of a round. Each change waits for a whole batch. So the
+calls of a sender with more, such as a relayer, all run in one shard."""
 
 
-def is_bundle(call: Transaction) -> bool:
-    """Whether a call is a bundle of ERC-4337, whose main account is its sender.
+class Route(NamedTuple):
+    """Where a call should run."""
 
-    Most of what it writes is the entry point's: a nonce and a deposit for each operation. But no other bundle writes
-    those, and the standard keeps the operations apart, so it takes long to run and little to borrow.
-    """
-    return call.data[:SELECTOR_BYTES] in _HANDLE_OPS
-
-
-def main_contract(journal: Journal, call: Transaction) -> Recipient | None:
-    """The contract beside which the journal's last call should run; None if that shares the key of its target."""
-    main = call.sender if is_bundle(call) else _most_written(journal, call.to or call.sender)
-    used = Counter([key[:RECIPIENT_BYTES] for key in journal.warm if is_slot(key)])
-    return None if main is None or used[call.to or b""] - used[main] >= LEFT_BEHIND_MAX else main
+    key: ShardKey
+    sought: Recipient | None = None
+    """Its main contract, if that key is only the contract's home, which knows the true one."""
+    is_hot: bool = False
 
 
-def _most_written(journal: Journal, target: Recipient) -> Recipient | None:
-    written, usual_key = _written(journal), journal.key_of_code(target)
-    # Such a call borrows a variable wherever it runs. In one shard, a single batch does that for all of them.
-    if len({each.shard_key for each, weight in written.items() if weight >= VARIABLE_WEIGHT}) > 1:
-        return None
-    # The usual shard wins a tie, and with a single variable: that may be a counter which all calls change.
-    enough = min(VARIABLE_WEIGHT, max(written.values(), default=0))
-    if sum([weight for each, weight in written.items() if each.shard_key == usual_key]) >= enough:
-        return None
-    return max([(weight, entry.recipient) for entry, weight in written.items()])[1]
+class Router:
+    """The routes of one shard in one round."""
 
+    def __init__(self, work: Worklist, lane_router: LaneRouter, predictor: Predictor) -> None:
+        self._work: Final = work
+        self._shard: Final = work.draft.state.shard
+        self._routes: Final = work.routes
+        self._lane_router: Final = lane_router
+        self._predictor: Final = predictor
+        self._hot: Final = {key[:RECIPIENT_BYTES] for key in work.routes.meetings}
+        """The accounts that have hot slots."""
+        self._places: Final = set(work.routes.meetings.values())
+        self._hot_senders: Final[set[Recipient]] = set()
 
-def _written(journal: Journal) -> dict[Entry, int]:
-    """The contracts whose storage the last transaction has changed, each with the weight of its changes.
+    def route(self, call: Transaction, usual_key: ShardKey) -> Route:
+        """Where a call should run, as far as this shard can predict."""
+        leaves = self.leaves(call, usual_key)
+        # If all hot slots meet in the usual shard, it doesn't matter whether the call has one.
+        is_settled = not leaves and self._places == {self._lane_router.shard_of_key(usual_key)}
+        forecast = self._predictor.forecast(call, self._shard, () if is_settled else self._hot)
+        if forecast is None:
+            return Route(usual_key)
+        if (meeting := self._meeting(forecast.changed)) is not None:
+            return Route(ShardKey(meeting), is_hot=True)
+        if leaves and forecast.is_whole:
+            return Route(self._away(call.origin_key))
+        if (main := forecast.main) is None:
+            return Route(usual_key)
+        key = self._predictor.place_of(main, self._shard)
+        return Route(home_key(main), main) if key is None else Route(key)
 
-    Rows and the parts of spread contracts don't count: they are in all shards.
-    """
-    weights: dict[Entry, int] = {}
-    for key, before in journal.originals.items():
-        entry = journal.entries.get(Recipient(key[:RECIPIENT_BYTES]))
-        slot = Slot(key[RECIPIENT_BYTES:])
-        if entry is not None and entry.storage.get(slot) != before and entry.has_code:
-            weights[entry] = weights.get(entry, 0) + (VARIABLE_WEIGHT if is_variable(slot) else 1)
-    return weights
+    def leaves(self, call: Transaction, usual_key: ShardKey) -> bool:
+        """Whether the calls of a call's contract run in their senders' shards, unless they change a hot slot."""
+        leaves = self._routes.leaving.get(call.to or b"")
+        if leaves is None:
+            return self._lane_router.shard_of_key(usual_key) in self._routes.crowded
+        return leaves
+
+    def routed(self, candidate: Candidate) -> Candidate:
+        """A waiting call on its route of this round."""
+        if candidate.needs_turn:
+            return candidate
+        key, sought, is_hot = self.route(candidate.transaction, candidate.lasting_key)
+        if is_hot:
+            self._hot_senders.add(candidate.transaction.sender)
+        return self._sent_to(candidate, key, sought)
+
+    def gather(self) -> None:
+        """Give one shard to all deferred calls of each sender that would change its shard too often."""
+        destination_of, context = self._lane_router.destination_of, self._work.draft.context
+        for sender, queue in self._work.deferred.items():
+            if len(queue) <= HOPS_MAX + 1:
+                continue
+            free = {
+                index: each
+                for index, each in enumerate(queue)
+                if each.runs_code
+                and each.usual_key != each.frame_key
+                and not each.wants_turn
+                and can_route(each.transaction, context)
+            }
+            places = map(destination_of, free.values())
+            if sum([one != other for one, other in pairwise(places)]) > HOPS_MAX:
+                is_hot = sender in self._hot_senders
+                key = ShardKey(self._hottest()) if is_hot else self._away(home_key(sender))
+                for index, each in free.items():
+                    queue[index] = self._sent_to(each, key)
+
+    def _away(self, origin_key: ShardKey) -> ShardKey:
+        """Where a sender's calls run that leave their home: in its own shard, unless that only lends."""
+        count, lenders = self._lane_router.shard_count, self._routes.lenders
+        if origin_key % count not in lenders:
+            return origin_key
+        other = origin_key // count % count
+        return origin_key if other in lenders else ShardKey(other)
+
+    def _meeting(self, changed: Iterable[bytes]) -> ShardId | None:
+        meetings = self._routes.meetings
+        places = {meetings[key] for key in changed if key in meetings}
+        return self._hottest() if len(places) > 1 else next(iter(places), None)
+
+    def _hottest(self) -> ShardId:
+        return next(iter(self._routes.meetings.values()))
+
+    def _sent_to(
+        self, candidate: Candidate, key: ShardKey, sought: Recipient | None = None
+    ) -> Candidate:
+        router = self._lane_router
+        destination = router.shard_of_key(key)
+        if destination == router.destination_of(candidate) or destination not in router.present:
+            return candidate if sought is None else candidate.seeking(sought)
+        is_usual = destination == router.shard_of_key(candidate.lasting_key)
+        return candidate.routed(candidate.lasting_key if is_usual else key, sought)

@@ -12,6 +12,7 @@ to enlist that shard. So the request is repeated whenever the message is.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import partial
 from itertools import takewhile
 from typing import Any, Final
 
@@ -225,6 +226,7 @@ def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
     may_be_last = number != Lane.TICKETS and not wants
     outline = draft.outline if may_be_last and open_round.opening.is_true else b""
     demand, elsewhere = open_round.time.demand, _coinbase_shard(open_round)
+    holder_of = partial(open_round.caches.predictor.holder_of, draft.state.shard)
     return LaneEnded(
         shard_id,
         open_round.round,
@@ -239,6 +241,7 @@ def lane_ended(open_round: OpenRound, number: int) -> LaneEnded:
         wants_turn=work.wants_turn and draft.context.revision >= ONLY_GAS_DECIDES,
         has_run_turn=work.has_run_turn,
         turn_gas=work.turn_gas,
+        tallies=work.tallies.report(holder_of) if may_be_last else (),
     )
 
 

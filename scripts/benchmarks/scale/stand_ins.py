@@ -1,6 +1,6 @@
 """Puts a virtual world in the place of the real one, for the rest of this process's life.
 
-Only four public names of the node are replaced: a fault of the model could hide behind each.
+Only five public names of the node are replaced: a fault of the model could hide behind each.
 """
 
 from __future__ import annotations
@@ -44,10 +44,12 @@ def replace_library(world: World) -> None:
 def replace_in_node(world: World) -> Counter[int]:
     """Charge for syncs and signatures instead of making them. Returns a counter of transactions' runs, by block."""
     from cluster.disk.leveldb import LevelDBStore
+    from cluster.runtime.core_meter import CoreMeter
     from cluster.slave.calls import Calls
     from quarkparsec.crypto import signatures
     from quarkparsec.crypto.secp256k1 import recover_public_key
     from quarkparsec.runners import dispatch, validity
+    from quarkparsec.wire.routing import CoreUse
 
     runs = Counter[int]()
     real_write = LevelDBStore.write
@@ -73,6 +75,7 @@ def replace_in_node(world: World) -> Counter[int]:
     patch.object(signatures, "recover_public_key", recover).start()
     patch.object(dispatch, "check", check).start()
     patch.object(Calls, "start", lambda _: None).start()  # sandboxes are real processes
+    patch.object(CoreMeter, "read", lambda _: CoreUse(own=1, idle=0)).start()  # a core for each
     return runs
 
 

@@ -5,6 +5,7 @@ import pytest
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.lanes import predictor
 from quarkparsec.shard.lanes.predictor import Predictor
+from quarkparsec.state.missing import StaleCopies
 from quarkparsec.types import LockType, home_key
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.lanes import Footprint, Use
@@ -12,7 +13,7 @@ from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign
 from tests.shard.programs import COUNTER
 from tests.simulation.contracts import words
 
-ROUTER, TWIN, NEAR = contract_at(0), contract_at(0, 2), contract_at(0, 3)
+ROUTER, TWIN, NEAR, STRANGER = (contract_at(0, each) for each in range(1, 5))
 TOKEN, OTHER_TOKEN, THIRD_TOKEN = (contract_at(1, each) for each in range(3))
 ALICE, BOB, CAROL = PEOPLE[0]
 WRITE = LockType.WRITE
@@ -22,10 +23,12 @@ class Shard:
     """The predictor of shard 0."""
 
     def __init__(self):
-        shards = Neighbours(dict.fromkeys((ROUTER, TWIN, NEAR), COUNTER))
+        shards = Neighbours(
+            dict.fromkeys((ROUTER, TWIN, NEAR), COUNTER) | {STRANGER: COUNTER + b"\0"}
+        )
         state = shards.states[0]
         self.reader = shards.context().working_state(state, state.place).shard
-        self.predictor = Predictor()
+        self.predictor = Predictor(StaleCopies())
 
     def learn(self, call, *keys, hashed=(), **more):
         uses = (*{Use(key[:20], None) for key in keys}, *[Use(key, WRITE) for key in keys])
@@ -63,7 +66,11 @@ def test_one_call_predicts_those_of_other_senders_tokens_and_contracts_with_its_
 def test_another_function_length_or_code_gets_no_prediction(shard):
     others = (ROUTER, b"mint" + words(TOKEN)), (ROUTER, b"swap" + words(TOKEN, 1))
     assert [shard.keys(sign(ALICE, 0, to, data=data)) for to, data in others] == [set()] * 2
-    assert not shard.keys(swap(ALICE, TOKEN, to=TOKEN))
+    assert not shard.keys(swap(ALICE, TOKEN, to=STRANGER))
+
+
+def test_a_contract_whose_code_is_unknown_here_gets_the_pattern_of_a_function_like_its_own(shard):
+    assert balance(BOB, TOKEN) in shard.keys(swap(BOB, TOKEN, to=OTHER_TOKEN))
 
 
 def test_what_lives_in_this_shard_needs_no_lock(shard):
@@ -105,7 +112,7 @@ def test_a_main_contract_that_no_formula_explains_holds_only_for_the_same_tokens
     pool = contract_at(3)
     shard.learn(swap(BOB, TOKEN), balance(BOB, TOKEN), pool + words(0), main=pool)
     calls = swap(CAROL, TOKEN), swap(CAROL, OTHER_TOKEN)
-    assert [shard.predictor.main_contract(each, shard.reader) for each in calls] == [pool, None]
+    assert [shard.predictor.forecast(each, shard.reader).main for each in calls] == [pool, None]
 
 
 def test_calls_for_which_recording_does_not_help_do_it_ever_more_rarely():
@@ -119,7 +126,7 @@ def test_calls_for_which_recording_does_not_help_do_it_ever_more_rarely():
 
 
 def test_a_large_pattern_pushes_out_as_many_small_ones_as_it_needs_room(shard, monkeypatch):
-    monkeypatch.setattr(predictor, "FORMULAS_MAX", 700)
+    monkeypatch.setattr(predictor, "FORMULAS_MAX", 990)
     small, large = (sign(BOB, 0, NEAR, data=name) for name in (b"less", b"more"))
     shard.learn(small, TOKEN + words(1))
     assert shard.keys(swap(BOB, TOKEN))

@@ -6,11 +6,12 @@ from msgspec.structs import replace
 from quarkparsec.chain.creation import PLACEMENT, create2_address
 from quarkparsec.shard.candidate import MISSES_MAX, Stage
 from quarkparsec.shard.lanes.caches import LaneCaches
-from quarkparsec.shard.lanes.in_shard import HOPS_MAX
-from quarkparsec.shard.lanes.routes import LEFT_BEHIND_MAX
+from quarkparsec.shard.lanes.routes import HOPS_MAX
 from quarkparsec.types import LockType, home_key
 from quarkparsec.wire.lanes import Submit, TryLock
+from quarkparsec.wire.routing import NO_ROUTES, Routes
 from tests.runners.assembler import assemble
+from tests.shard.lanes.ledgers import COIN, Ledgers, entry
 from tests.shard.neighbours import DEPLOYER, PEOPLE, Neighbours, contract_at, salt_for_home, sign
 from tests.shard.programs import COUNTER, CREATE2_DEPLOYER
 from tests.simulation.contracts import CHILD, FACTORY, ROUTER, labelled, words
@@ -86,9 +87,11 @@ def test_a_routed_call_that_fails_in_a_shard_that_knows_nothing_does_not_end_the
     assert trade(shards, BOB, 3) == 3
 
 
-def test_a_call_that_changes_variables_in_two_shards_stays_with_the_router():
+def test_a_call_whose_hot_slots_meet_in_two_shards_runs_with_the_hottest_of_all():
     shards = exchange(f"0 0 0 0 0 0x{MARKETS[1].hex()} GAS CALL POP")
-    assert [trade(shards, ALICE, 3) for _ in range(3)] == [0, 0, 0]
+    routes = Routes({MARKETS[each] + words(0): each for each in (0, 1, 3)})
+    assert [trade(shards, ALICE, 3) for _ in range(2)] == [0, 1]
+    assert shard_that_runs(shards, order(shards, ALICE, MARKETS[3]), routes=routes) == 0
 
 
 def test_the_home_of_a_market_says_where_that_lives():
@@ -157,21 +160,13 @@ def test_what_a_router_puts_back_is_locked_only_for_reading():
     [
         ("0 SLOAD 1 ADD 0 SSTORE", 0),
         ("CALLER SLOAD 1 ADD CALLER SSTORE", 3),
-        (" ".join(f"{slot} SLOAD POP" for slot in range(LEFT_BEHIND_MAX + 1)), 0),
         ("0 SLOAD POP", 3),
     ],
-    ids=["counts all calls", "counts by caller", "reads much", "reads little"],
+    ids=["counts all calls", "counts by caller", "reads"],
 )
-def test_calls_stay_with_a_router_whose_state_would_be_costly_to_borrow(before, shard):
+def test_calls_have_their_home_with_a_router_only_if_they_change_a_variable_of_it(before, shard):
     shards = exchange(before)
     assert [trade(shards, ALICE, 3) for _ in range(3)] == [0, shard, shard]
-
-
-def test_the_accounts_that_a_router_looks_at_do_not_count_as_its_slots():
-    slots = [f"{slot} SLOAD POP" for slot in range(LEFT_BEHIND_MAX)]
-    balances = [f"0x{each.recipient.hex()} BALANCE POP" for each in PEOPLE[0]]
-    shards = exchange(" ".join(slots + balances))
-    assert [trade(shards, ALICE, 3) for _ in range(2)] == [0, 3]
 
 
 @pytest.mark.parametrize("terms", [{"any_key": False}, {"revision": 1}], ids=str)
@@ -200,15 +195,23 @@ def test_a_waiting_call_leaves_a_route_that_needs_a_turn_or_an_absent_shard(stag
     assert shards.run(routed, present=present).done(call).shard_id == 0
 
 
-def test_a_sender_that_keeps_changing_markets_gets_one_batch_at_the_router():
+@pytest.mark.parametrize(
+    ("hops", "routes", "place"),
+    [
+        (HOPS_MAX, NO_ROUTES, None),
+        (HOPS_MAX + 1, NO_ROUTES, 2),
+        (HOPS_MAX + 1, Routes({MARKETS[each] + words(0): each for each in (3, 1)}), 3),
+    ],
+    ids=["few changes", "its own shard", "that of the hottest slot"],
+)
+def test_the_calls_of_a_sender_that_keeps_changing_markets_run_in_one_shard(hops, routes, place):
     shards = exchange()
     trade(shards, ALICE, 1)
     trade(shards, BOB, 3)
-    markets = [1, 3] * 10
+    markets = ([1, 3] * hops)[: hops + 1]
     calls = [sign(CAROL, at, ENTRANCE, data=words(MARKETS[it])) for at, it in enumerate(markets)]
-    settled = shards.run(*calls)
-    routed = markets[: HOPS_MAX + 1]
-    assert [settled.done(each).shard_id for each in calls] == routed + [0] * (20 - len(routed))
+    settled = shards.run(*calls, routes=routes)
+    assert [settled.done(each).shard_id for each in calls] == [place or it for it in markets]
 
 
 ENTRY_POINT = labelled(
@@ -223,7 +226,7 @@ ENTRY_POINT = labelled(
 """(account, nonce, …): like ERC-4337's, it fails at the first operation whose nonce is wrong."""
 
 
-def test_bundles_run_once_in_their_bundlers_shards_after_the_first_of_their_size(runs):
+def test_the_bundles_of_a_busy_entry_point_run_once_in_their_bundlers_shards(runs):
     shards, ran = exchange(more={ENTRANCE: ENTRY_POINT}), []
     for nonce in range(3):
         sent = []
@@ -231,11 +234,59 @@ def test_bundles_run_once_in_their_bundlers_shards_after_the_first_of_their_size
             accounts = [contract_at(home, 100 * nonce + each) for each in range(10, 20)]
             data = bytes.fromhex("765e827f") + b"".join([words(each, 0) for each in accounts])
             sent.append(sign(bundler, nonce, ENTRANCE, data=data, gas_limit=400_000))
-        settled = shards.run(*sent)
+        settled = shards.run(*sent, routes=Routes(leaving={ENTRANCE: True}))
         ran.append([settled.done(each).shard_id for each in sent])
         assert all(settled.done(each).receipt.status for each in sent)
     assert [runs[each.hash] for each in sent] == [1] * 4, "all shards have the code by now"
     assert ran == [[0, 0, 0, 0], [0, 1, 2, 3], [0, 1, 2, 3]]
+
+
+# --- by the load
+
+SHOP = contract_at(1, 50)
+
+
+def pay(shards, routes, payee=None):
+    """The shards in which a payment of each shard runs."""
+    senders = [group[2] for group in PEOPLE]
+    calls = [shards.call(it, COIN, payee or it.recipient[::-1]) for it in senders]
+    return shards.shards_of(*calls, routes=routes)
+
+
+@pytest.mark.parametrize(
+    ("routes", "expected"),
+    [
+        (NO_ROUTES, [0, 0, 0, 0]),
+        (Routes(leaving={COIN: True}), [0, 1, 2, 3]),
+        (Routes(crowded=(0,)), [0, 1, 2, 3]),
+        (Routes(crowded=(1,)), [0, 0, 0, 0]),
+        (Routes(leaving={COIN: False}, crowded=(0,)), [0, 0, 0, 0]),
+    ],
+)
+def test_after_one_lesson_the_calls_of_a_busy_contract_run_with_their_senders(routes, expected):
+    shards = Ledgers()
+    assert [pay(shards, routes) for _ in range(2)] == [[0, 0, 0, 0], expected]
+    assert pay(shards, NO_ROUTES) == [0, 0, 0, 0]
+
+
+@pytest.mark.parametrize("place", [0, 2])
+def test_calls_that_change_a_hot_slot_meet_while_the_others_leave(place):
+    shards, routes = Ledgers().teach(COIN, SHOP), Routes({entry(COIN, SHOP): place}, {COIN: True})
+    assert pay(shards, routes, SHOP) == [place] * 4
+    assert pay(shards, routes) == [0, 1, 2, 3]
+
+
+def test_a_shard_that_only_lends_sends_the_calls_of_its_own_senders_away():
+    shards = Ledgers().teach(COIN, SHOP)
+    calls = [shards.call(each, COIN, each.recipient[::-1]) for each in PEOPLE[0]]
+    assert any(shards.shards_of(*calls, routes=Routes(leaving={COIN: True}, lenders=(0,))))
+
+
+def test_a_call_that_has_waited_takes_the_route_of_the_present_epoch():
+    shards = Ledgers().teach(COIN, SHOP)
+    call = shards.call(ALICE, COIN, SHOP)
+    waiting = shards.candidate(call).routed(3, None)
+    assert shards.run(waiting).done(call).shard_id == 0
 
 
 # --- new contracts

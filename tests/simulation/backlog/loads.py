@@ -16,7 +16,7 @@ from tests.simulation.scenery import genesis_of
 from tests.simulation.wallet import wallets
 
 SHARD_COUNT = 8
-USERS = 900
+USERS = 1_300
 """In each shard."""
 GAS_LIMIT = 4_000_000
 """An eighth of the usual one, because a call takes eight times as long here (`world`)."""
@@ -27,18 +27,34 @@ TOKEN = assemble("ORIGIN 0 MSTORE 1 32 MSTORE 64 0 SHA3 DUP1 SLOAD 1 ADD SWAP1 S
 MARKET = assemble("0 SLOAD 1 ADD 0 SSTORE 0 0 0 0 0 0 CALLDATALOAD GAS CALL")
 """(token): changes its reserves, and calls the token."""
 
+COIN = assemble("0 CALLDATALOAD 0 MSTORE 1 32 MSTORE 64 0 SHA3 DUP1 SLOAD 1 ADD SWAP1 SSTORE")
+"""(payee): adds to the payee's balance."""
+COLLECTION = assemble("0 SLOAD 1 ADD DUP1 0 SSTORE 0 MSTORE 1 32 MSTORE ORIGIN 64 0 SHA3 SSTORE")
+"""Gives the next id to the sender."""
+
 _random = Random(0)
 ENTRANCE, SPREAD_TOKEN = _random.randbytes(20), _random.randbytes(20)
 PAIRS = [(_random.randbytes(20), _random.randbytes(20)) for _ in range(2 * SHARD_COUNT)]
 """Markets and their tokens. The markets are dealt out to the shards, so most of them live away from home."""
+PLAIN_COIN, SPREAD_COLLECTION, *SHOPS = (_random.randbytes(20) for _ in range(7))
+CHILDREN = [_random.randbytes(20) for _ in PAIRS]
+"""Markets that all have the key of their entrance, as those of one factory."""
 
 LOADS = {
     "pairs": lambda random: (ENTRANCE, words(*random.choice(PAIRS))),
     "one pool": lambda _: (ENTRANCE, words(*PAIRS[0])),
     "spread pairs": lambda random: (ENTRANCE, words(random.choice(PAIRS)[0], SPREAD_TOKEN)),
     "spread token": lambda _: (SPREAD_TOKEN, b""),
+    "coin": lambda random: (PLAIN_COIN, words(random.randbytes(20))),
+    "shops": lambda random: (PLAIN_COIN, words(_payee(random))),
+    "children": lambda random: (ENTRANCE, words(random.choice(CHILDREN), PAIRS[0][1])),
+    "spread counter": lambda _: (SPREAD_COLLECTION, b""),
 }
 """Each draws the target and the data of a call."""
+
+
+def _payee(random):
+    return random.choice(SHOPS) if random.random() < 1 / 3 else random.randbytes(20)
 
 
 @cache
@@ -50,6 +66,11 @@ def genesis():
     held = {words(each): 1 for each in range(3_000)}
     spread = GenesisEntry(home_key(SPREAD_TOKEN), 1, 0, TOKEN, held, Spread.STORAGE)
     alloc = contract(ENTRANCE, ROUTER) | {SPREAD_TOKEN: spread}
+    alloc |= contract(PLAIN_COIN, COIN)
+    key, held = home_key(SPREAD_COLLECTION), {**held, words(0): 10_000}
+    alloc[SPREAD_COLLECTION] = GenesisEntry(key, 1, 0, COLLECTION, held, Spread.STORAGE)
+    for each in CHILDREN:
+        alloc |= contract(each, MARKET, home_key(ENTRANCE))
     for key, (market, token) in enumerate(PAIRS):
         alloc |= contract(market, MARKET, key) | contract(token, TOKEN)
     for group in wallets(SHARD_COUNT, USERS).values():

@@ -9,7 +9,7 @@ from typing import Final
 
 from cluster import ROOT
 from cluster.gateway.port import shared_port
-from cluster.local.sizing.cores import usable_cores
+from cluster.runtime.cores import usable_cores
 
 ONLY_LINUX: Final = re.compile(
     r"memfd_create|SOCK_SEQPACKET|[\"']/(proc|sys)/|prctl|pidfd|eventfd|epoll|sched_[gs]etaffinity"

@@ -4,8 +4,9 @@ A batch locks all that its transactions are predicted to need of other shards, t
 Then they run one after the other on that loan, and one commit returns what they have changed. So a batch takes the
 same few messages for each lender, however many transactions it has, as in Calvin and Aria.
 
-A transaction that lacks something, or meets an older ticket, is left to the next batch with the later ones of its
-sender. If a batch has executed nothing, the next one keeps its ticket, and so its place in the lenders' queues.
+A transaction that lacks something, meets another ticket, or is postponed (`batch`), is left to the next batch with
+the later ones of its sender. If a batch has executed nothing, the next one keeps its ticket, and so its place in the
+lenders' queues.
 
 If each transaction changes what the next one needs, as when they append to a list in another shard, only the first of
 a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller. If that
@@ -20,8 +21,7 @@ The transactions of each shard have the lane's time, from the arrival of its fir
 from __future__ import annotations
 
 from collections import Counter, deque
-from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Final
 
 from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker
@@ -32,6 +32,8 @@ from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import likely_lookups
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.predictor import NO_PREDICTION
+from quarkparsec.shard.lanes.tickets.batch import Batch, Member, Sender, Submission
 from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
 from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
 from quarkparsec.shard.lanes.tickets.task import Task
@@ -53,45 +55,11 @@ SLICE_MS: Final = 4
 LONE_SLICE_MS_MAX: Final = 32
 """A pause costs as much as a call. So slices double up to this time, while no other shard has asked for a lock."""
 
+SCOUTS_MAX: Final = 16
+"""How often in a round the calls of a contract are postponed because another one has missed."""
+
 CHANGED_PATHS_MAX: Final = 2
 """If this many calls of a contract have missed on a changed path, batches give up on its calls that have missed."""
-
-
-@dataclass(slots=True, eq=False)
-class _Submission:
-    """A Submit that this shard has heard."""
-
-    source: ShardId
-    number: int
-    tasks: list[Task]
-    deadline_ms: int
-    commits: list[Agent] = field(default_factory=list)
-    """Agents whose commits must finish before this submission is answered."""
-
-
-class _Member(NamedTuple):
-    """A transaction that waits here."""
-
-    task: Task
-    submission: _Submission
-    sender: tuple[ShardId, Recipient]
-
-
-@dataclass(slots=True)
-class _Batch:
-    """A batch that hasn't been committed yet."""
-
-    members: deque[_Member]
-    """The transactions that are still to run."""
-    left_ms: float
-    """The time that the block had left for light calls when the batch was formed."""
-    loan: Loan | None = None
-    held_back: set[tuple[ShardId, Recipient]] = field(default_factory=set)
-    """The senders whose next transaction wasn't executed."""
-    executed: int = 0
-    missed_again: int = 0
-    has_rivals: bool = False
-    """Whether a submission has arrived since the batch was formed."""
 
 
 class Batcher:
@@ -124,16 +92,18 @@ class Batcher:
         self.has_borrowers = False
         """Whether another shard has asked for a lock here in this round."""
         self._lone_slice_ms = SLICE_MS
-        self._open: list[_Submission] = []
+        self._open: list[Submission] = []
         self._answers: Final[dict[tuple[ShardId, int], SubmitResponse | None]] = {}
         """The answer to each submission that was heard, in case it gets lost; None until there is one."""
-        self._waiting: list[_Member] = []
+        self._waiting: list[Member] = []
         self._agent: Agent | None = None
         """The agent of the ticket under which nothing has been executed yet."""
-        self._batch: _Batch | None = None
+        self._batch: Batch | None = None
         self._size = BATCH_MAX
         self._changed_paths: Final = Counter[Recipient | None]()
         """By contract, how many more calls have missed on a changed path than were executed."""
+        self._scouted: Final = Counter[Recipient | None]()
+        """By contract, how often a call has missed for others."""
 
     def wake_ms(self, now_ms: int) -> int | None:
         """When transactions that wait for other tickets have to be dismissed."""
@@ -156,10 +126,10 @@ class Batcher:
             if not predictor.knows(tasks[index].transaction, shard):
                 predictor.learn(tasks[index].transaction, footprint, shard)
         deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
-        submission = _Submission(source, item.number, tasks, deadline_ms)
+        submission = Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
         self._waiting += [
-            _Member(each, submission, (source, each.submitted.sender)) for each in tasks
+            Member(each, submission, (source, each.submitted.sender)) for each in tasks
         ]
         # The shards alternate, and those come first that the last blocks had no time for.
         self._waiting.sort(key=lambda each: (each.task.index, -each.task.submitted.delays))
@@ -204,13 +174,14 @@ class Batcher:
         members, wanted = self._gather(agent.ticket)
         if not members:
             return agent.release(now_ms)
-        self._batch = _Batch(members, self._time.left_ms(Kind.LIGHT))
+        self._batch = Batch(members, self._time.left_ms(Kind.LIGHT))
         deadline_ms = max(each.submission.deadline_ms for each in members)
-        return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms)
+        awaited = self._batch.awaited()
+        return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms, awaited)
 
-    def _gather(self, ticket: int) -> tuple[deque[_Member], Wanted]:
-        members, wanted = deque[_Member](), Wanted(self._lane_router)
-        held_back: set[tuple[ShardId, Recipient]] = set()
+    def _gather(self, ticket: int) -> tuple[deque[Member], Wanted]:
+        members, wanted = deque[Member](), Wanted(self._lane_router)
+        held_back: set[Sender] = set()
         # The submission that arrives first mustn't fill the block, so each gets half of what is left.
         shares = dict.fromkeys(self._open, self._draft.gas_left // 2)
         for member in self._waiting:
@@ -226,9 +197,12 @@ class Batcher:
                 members.append(member)
                 shares[member.submission] -= task.submitted.gas_limit
         shard, context = self._draft.state.shard, self._draft.context
+        predictor = self._caches.predictor
+        words = predictor.words(shard)
         for task, _, _ in members:
-            transaction = task.transaction
-            task.prediction = self._caches.predictor.predict(transaction, shard)
+            transaction, usual_key = task.transaction, task.submitted.usual_key
+            target_key = None if usual_key == transaction.origin_key else usual_key
+            task.prediction = predictor.predict(transaction, shard, words, target_key)
             wanted.suggest(task.prediction.needs)
             if task.misses and any(map(is_code, task.needs)):
                 # or each code would take another run
@@ -237,44 +211,48 @@ class Batcher:
                 wanted.suggest(likely_lookups(shard, transaction, context))
         return members, wanted
 
-    def _run(self, batch: _Batch, agent: Agent, wounds: list[Outgoing]) -> bool:
+    def _run(self, batch: Batch, agent: Agent, wounds: list[Outgoing]) -> bool:
         """Run the batch's transactions. Returns whether it is over, and doesn't wait for another ticket."""
-        loan = batch.loan = batch.loan or self._open_loan(agent)
+        loan = batch.loan or self._open_loan(batch, agent)
         self.is_paused, count = False, len(batch.members)
         slice_ms = SLICE_MS if self.has_borrowers else self._lone_slice_ms
         while batch.members and not self._ends_early(batch):
             if self._time.job_ms >= slice_ms and len(batch.members) < count:
                 self.is_paused, self._lone_slice_ms = True, min(2 * slice_ms, LONE_SLICE_MS_MAX)
                 return False
-            task, submission, sender = batch.members[0]
-            if task.refusal is not None:
-                batch.held_back.add(sender)
-            elif sender not in batch.held_back:
-                has_missed = task.has_missed
-                is_first = not (batch.executed or batch.held_back)
-                decision = self._decider.decide(
-                    task, agent.ticket, loan, wounds, is_first=is_first
-                )
-                if decision is Decision.WAITS:
-                    self._decider.end_leg(loan)
-                    return False
-                if decision is Decision.EXECUTED:
-                    batch.executed += 1
-                    if task.has_changed_path:
-                        self._changed_paths[task.transaction.to] -= 1
-                    if agent not in submission.commits:
-                        submission.commits.append(agent)
-                else:
-                    batch.held_back.add(sender)
-                    self._work.tickets.retries += decision is not Decision.REFUSED
-                    if decision is Decision.MISSED:
-                        batch.missed_again += has_missed
-                        self._note_miss(task)
+            if not self._try(batch, batch.members[0], agent, loan, wounds):
+                self._decider.end_leg(loan)
+                return False
             batch.members.popleft()
         self._decider.end_leg(loan)
         return True
 
-    def _ends_early(self, batch: _Batch) -> bool:
+    def _try(
+        self, batch: Batch, member: Member, agent: Agent, loan: Loan, wounds: list[Outgoing]
+    ) -> bool:
+        """Decide a transaction, or leave it to the next batch. Returns False if the batch must wait for a ticket."""
+        task, submission, sender = member
+        if batch.leaves_out(task, sender):
+            return True
+        has_missed, is_first = task.has_missed, not (batch.executed or batch.held_back)
+        decision = self._decider.decide(task, agent.ticket, loan, wounds, is_first=is_first)
+        if decision is Decision.WAITS and (task.insists or not task.postpone()):
+            return False
+        if decision is Decision.EXECUTED:
+            batch.executed += 1
+            if task.has_changed_path:
+                self._changed_paths[task.transaction.to] -= 1
+            if agent not in submission.commits:
+                submission.commits.append(agent)
+            return True
+        batch.held_back[sender] = task
+        self._work.tickets.retries += decision is not Decision.REFUSED
+        if decision is Decision.MISSED:
+            batch.missed_again += has_missed
+            self._note_miss(batch, task)
+        return True
+
+    def _ends_early(self, batch: Batch) -> bool:
         """Whether too many have missed again, or the batch has had its half of the time while others wait."""
         if (
             batch.has_rivals
@@ -284,9 +262,13 @@ class Batcher:
             return True
         return batch.missed_again > batch.executed + 1
 
-    def _note_miss(self, task: Task) -> None:
+    def _note_miss(self, batch: Batch, task: Task) -> None:
         """Remember a run that has lacked something. If calls of its contract disturb each other, they need a turn."""
         to = task.transaction.to
+        if self._scouted[to] < SCOUTS_MAX and batch.spare_followers(task):
+            self._scouted[to] += 1
+        if task.prediction is NO_PREDICTION:
+            return  # a formula may yet explain its path
         self._changed_paths[to] += task.has_changed_path
         has_turns = self._draft.context.revision >= ONLY_GAS_DECIDES
         if has_turns and self._changed_paths[to] >= CHANGED_PATHS_MAX:
@@ -295,28 +277,33 @@ class Batcher:
                 if is_open and other.has_missed and other.transaction.to == to:
                     other.refuse(Obstacle.NEEDS_TURN)
 
-    def _open_loan(self, agent: Agent) -> Loan:
+    def _open_loan(self, batch: Batch, agent: Agent) -> Loan:
         self._locks.skip_to(agent.position)
         for copies in agent.copies.values():
             for copy in copies:
                 self._caches.stale.remember(copy)
                 if copy.is_reference and (account := account_of(copy)) is not None:
                     self._caches.predictor.learn_places([(copy.recipient, account.shard_key)])
-        return Loan(agent.locks, agent.copies)
+        loan = Loan(agent.locks, agent.copies)
+        self._work.tallies.contended.update(batch.open(loan))
+        return loan
 
-    def _commit(self, now_ms: int, batch: _Batch, agent: Agent) -> list[Outgoing]:
+    def _commit(self, now_ms: int, batch: Batch, agent: Agent) -> list[Outgoing]:
         size = batch.executed + batch.missed_again if batch.members else self._size
         self._size = max(BATCH_MIN, min(BATCH_MAX, 2 * size))
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None
+        if batch.has_guesses:  # the next batch's counters go on from there
+            for key, word in batch.loan.changed_words():
+                self._caches.stale.remember_word(key, word)
         return agent.commit(now_ms, self._locks.position, batch.loan.writes)
 
     # --- between batches
 
     def _dismiss(self, now_ms: int, obstacle: Obstacle | None = None) -> None:
         """Keep only the transactions that can still be executed. With an obstacle, none can."""
-        refused: set[tuple[ShardId, Recipient]] = set()
+        refused: set[Sender] = set()
         waiting = []
         for member in self._waiting:
             task = member.task
@@ -347,7 +334,7 @@ class Batcher:
                 said.append((each.source, answer))
         return said
 
-    def _response(self, submission: _Submission) -> SubmitResponse:
+    def _response(self, submission: Submission) -> SubmitResponse:
         tasks = submission.tasks
         return SubmitResponse(
             submission.number,
@@ -357,6 +344,7 @@ class Batcher:
             places=self._places(
                 {each.submitted.sought for each in tasks if each.submitted.sought}
             ),
+            executed=len(self._draft.entries),
         )
 
     def _places(self, sought: set[Recipient]) -> Places:

@@ -88,7 +88,7 @@ class Decider:
         self._lane_router: Final = lane_router
         self._time: Final = time
         self._take_number: Final = take_number
-        self._learner: Final = Learner(work.draft, predictor)
+        self._learner: Final = Learner(work, lane_router, predictor)
         self._leg: ExecutionLeg | None = None
         """The position and the ticket of the leg that the next transaction joins."""
 
@@ -306,7 +306,8 @@ class Decider:
             wounds += self._participant.answers(replies)
             if verdict is not Verdict.PROCEED:
                 self._draft.journal.rollback(0)
-                task.accessed = accessed
+                task.accessed, task.has_given_way = accessed, True
+                self._work.tallies.contended.update(locks.held_against(ticket, accessed))
                 return _HELD_BACK[verdict]
         if self._leg is None:
             number = self._take_number()
@@ -319,6 +320,11 @@ class Decider:
         if loan.away:
             self._work.witnesses.update([need.shard_key for need in self._homes(task, loan)])
         include_in_leg(self._draft, transaction, done)
+        if task.kind is not Kind.PAYMENT:
+            took_ms, was_hindered = self._time.run_ms, task.has_missed or task.has_given_way
+            self._work.tallies.note(
+                transaction, task.usual_key, took_ms, was_hindered=was_hindered
+            )
         self._learner.learn(task, loan, done)
         loan.keep()
         task.is_executed = True

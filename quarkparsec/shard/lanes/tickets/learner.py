@@ -1,30 +1,33 @@
 """What a shard learns from the calls that it executes in lane 2, so that similar ones cost less.
 
 - The call's *footprint* corrects the `predictor`: this shard's, and that of the sender's shard if the call should
-  have run elsewhere.
+  have run elsewhere. A call that lacks nothing is only looked at if the routes concern it, and it has no pattern.
 - A *reference* (`state.visibility`) lets a contract's code run without any lock.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.codec.rlp import scalar_bytes
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.permits import role_needs
 from quarkparsec.shard.candidate import Kind
-from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.frame_keys import can_route
+from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.predictor import NO_PREDICTION, Predictor
-from quarkparsec.shard.lanes.routes import is_bundle, main_contract
+from quarkparsec.shard.lanes.routes import Router
+from quarkparsec.shard.lanes.tallies import changes_of, main_contract
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.task import Task
+from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.account import Spread
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import is_slot
-from quarkparsec.wire.lanes import Footprint, Use
+from quarkparsec.wire.lanes import Footprint, StoredWord, Use
 
 USES_MAX: Final = 128
 """A call that uses more accounts and slots teaches only its route."""
@@ -39,21 +42,21 @@ REFERENCES_MAX: Final = 8
 class Learner:
     """Looks at the executed transactions of one shard in a round."""
 
-    def __init__(self, draft: BlockDraft, predictor: Predictor) -> None:
-        self._draft: Final = draft
+    def __init__(self, work: Worklist, lane_router: LaneRouter, predictor: Predictor) -> None:
+        self._draft: Final = work.draft
+        self._meetings: Final = work.routes.meetings
+        self._router: Final = Router(work, lane_router, predictor)
         self._predictor: Final = predictor
         self._referred: Final[set[Recipient]] = set()
         self._recordings = 0
 
     def wants_recording(self, task: Task, done: Done) -> bool:
         """Whether a call that has just run to its end should run again, and record what it hashes."""
-        is_due = done.status and _is_new(task) and not task.hashed
+        is_due = done.status and not task.hashed and (task.misses or self._lacks_pattern(task))
         if not is_due or task.kind is Kind.IN_TURN or self._recordings >= RECORDINGS_MAX:
             return False
         call, shard = task.transaction, self._draft.state.shard
-        is_wanted = _is_new_bundle(task) or self._predictor.wants_preimages(
-            call, task.needs, shard
-        )
+        is_wanted = not task.misses or self._predictor.wants_preimages(call, task.needs, shard)
         self._recordings += is_wanted
         return is_wanted
 
@@ -66,19 +69,20 @@ class Learner:
         ):
             return
         is_in_vain = not task.misses and self._has_borrowed_in_vain(task, loan)
-        is_surprise = _is_new(task) or predicted.lacks_reference or is_in_vain
-        if not (is_surprise or (task.may_teach and self._is_misplaced(task, predicted.main))):
+        is_surprise = task.misses or task.hashed or predicted.lacks_reference or is_in_vain
+        if not (is_surprise or (task.may_teach and self._is_misplaced(task))):
             return
         uses = [*self._uses(call, loan)]
         self._keep_references(uses, loan)
         footprint = Footprint(
             tuple(uses) if len(uses) <= USES_MAX else (),
             self._main_contract(task, done),
-            tuple(self._places(call, uses[:USES_MAX])),
+            tuple(self._places(uses[:USES_MAX])),
             tuple(task.hashed.values()),
+            tuple(self._words(uses)) if len(uses) <= USES_MAX else (),
         )
         self._predictor.learn(call, footprint, shard, forgets=is_in_vain)
-        if task.may_teach and done.status and self._is_misplaced(task, footprint.main):
+        if task.may_teach and done.status and self._is_misplaced(task):
             task.lesson = self._predictor.lesson(call, shard)
 
     def _has_borrowed_in_vain(self, task: Task, loan: Loan) -> bool:
@@ -98,23 +102,30 @@ class Learner:
         """Whether the call that has just run could have run in any shard."""
         call, draft = task.transaction, self._draft
         is_pinned = task.submitted.usual_key == draft.journal.frame_key
-        if is_pinned or call.to is None or not can_route(call, draft.context):
-            return False
-        return not (draft.journal.newborn or draft.state.runs_with_caller(call.to))
+        return can_route(call, draft.context) and not (is_pinned or draft.journal.newborn)
 
-    def _is_misplaced(self, task: Task, main: Recipient | None) -> bool:
-        """Whether a call with this main contract should have run in another shard."""
-        shard = self._draft.state.shard
-        key = task.submitted.usual_key if main is None else self._predictor.place_of(main, shard)
-        is_here = main is None if key is None else shard.owns(key)
-        return not is_here and self._is_free(task)
+    def _lacks_pattern(self, task: Task) -> bool:
+        """Whether the call that has just run needs a pattern before it can follow the epoch's routes."""
+        if task.prediction is not NO_PREDICTION or not task.may_teach or not self._is_free(task):
+            return False
+        call = task.transaction
+        is_hot = not self._meetings.keys().isdisjoint(changes_of(self._draft.journal, call))
+        return is_hot or self._router.leaves(call, task.usual_key)
+
+    def _is_misplaced(self, task: Task) -> bool:
+        """Whether this shard would have sent the call that has just run to another shard."""
+        route = self._router.route(task.transaction, task.usual_key)
+        return not self._draft.state.shard.owns(route.key) and self._is_free(task)
 
     def _main_contract(self, task: Task, done: Done) -> Recipient | None:
         """A call that has failed, or changed no storage, says nothing about where similar ones write."""
         draft, call = self._draft, task.transaction
-        if done.status and draft.journal.originals and self._is_free(task):
-            return main_contract(draft.journal, call)
-        return self._predictor.main_contract(call, draft.state.shard)
+        is_known = done.status and draft.journal.originals and self._is_free(task)
+        if is_known and not draft.state.runs_with_caller(call.to or call.sender):
+            main = main_contract(changes_of(draft.journal, call), task.usual_key)
+            return None if main is None else main.recipient
+        forecast = self._predictor.forecast(call, draft.state.shard)
+        return None if forecast is None else forecast.main
 
     # --- the footprint
 
@@ -154,6 +165,19 @@ class Learner:
             if is_slot(key) and entry is not None and slot in entry.storage and not entry.created:
                 yield journal.contracts.spread_slots.get(key, recipient) + slot, lock_type
 
+    def _words(self, uses: Iterable[Use]) -> Iterator[StoredWord]:
+        """The words in the used slots, before and after the call."""
+        journal = self._draft.journal
+        parts = {
+            it + key[RECIPIENT_BYTES:]: key for key, it in journal.contracts.spread_slots.items()
+        }
+        for name in [use.key for use in uses if is_slot(use.key)]:
+            key = parts.get(name, name)
+            entry = journal.entries[Recipient(key[:RECIPIENT_BYTES])]
+            after = entry.storage[Slot(key[RECIPIENT_BYTES:])]
+            before = journal.originals.get(key, after)
+            yield StoredWord(name, scalar_bytes(before), scalar_bytes(after))
+
     def _account(
         self, recipient: Recipient, lock_type: LockType, *, has_slots: bool
     ) -> Iterator[Use]:
@@ -170,11 +194,9 @@ class Learner:
             is_read = reads_balance or recipient in state.journal.touched or not is_contract
             yield Use(recipient, lock_type if is_read else None)
 
-    def _places(self, call: Transaction, uses: list[Use]) -> Iterator[tuple[Recipient, ShardKey]]:
+    def _places(self, uses: list[Use]) -> Iterator[tuple[Recipient, ShardKey]]:
         """Where the used contracts live. A user's other accounts only concern the transaction that names them."""
         state = self._draft.state
-        if is_bundle(call):
-            yield call.sender, home_key(call.sender)
         for recipient in [Recipient(use.key) for use in uses if not is_slot(use.key)]:
             entry = state.journal.entries.get(recipient) or state.borrowed.reference(recipient)
             is_placed = entry and (entry.has_code or entry.shard_key != home_key(recipient))
@@ -195,12 +217,3 @@ class Learner:
             ):
                 loan.add_code(recipient, code)
                 self._referred.add(recipient)
-
-
-def _is_new(task: Task) -> bool:
-    return bool(task.misses) or _is_new_bundle(task)
-
-
-def _is_new_bundle(task: Task) -> bool:
-    """Whether a call is a bundle that needs a pattern before it can leave its entry point's shard."""
-    return task.prediction is NO_PREDICTION and is_bundle(task.transaction)

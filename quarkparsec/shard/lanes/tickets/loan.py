@@ -8,9 +8,9 @@ has changed goes back into the loan for the next leg, and with the commit to the
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from itertools import islice
+from itertools import chain, islice
 from typing import Final
 
 from msgspec.structs import replace
@@ -29,7 +29,7 @@ from quarkparsec.types import (
     Slot,
     home_key,
 )
-from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code
+from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code, is_slot
 from quarkparsec.wire.lanes import MemberWrites, Needs
 
 LOAN_KEYS_MAX: Final = 4_096
@@ -85,6 +85,22 @@ class Loan:
         self.away.clear()
         if not self._kept:
             self._taken.clear()
+
+    def skipped(self) -> set[bytes]:
+        """The slots that were asked for, but that the lenders have skipped."""
+        slots = [key for key in chain(self._writable, self._read_only) if is_slot(key)]
+        return {
+            key
+            for key in slots
+            if (lent := self._lent.get(Recipient(key[:RECIPIENT_BYTES])))
+            and key[RECIPIENT_BYTES:] not in lent.words
+            and not lent.copy.is_reference
+        }
+
+    def has(self, key: bytes, word: int | None) -> bool:
+        """Whether the loan has this word in a recipient ‖ slot."""
+        lent = self._lent.get(Recipient(key[:RECIPIENT_BYTES]))
+        return lent is not None and lent.words.get(Slot(key[RECIPIENT_BYTES:]), -1) == word
 
     # --- what a run asks for
 
@@ -188,6 +204,13 @@ class Loan:
         for recipient, some in words.items():
             found[recipient] = replace(found[recipient], slots=tuple(some))
         return tuple(found.values())
+
+    def changed_words(self) -> Iterator[tuple[bytes, bytes]]:
+        """What the legs have written, by recipient ‖ slot, in their order."""
+        for leg in chain.from_iterable(self.writes.values()):
+            yield from (
+                (it.recipient + slot, word) for it in leg.returned for slot, word in it.slots
+            )
 
     def settle(self, position: int, ticket: int, returned: Iterable[EntryCopy]) -> None:
         """End the leg: adopt what it has changed, and keep that for the commit."""

@@ -6,8 +6,9 @@ nonces stay in order. Transfers to other shards are only submitted if a call fol
 3, which needs no locks. If a transaction isn't executed, it and the later ones of its sender wait for another epoch.
 
 A call that is submitted in vain costs both shards time. So, as in TCP, there is a *window*: a destination that had no
-time for all light calls gets only half as many again as it has executed. The others stay in the pool, however many
-they are. While the window is too small, it doubles with each round.
+time for all light calls gets only half as many again as it has executed, or as this shard's share of its block, if
+others have come first. The other calls stay in the pool, however many they are. One round halves the window at most.
+While it is too small, it doubles with each round.
 
 If the shard has the epoch's turn (`turn`), one more submission follows all others. It has the transactions that want
 a turn and share their destination with the first of them.
@@ -160,10 +161,10 @@ class Submitter:
         )
         late = [each.index for each in answer.refusals if each.obstacle is Obstacle.OUT_OF_TIME]
         if any(_is_windowed(sent.candidates[index]) for index in late):
-            self._windows[source] = 0
-            self._caches.windows[source] = max(
-                WINDOW_MIN, self._executed[source, Kind.LIGHT] * 3 // 2
-            )
+            share = answer.executed // max(1, len(self._lane_router.present) - 1)
+            served = max(self._executed[source, Kind.LIGHT], share)
+            before, self._windows[source] = self._windows.get(source, len(late)), 0
+            self._caches.windows[source] = max(WINDOW_MIN, served * 3 // 2, before // 2)
         predictor, shard = self._caches.predictor, self._draft.state.shard
         predictor.learn_places(answer.places)
         for index, footprint in answer.lessons:
@@ -220,7 +221,9 @@ class Submitter:
         """The lessons for a destination. Without them, it would find the contracts of a call one in each run."""
         predictor, shard = self._caches.predictor, self._draft.state.shard
         for index, each in enumerate(candidates):
-            is_routed = each.frame_key != each.lasting_key
+            is_routed = each.frame_key != each.lasting_key and self._lane_router.is_other(
+                destination
+            )
             if is_routed and (
                 lesson := predictor.first_lesson(each.transaction, destination, shard)
             ):

@@ -55,7 +55,7 @@ class Source:
         calls = [sign(each, 0, contract_at(1), gas_limit=gas_limit) for each in CROWD[0][:count]]
         self.waiting = [self.shards.candidate(each) for each in calls]
 
-    def round(self, executed, obstacle=Obstacle.OUT_OF_TIME):
+    def round(self, executed, obstacle=Obstacle.OUT_OF_TIME, others=0):
         """Shard 1 has time for so many calls, which stay in the pool. Returns how many it was sent."""
         state, context = self.shards.states[0], self.shards.context()
         work = Worklist(BlockDraft(context.working_state(state, state.place), context))
@@ -65,7 +65,7 @@ class Source:
         ((_, item),) = submitter.submit(0)
         late = range(executed, len(item.transactions))
         refusals = tuple([NotExecuted(index, obstacle) for index in late])
-        submitter.hear(1, SubmitResponse(item.number, 10**7, refusals))
+        submitter.hear(1, SubmitResponse(item.number, 10**7, refusals, executed=executed + others))
         assert not submitter.submit(0)
         self.waiting = [work.newest(each) for each in self.waiting]
         return len(item.transactions)
@@ -73,8 +73,13 @@ class Source:
 
 def test_a_busy_shard_gets_few_more_calls_than_it_executes_and_all_once_it_has_time():
     source = Source(50)
-    sent = [source.round(executed) for executed in (10, 0, 50, 50, 50, 50, 50)]
-    assert sent == [50, 15, 4, 8, 16, 32, 50]
+    sent = [source.round(executed) for executed in (10, 10, 0, 0, 0, 50, 50, 50, 50, 50)]
+    assert sent == [50, 20, 15, 7, 4, 4, 8, 16, 32, 50]
+
+
+def test_a_block_that_others_have_filled_leaves_a_shard_its_share_of_the_next():
+    source = Source(50)
+    assert [source.round(0, others=60) for _ in range(4)] == [50, 30, 30, 30]
 
 
 def test_a_call_that_only_waits_behind_others_of_its_shard_never_wants_a_turn():

@@ -10,8 +10,9 @@ import math
 import os
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path, PurePath
-from typing import Final
+from typing import Final, NamedTuple
 
 _OWN_PROCESS: Final = Path("/proc/self")
 _V2: Final = ""
@@ -19,19 +20,35 @@ _V2: Final = ""
 _V1: Final = "cpu"
 
 
+class Quota(NamedTuple):
+    """The CPU quota of a cgroup."""
+
+    cores: float
+    folder: Path
+
+    def used_s(self) -> float | None:
+        """The CPU time that the cgroup's processes have taken; None if it isn't counted there."""
+        with suppress(OSError, ValueError, KeyError):
+            counts = dict(map(str.split, (self.folder / "cpu.stat").read_text().splitlines()))
+            return int(counts["usage_usec"]) / 1e6
+        with suppress(OSError, ValueError):
+            return int((self.folder / "cpuacct.usage").read_text()) / 1e9
+        return None
+
+
 def usable_cores(process: Path = _OWN_PROCESS) -> int:
     """How many cores this process can keep busy. `process` is its folder in /proc."""
     allowed = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
-    return min([allowed or 1, *quotas(process)])
+    return min([allowed or 1, *[math.ceil(each.cores) for each in quotas(process)]])
 
 
-def quotas(process: Path) -> list[int]:
-    """The CPU quotas of a process's cgroups and their ancestors, in cores and rounded up."""
+def quotas(process: Path = _OWN_PROCESS) -> list[Quota]:
+    """The CPU quotas of a process's cgroups and their ancestors."""
     try:
         folders = list(_cgroup_folders(process))
     except (OSError, ValueError):  # a system without cgroups, or a sandbox that imitates them
         return []
-    return [cores for folder in folders if (cores := _quota(folder))]
+    return [Quota(cores, folder) for folder in folders if (cores := _quota(folder))]
 
 
 def _cgroup_folders(process: Path) -> Iterator[Path]:
@@ -61,7 +78,7 @@ def _unescaped(path: str) -> str:
     return re.sub(r"\\([0-7]{3})", lambda found: chr(int(found[1], 8)), path)
 
 
-def _quota(folder: Path) -> int | None:
+def _quota(folder: Path) -> float | None:
     """The cores that a cgroup's quota allows. None if it has no quota: version 2 then says "max", and version 1 says
     -1."""
     for names in (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us")):
@@ -71,5 +88,5 @@ def _quota(folder: Path) -> int | None:
         except (OSError, ValueError):
             continue
         if quota_us > 0 and period_us > 0:
-            return math.ceil(quota_us / period_us)
+            return quota_us / period_us
     return None

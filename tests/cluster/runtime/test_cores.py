@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from cluster.local.sizing.cores import usable_cores
+from cluster.runtime.cores import usable_cores
 
 V2 = "30 20 0:26 {root} {top}/unified rw,nosuid shared:4 - cgroup2 cgroup2 rw"
 V1 = "31 20 0:27 {root} {top}/cpu rw - cgroup cgroup rw,cpu,cpuacct"

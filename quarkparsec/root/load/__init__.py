@@ -1,0 +1,6 @@
+"""Load balancing: the master measures what calls cost, and decides where they run (`wire.routing`).
+
+heat      the shards' tallies, summed up and fading
+cores     how many cores the slaves can have
+balancer  the routes of an epoch, from those two
+"""

@@ -1,0 +1,43 @@
+"""How many cores the slaves can have: those that they use, and the idle ones of their hosts.
+
+That sum stays the same when calls move between slaves. Idle cores alone would vanish as soon as they were used, and
+the calls would swing back and forth.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.root.topology import Topology
+from quarkparsec.wire.routing import CoreUse
+
+SPARE_FROM: Final = 1.8
+"""With so many cores for the slaves, there is one to spare beside the bottleneck's."""
+
+SPARE_UNTIL: Final = 1.6
+"""That holds until there are fewer than these."""
+
+
+class Cores:
+    """What the slaves have last reported. One that reports nothing counts as without a core."""
+
+    def __init__(self) -> None:
+        self._uses: Final[dict[str, CoreUse]] = {}
+        self.has_spare = False
+        """Whether two slaves can work at once."""
+
+    def hear(self, slave: str, use: CoreUse, topology: Topology) -> None:
+        """A slave has reported."""
+        self._uses[slave] = use
+        for name in self._uses.keys() - {each.name for each in topology.slaves}:
+            del self._uses[name]
+        usable = sum(min(len(names), self._on_host(names)) for names in topology.hosts())
+        self.has_spare = usable >= (SPARE_UNTIL if self.has_spare else SPARE_FROM)
+
+    def total(self, topology: Topology) -> float:
+        """The cores that the slaves, and further ones on their hosts, could have."""
+        return sum(map(self._on_host, topology.hosts()))
+
+    def _on_host(self, slaves: tuple[str, ...]) -> float:
+        uses = [self._uses[each] for each in slaves if each in self._uses]
+        return sum(each.own for each in uses) + min((each.idle for each in uses), default=0)

@@ -1,0 +1,1 @@
+"""Mirrors `quarkparsec/root/load`."""

@@ -1,0 +1,36 @@
+"""A block tells the master which slots its calls share, and where they have their home."""
+
+from quarkparsec.shard.lanes import tallies
+from quarkparsec.wire.routing import NO_ROUTES, OTHER_CONTRACTS
+from tests.shard.lanes.ledgers import COIN, COLLECTION, Ledgers, entry
+from tests.shard.neighbours import PEOPLE, contract_at
+
+SHOP, OTHER_SHOP = contract_at(1, 50), contract_at(1, 51)
+
+
+def counted(shards, shard_id):
+    return {(it.contract, it.slot, it.home): it.calls for it in shards.tallies[shard_id]}
+
+
+def test_a_slot_is_shared_only_if_several_senders_change_it():
+    shards, (alice, bob, carol) = Ledgers(), PEOPLE[0]
+    calls = [shards.call(each, COIN, SHOP) for each in (alice, bob)]
+    calls += [shards.call(carol, COIN, OTHER_SHOP, later=each) for each in range(3)]
+    shards.shards_of(*calls, routes=NO_ROUTES)
+    assert counted(shards, 0) == {(COIN, entry(COIN, SHOP), 0): 2, (COIN, b"", 0): 3}
+
+
+def test_calls_count_for_their_home_wherever_they_run_and_a_formula_names_the_holder():
+    shards = Ledgers().teach(COIN, OTHER_SHOP)
+    assert shards.shards_of(*[shards.call(each, COIN, SHOP) for each in PEOPLE[2]]) == [2] * 3
+    assert counted(shards, 2) == {(COIN, entry(COIN, SHOP), 0): 3}
+    assert [each.holder for each in shards.tallies[2]] == [SHOP]
+
+
+def test_contracts_with_few_calls_share_a_tally(monkeypatch):
+    monkeypatch.setattr(tallies, "CONTRACTS_MAX", 2)
+    shards = Ledgers()
+    calls = [shards.call(each, COLLECTION) for each in PEOPLE[1]]
+    shards.shards_of(*calls, shards.call(PEOPLE[2][0], COIN, SHOP), routes=NO_ROUTES)
+    expected = {(COLLECTION, COLLECTION + bytes(32), 0): 3, (OTHER_CONTRACTS, b"", 0): 1}
+    assert counted(shards, 0) == expected
