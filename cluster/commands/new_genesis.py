@@ -176,6 +176,12 @@ class _Gift(ValueType[Gift]):
 )
 @click.option("--code-size-limit", type=int, help="Bytes of code that a new contract may have.")
 @click.option(
+    "--children-at-home/--no-children-at-home",
+    default=None,
+    help="Whether the pairs, Safes or clones that a factory creates get their own home keys, instead of its key.",
+    show_default="the base file's, or else yes, unless that has same_key or a common key",
+)
+@click.option(
     "--timestamp",
     type=int,
     help="Time of block 0, in seconds since 1970.",
@@ -317,12 +323,26 @@ def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
         for_one = min(gas_limit, read_number(fields["transaction_gas_limit"]))
         fields |= {"gas_limit": hex(gas_limit), "transaction_gas_limit": hex(for_one)}
     _set_fees(fields, options)
+    _set_children(fields, options["children_at_home"])
     if denied := options["deny_sender"]:
         listed = [data(read_address(each)) for each in fields.get("denied_senders") or ()]
         fields["denied_senders"] = edited_denials(listed, denied)
     for role in ("sender", "deployer"):
         if allowed := options[f"allow_{role}"]:
             fields[f"{role}s"] = edited(fields.get(f"{role}s") or (), allowed)
+
+
+def _set_children(fields: dict[str, Any], at_home: bool | None) -> None:
+    """A base file that restricts calls or wants one key for all has chosen to keep contracts together."""
+    is_any_key = fields["contract_calls"] == "any_key"
+    if at_home and not is_any_key:
+        raise click.UsageError(
+            "--children-at-home needs a base file with any_key: under same_key, a factory couldn't call its children"
+        )
+    if at_home is not None:
+        fields["children_at_home"] = at_home
+    elif is_any_key and fields["contract_key"] == "home":
+        fields.setdefault("children_at_home", True)
 
 
 def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:

@@ -211,9 +211,8 @@ class Export:
         for name in ("denied_senders", "role_admins"):
             if accounts := getattr(rules, name):
                 fields[name] = list(map(data, sorted(accounts)))
-        fields |= {
-            name: True for name in ("sender_roles", "deployer_roles") if getattr(rules, name)
-        }
+        flags = "sender_roles", "deployer_roles", "children_at_home"
+        fields |= {name: True for name in flags if getattr(rules, name)}
         # A development chain ignores the doubling time of its file, but the new chain is none.
         if seconds := (self._genesis if self._genesis.development else rules).base_fee_doubling_s:
             fields["base_fee_doubling_s"] = seconds

@@ -10,6 +10,7 @@ from quarkparsec.calls.messages import ChainParameters
 from quarkparsec.calls.overriding import override
 from quarkparsec.calls.past_shard import PastShards
 from quarkparsec.calls.state_reader import StateReader
+from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.rules import ChainRules, decode_rules, rules_in_force
 from quarkparsec.errors import NeedsMoreGas, Rejected
 from quarkparsec.interfaces.store import Reader
@@ -156,6 +157,8 @@ def block_of(
         reserve_refills=rules.reserve_refills,
         # Block 0 names no rules, and a call there must foresee a new chain's first mint.
         direct_mints=rules.direct_mints or not environment.rules,
+        children_at_home=rules.children_at_home,
+        contract_keys=ContractKeys(deployers=chain.deployers, well_known=chain.well_known),
         is_development=chain.is_development,
     )
 

@@ -22,6 +22,7 @@ from typing import Final
 import msgspec
 
 from quarkparsec.chain.block import ShardBlock
+from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, encode_rules
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
@@ -70,6 +71,8 @@ class ChainParameters(msgspec.Struct, frozen=True, tag=True):
     well_known: frozenset[Recipient] = frozenset()
     limits: Limits = DEFAULT_LIMITS
     is_development: bool = False
+    deployers: frozenset[Recipient] = frozenset()
+    """The deterministic deployers. A block that runs again must give their contracts the same keys."""
 
 
 def parameters_of(genesis: Genesis, limits: Limits = DEFAULT_LIMITS) -> ChainParameters:
@@ -83,6 +86,7 @@ def parameters_of(genesis: Genesis, limits: Limits = DEFAULT_LIMITS) -> ChainPar
         frozenset(genesis.well_known),
         limits,
         genesis.development,
+        ContractKeys.of(genesis).deployers,
     )
 
 

@@ -6,6 +6,9 @@ there, a creation has the key of the first *anchor* that its init code mentions 
 runs where it lives, and isn't well-known.
 
 A gateway asks this with what the directory knows. The executing shard and its followers ask it with the state.
+
+Under the rule `children_at_home`, the contracts that any other call creates are *children*: each gets the home key of
+its own address, as a user does. That needs no state, and holds wherever the call runs.
 """
 
 from __future__ import annotations
@@ -14,10 +17,10 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import chain
 from typing import Final, NamedTuple
 
-from quarkparsec.chain.creation import PLACEMENT
+from quarkparsec.chain.creation import PLACEMENT, requested_key
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.mentions import mentions
-from quarkparsec.chain.transaction import AccessList
+from quarkparsec.chain.transaction import AccessList, Transaction
 from quarkparsec.limits import DEPENDENCIES_MAX
 from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import Recipient, ShardKey, home_key
@@ -30,6 +33,8 @@ _DEPLOYER_CODE: Final = bytes.fromhex(
 )
 """The code of the deterministic deployer and of Safe's factory. They are called with a salt and init code."""
 _SALT_BYTES: Final = 32
+_CREATE_X: Final = Recipient(bytes.fromhex("ba5ed099633d3b313e4d5f7bdc1305d3c28ba5ed"))
+"""Tools send a dapp's own contracts through CreateX, as they do through the deterministic deployer."""
 
 
 class ContractKeys(NamedTuple):
@@ -54,6 +59,15 @@ class ContractKeys(NamedTuple):
             return ()
         found = mentions(data if to is None else data[_SALT_BYTES:])
         return [recipient for recipient in found if recipient not in self.well_known]
+
+    def creates_children(self, transaction: Transaction) -> bool:
+        """Whether a transaction's new contracts would be children: it is no deployment, and chooses no key."""
+        to = transaction.to
+        if to is None or transaction.from_key is not None:
+            return False
+        if to in self.deployers or (to == _CREATE_X and to in self.well_known):
+            return False
+        return not transaction.access_list or requested_key(transaction) is None
 
     def choose(
         self,

@@ -51,6 +51,9 @@ APPROVED_SCHEDULES: Final = 5
 """The revision from which no scheduled change outlasts the coming of members, nor a scheduled producer the approval
 of an earlier one (`members.scheduling`)."""
 
+CHILDREN_AT_HOME: Final = 5
+"""The revision from which the rules can give a factory's children their home keys (`contract_keys`)."""
+
 LATEST_REVISION: Final = DIRECT_MINTS
 """The revision to which this release takes a chain."""
 

@@ -27,6 +27,7 @@ from quarkparsec.chain.permissions import AllowList as AllowList
 from quarkparsec.chain.permissions import Permissions as Permissions
 from quarkparsec.chain.revisions import ADMINS_SEND, APPROVERS, DIRECT_MINTS, RESERVE_REFILLS
 from quarkparsec.chain.revisions import CHECKED_PLACES as CHECKED_PLACES
+from quarkparsec.chain.revisions import CHILDREN_AT_HOME as CHILDREN_AT_HOME
 from quarkparsec.chain.revisions import FEE_RULES as FEE_RULES
 from quarkparsec.chain.revisions import LATEST_REVISION as LATEST_REVISION
 from quarkparsec.chain.revisions import MEMBERS_AND_ROLES as MEMBERS_AND_ROLES
@@ -81,6 +82,7 @@ _LATER_RULES: Final = {
     "threshold": MEMBERS_AND_ROLES,
     "reserve_refills": RESERVE_REFILLS,
     "direct_mints": DIRECT_MINTS,
+    "children_at_home": CHILDREN_AT_HOME,
 }
 """The fields without a position, in the order of their encoding, and the revision that has brought each."""
 
@@ -157,6 +159,9 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     direct_mints: bool = False
     """Whether the minter only adds to a balance. Otherwise its payment is an ordinary call, which runs code."""
+
+    children_at_home: bool = False
+    """Whether the contracts that a call creates get their home keys, and not the call's (`contract_keys`)."""
 
     members_since: Epoch = Epoch(0)
     """The first block with these members and this threshold."""
@@ -357,6 +362,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
     threshold: int | None = None
     reserve_refills: int | None = None
     direct_mints: bool | None = None
+    children_at_home: bool | None = None
 
     next_revision: int | None = None
     """The revision to which a chain with members switches."""
@@ -577,8 +583,7 @@ def _encode_rules(rules: ChainRules) -> bytes:
     """Cached, because allow-lists can be long."""
     keys = encode_keys(rules.producer, rules.owner)
     listed = rules.code_size_limit, rules.senders, rules.deployers
-    is_usual = not keys and listed == USUAL_PERMISSIONS[:]
-    rest = b"" if is_usual else encode_permissions(*listed)
+    rest = encode_permissions(*listed) if keys or listed != USUAL_PERMISSIONS[:] else b""
     if keys:
         rest += keys + rlp.encode_bytes(rules.appointment)
     if rules.shares_gas:

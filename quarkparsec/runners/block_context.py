@@ -14,6 +14,7 @@ from quarkparsec.chain.rules import (
     USUAL_PERMISSIONS,
     Permissions,
 )
+from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.state.history_contract import HistoryContract
 from quarkparsec.state.missing import StaleCopies
@@ -83,6 +84,17 @@ class BlockContext(NamedTuple):
 
     reserve_refills: int = 0
     """The number of the last refill of the minter's reserve that the rules allow."""
+
+    children_at_home: bool = False
+    """Whether a factory's children get their home keys (chain/contract_keys.py)."""
+
+    def creates_at_home(self, transaction: Transaction) -> bool:
+        """Whether the contracts that a transaction creates get their home keys, and not the key of its frames."""
+        return (
+            self.children_at_home
+            and self.any_key
+            and self.contract_keys.creates_children(transaction)
+        )
 
     @property
     def checks_places(self) -> bool:

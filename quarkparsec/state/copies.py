@@ -53,7 +53,8 @@ def has_changed(copy: EntryCopy, entry: Entry, slot: Slot) -> bool:
 
 
 def returned_copy(copy: EntryCopy, entry: Entry, code_of: CodeOf) -> EntryCopy | None:
-    """What the lender of a copy must change; None if nothing. Of a new contract, it keeps a reference."""
+    """What the lender of a copy must change; None if nothing. Of a contract that now lives elsewhere, it keeps a
+    reference."""
     recipient = copy.recipient
     if entry.is_new_contract:
         reference = entry.to_account()._replace(

@@ -50,7 +50,7 @@ class Entry:
         self.created = False
         """Whether the running transaction created a contract here (EIP-6780)."""
         self.is_new_contract = False
-        """Whether this epoch created a contract here, perhaps one without code."""
+        """Whether this epoch created a contract with its frames' key here, perhaps one without code."""
         self.storage: dict[Slot, int] = {}
         """The words of all slots that this epoch has read or written."""
         self.loaded: dict[Slot, int] = {}
@@ -104,7 +104,7 @@ class EntryChange(Struct, frozen=True, gc=False):
     loaded: dict[Slot, int]
     """The words of the changed slots when the epoch began; 0 if `drops_storage`."""
     is_new_contract: bool = False
-    """Whether the epoch created a contract here, perhaps one without code."""
+    """Whether the epoch created a contract with its frames' key here, perhaps one without code."""
 
     @classmethod
     def of(cls, entry: Entry) -> EntryChange:

@@ -4,9 +4,9 @@ The journal's readers (`readers`) load a value when it is first read. It doesn't
 working copy and records the old value in the undo log. So a checkpoint is the length of the log, and a rollback
 undoes everything after it, deletions included. A transaction runs from `begin_transaction` to `end_transaction`.
 
-*The shard key of a new entry.* A contract gets the key of the transaction's frames. A user gets the home key, so
-nobody can choose the key of an unused account by sending one wei to it. There is one exception: an account that is
-named with all 24 bytes, and has its home elsewhere, gets the key that was named.
+*The shard key of a new entry.* A contract gets the key of the transaction's frames, unless it is created at home. A
+user gets the home key, so nobody can choose the key of an unused account by sending one wei to it. There is one
+exception: an account that is named with all 24 bytes, and has its home elsewhere, gets the key that was named.
 
 Warm addresses and slots (EIP-2929), transient storage (EIP-1153) and the original values for refunds (EIP-2200) last
 for one transaction.
@@ -90,6 +90,8 @@ class Journal:
         """Everything that this transaction made warm, even if it was rolled back: locks must cover that, too."""
         self.newborn: Final[list[Entry]] = []
         """Entries where this transaction created contracts, even if it was rolled back."""
+        self.has_given_key = False
+        """Whether one of those contracts got the frames' key."""
         self._has_deleted = False
         self._new_codes: Final[list[Hash32]] = []
         """The codes that this transaction has added. A replay never sees those of an abandoned run."""
@@ -112,7 +114,8 @@ class Journal:
         self.row_credits.clear()
         self.touched.clear()
         self.accessed.clear()
-        self.frame_key, self._has_deleted, self._asked = frame_key, False, None
+        self.frame_key, self._asked = frame_key, None
+        self.has_given_key = self._has_deleted = False
 
     def end_transaction(self) -> None:
         """Delete the accounts that the transaction left empty (EIP-161)."""
@@ -146,6 +149,7 @@ class Journal:
         """After a rollback, forget what even a failed frame leaves behind. `accessed`: the earlier keys."""
         self.accessed.intersection_update(accessed)
         self.newborn.clear()
+        self.has_given_key = False
 
     @property
     def has_created_or_deleted(self) -> bool:
@@ -308,24 +312,37 @@ class Journal:
         self._set(self.contracts.contract(recipient), "code_hash", keccak(code))
         self.set_nonce(recipient, self.nonce(recipient))  # the new code may create contracts
 
-    def create_contract(self, recipient: Recipient, *, is_spread: bool = False) -> None:
-        """Turn an account without code into a new contract, with the frames' key.
+    def create_contract(
+        self, recipient: Recipient, *, is_spread: bool = False, at_home: bool = False
+    ) -> None:
+        """Turn an account without code into a new contract, with the frames' key or `at_home`.
 
-        If its entry hides another one of the same recipient, the contract takes that one's place and money.
+        A contract at home stays the account that it was. If that is borrowed, it goes back with its code and storage.
         """
         entry = self._written(recipient)
         invariant(not entry.has_code, "a contract keeps its key", recipient=recipient.hex())
+        if at_home:
+            self._set(entry, "shard_key", home_key(recipient))
+        else:
+            self._settle_here(entry)
+        if is_spread:
+            self._set(entry, "spread", Spread.STORAGE)
+        self._set(entry, "created", True)
+        self.newborn.append(entry)
+
+    def _settle_here(self, entry: Entry) -> None:
+        """Give a new contract the frames' key, so that it lives in this shard.
+
+        If its entry hides another one of the same recipient, the contract takes that one's place and money.
+        """
         if (hidden := self.accounts.hidden_by(entry)) is not None:
             self._set(entry, "before", hidden.before)
             self._set(entry, "balance", entry.balance + hidden.balance)
             self._set(hidden, "balance", 0)  # in case the contract doesn't survive the transaction
             self._set(hidden, "exists", not hidden.is_empty)
         self._set(entry, "shard_key", self.frame_key)
-        if is_spread:
-            self._set(entry, "spread", Spread.STORAGE)
-        self._set(entry, "created", True)
         self._set(entry, "is_new_contract", True)
-        self.newborn.append(entry)
+        self.has_given_key = True
 
     def destroy(self, recipient: Recipient) -> None:
         """Delete a contract that was created in this transaction (EIP-6780); its balance burns."""

@@ -40,6 +40,7 @@ VALUES = {
     "threshold": 1,
     "reserve_refills": 2,
     "direct_mints": True,
+    "children_at_home": True,
     "next_revision": 4,
 }
 """A value for each rule, other than its default."""

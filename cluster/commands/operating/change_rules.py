@@ -79,6 +79,7 @@ _NAMES: Final = {
     "threshold": "threshold",
     "reserveRefills": "refills of the reserve",
     "directMints": "a mint",
+    "childrenAtHome": "a factory's children",
     "revision": "revision",
 }
 _LATER: Final = {
@@ -88,6 +89,7 @@ _LATER: Final = {
     "roleAdmins": "role_admins",
     "reserveRefills": "reserve_refills",
     "directMints": "direct_mints",
+    "childrenAtHome": "children_at_home",
     "revision": "revision",
     "expires": "expires",
 }
@@ -96,6 +98,7 @@ _LATER: Final = {
 _FLAG_WORDS: Final = {
     "spreadContracts": ("not allowed", "allowed"),
     "directMints": ("runs its recipient's code", "only adds to a balance"),
+    "childrenAtHome": ("get its key", "get their own keys"),
 }
 
 _LISTS: Final = ("senders", "deployers", "deniedSenders")
@@ -196,6 +199,11 @@ class _Number(ValueType[int]):
     help="Whether transactions can create spread contracts.",
 )
 @click.option(
+    "--children-at-home/--no-children-at-home",
+    default=None,
+    help="Whether the pairs, Safes or clones that a factory creates get their own home keys, instead of its key.",
+)
+@click.option(
     "--at-block",
     type=_Number(),
     help="First block with the new rules.",
@@ -249,8 +257,8 @@ def main(
         raise click.UsageError(
             "name a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, --code-size-limit, "
             "--producer, --owner, --approver, --threshold, --revision or --spread-contracts, "
-            "members to add or remove, --sender-roles, --deployer-roles, --role-admins, --reserve-refills "
-            "or --direct-mints, "
+            "members to add or remove, --sender-roles, --deployer-roles, --role-admins, --reserve-refills, "
+            "--direct-mints or --children-at-home, "
             "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:

@@ -48,6 +48,7 @@ _RULES: Final = {
     "threshold": "{:,} must sign",
     "reserveRefills": "refill {:,} of the reserve allowed",
     "directMints": "{} direct mints",
+    "childrenAtHome": "{} children at home",
     "revision": "revision {:,}",
 }
 
@@ -137,7 +138,7 @@ def _rules(view: View) -> Iterator[tuple[str, str]]:
         RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict(), **fees, members=(), threshold=0)
     )
     has_blocks = int(view["epoch"], 16) > 0
-    usual["reserveRefills"] = "0x0"
+    usual |= {"reserveRefills": "0x0", "childrenAtHome": False}
     usual["directMints"] = has_blocks  # a new chain gets them with block 1
     yield (
         "rules",

@@ -126,6 +126,8 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """The organisations that certify the first blocks, and approve changes of the rules."""
     threshold: int = 0
     """How many of the members must sign."""
+    children_at_home: bool = False
+    """Whether the contracts that a call creates get their home keys."""
 
     @property
     def empty_until(self) -> int:
@@ -157,6 +159,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             fixed_base_fee=self.fixed_base_fee,
             members=self.members,
             threshold=self.threshold,
+            children_at_home=self.children_at_home,
             **{name: getattr(self.permissions, name) for name in Permissions.named_only},
         )
 

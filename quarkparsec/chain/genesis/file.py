@@ -113,6 +113,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
         producer=file.get("producer", read_address, None),
         owner=file.get("owner", read_address, None),
         spread_contracts=file.get("spread_contracts", read_flag, False),
+        children_at_home=file.get("children_at_home", read_flag, False),
         start_block=file.get("start_block", _read_count, 0),
         base_fee_doubling_s=file.get("base_fee_doubling_s", _read_count, 0),
         min_base_fee=file.get("min_base_fee", _read_count, 0),

@@ -51,7 +51,13 @@ _EMPTY_LISTS: Final = {
     "members": "nobody",
 }
 _ACCOUNTS: Final = ("coinbase", "producer", "owner")
-_FLAGS: Final = ("spread_contracts", "sender_roles", "deployer_roles", "direct_mints")
+_FLAGS: Final = (
+    "spread_contracts",
+    "sender_roles",
+    "deployer_roles",
+    "direct_mints",
+    "children_at_home",
+)
 
 
 class Proposal(NamedTuple):
@@ -77,7 +83,8 @@ class Proposal(NamedTuple):
     def summary(self, revision: int) -> str:
         """What a member may sign in place of a long text, on a chain with this revision; "" if there is nothing.
 
-        It has the length of each list instead of its lines, and a hash of the text that `sha256sum` can check.
+        It has the length of each list instead of its lines, and a hash of the text that `sha256sum` can check. If
+        nearly all rules change at once, even that can be too long. Then the hash alone stands for them.
         """
         text = str(self)
         if revision < SUMMARIES or len(text) <= SIGNABLE_BYTES:
@@ -89,7 +96,10 @@ class Proposal(NamedTuple):
             for line in text.splitlines()
             if not line.startswith("- ")
         )
-        return "\n".join((*lines, f"{_HASH_LABEL} {sha256(text.encode()).hexdigest()}"))
+        digest = f"{_HASH_LABEL} {sha256(text.encode()).hexdigest()}"
+        summary = "\n".join((*lines, digest))
+        head = self._replace(change=RuleChange(self.change.block, expires=self.change.expires))
+        return summary if len(summary) <= SIGNABLE_BYTES else f"{head}\n{digest}"
 
     @classmethod
     def read(cls, text: str) -> Proposal:

@@ -41,6 +41,7 @@ _VALUES: Final = (
     "threshold",
     "reserveRefills",
     "directMints",
+    "childrenAtHome",
     "revision",
 )
 _MEMBERS: Final = (*_VALUES, "atBlock", "dryRun", "expires", "signatures")
@@ -81,6 +82,7 @@ def parse_rule_change(value: object) -> WantedChange:
         threshold=optional(members, "threshold", _parse_positive),
         reserve_refills=optional(members, "reserveRefills", _parse_number),
         direct_mints=optional(members, "directMints", parse_bool),
+        children_at_home=optional(members, "childrenAtHome", parse_bool),
         next_revision=optional(members, "revision", _parse_positive),
         expires=optional(members, "expires", parse_expiry),
         signatures=optional(members, "signatures", parse_signatures) or None,

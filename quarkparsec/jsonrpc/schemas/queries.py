@@ -72,6 +72,7 @@ _VALUES: Final = {
     "threshold": QUANTITY,
     "reserveRefills": QUANTITY,
     "directMints": BOOLEAN,
+    "childrenAtHome": BOOLEAN,
 }
 
 _KEYS: Final = {"producer": RECIPIENT, "owner": RECIPIENT}

@@ -109,6 +109,7 @@ def _run_once(
 ) -> Outcome:
     sender = transaction.sender
     world = World(journal, block, rules, sender, terms.gas_price, trial.out_of_time)
+    world.creates_at_home = block.creates_at_home(transaction)
     interpreter.watch_hashes(world, trial.hashed)
     try:
         outermost, gas_used = _run(world, transaction, terms, trial.abandoned_gas)

@@ -39,6 +39,7 @@ class World:
         "block",
         "burned",
         "callees",
+        "creates_at_home",
         "destinations",
         "destroyed",
         "gas_price",
@@ -91,6 +92,8 @@ class World:
         self.has_access_list = False
         self.spreads = False
         """Whether the access list asks for new contracts to be spread."""
+        self.creates_at_home = False
+        """Whether new contracts get their home keys. An unsigned call leaves that out: it can't see their keys."""
         self.refund = 0
         self.burned = 0
         """Wei of contracts that destroyed themselves with themselves as beneficiary."""

@@ -5,8 +5,8 @@ from its transfers, and row credits are listed in its block.
 
 *Lane 2*: each write set belongs to an execution leg in another shard, with the same ticket and the same position in
 the serial order. It returns accounts that the leg has borrowed, and each lives in the shard that took it back. There
-is one exception: if the leg created a contract at an address, the address's home gets a reference to it. (`loans`
-checks what was lent and returned, which needs a replay.)
+is one exception: if the leg created a contract that lives in its own shard, the address's home gets a reference to
+it. (`loans` checks what was lent and returned, which needs a replay.)
 """
 
 from __future__ import annotations

@@ -6,6 +6,7 @@ says what can be called, and it decides in which shard a named account is found.
     the transaction                                           its key
     names one, unless it calls a contract under any_key       the one that it names
     runs no code, or under any_key creates nothing            any
+    creates its contracts at home (`children_at_home`)        any
     requests one for its new contracts, under any_key         the one that it requests
     is a creation, or its target runs in every shard          what `chain.contract_keys` chooses
     calls portable code, under any_key                        its sender's
@@ -82,7 +83,7 @@ class FrameKeys:
         state, context, had = self._draft.state, self._draft.context, self._draft.journal.frame_key
         if (
             context.any_key
-            and not state.journal.newborn
+            and not state.journal.has_given_key
             and transaction.to_key is None
             and transaction.to
         ):
@@ -101,7 +102,7 @@ class FrameKeys:
 
 
 def can_route(transaction: Transaction, block: BlockContext) -> bool:
-    """Whether a transaction is a call that may run under any key, as long as it creates no contract."""
+    """Whether a transaction is a call that may run under any key, as long as no new contract gets that."""
     return transaction.to is not None and transaction.from_key is None and block.runs_anywhere
 
 
@@ -112,7 +113,7 @@ def _required_key(
     journal, to, named = state.journal, transaction.to, transaction.to_key
     if named is not None and not (block.any_key and _calls_contract(state, transaction, block)):
         return named
-    if block.any_key and to is not None and not journal.newborn:
+    if block.any_key and to is not None and not journal.has_given_key:
         return None
     if block.any_key and named is None and (key := requested_key(transaction)) is not None:
         return key

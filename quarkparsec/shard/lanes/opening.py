@@ -99,6 +99,7 @@ def _context(
         revision=rules.revision,
         reserve_refills=rules.reserve_refills,
         direct_mints=rules.direct_mints,
+        children_at_home=rules.children_at_home,
         contract_keys=ContractKeys.of(genesis),
         is_development=genesis.development,
     )

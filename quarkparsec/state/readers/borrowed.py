@@ -121,7 +121,7 @@ class BorrowedReader:
         self._lent_codes.clear()  # some may be those of a run that was undone, which no replay has
 
     def release(self) -> None:
-        """Forget all borrowed accounts, except for new contracts: they live here now."""
+        """Forget all borrowed accounts, except for new contracts with the frames' key: they live here now."""
         self._has_released = True
         for recipient in self._covered:
             self._shard.uncover(recipient)
@@ -229,8 +229,8 @@ class BorrowedReader:
         """The code of an entry that `contract` has given. Raises KeysNeeded."""
         code_hash = contract.code_hash
         if code_hash == EMPTY_HASH:
-            # A new contract has the frames' key by now, which isn't where its address must be locked.
-            is_guess = contract.recipient in self._guessed and not contract.is_new_contract
+            # A new contract may have the frames' key by now, which isn't where its address must be locked.
+            is_guess = contract.recipient in self._guessed and not contract.created
             return self._stand_ins.no_code(contract) if is_guess else b""
         code = (
             self._read_codes.get(code_hash)
@@ -245,7 +245,9 @@ class BorrowedReader:
         """Raises KeysNeeded if the entry is borrowed, and this slot isn't: others may write to it."""
         recipient = holder.recipient
         is_copy = recipient in self._copies
-        if holder.is_new_contract or not (is_copy or recipient in self._guessed):
+        # A contract begins without storage, and the lock of its whole account keeps others from its slots.
+        is_new = holder.created or holder.is_new_contract
+        if is_new or not (is_copy or recipient in self._guessed):
             return self._shard.word(holder, slot)
         word = self._lender.word(recipient, slot) if is_copy and self._lender is not None else None
         if word is None:

@@ -33,6 +33,7 @@ VALUES = {
     "threshold": 2,
     "reserve_refills": 2,
     "direct_mints": True,
+    "children_at_home": True,
     "next_revision": 4,
 }
 WHOLE = Proposal(b"\7" * 32, 3, RuleChange(9, expires=1_801_396_800, **VALUES))
@@ -115,9 +116,14 @@ def test_the_longest_summary_fits_into_a_hardware_wallet():
     longest = {int: 2**64, bool: False, frozenset: accounts(1_000)}
     values = {name: longest.get(type(each), each) for name, each in VALUES.items()}
     values["members"] = with_approvers(*map(str, range(64)))
-    summary = Proposal(bytes(32), 2**64, RuleChange(2**64, expires=1, **values)).summary(5)
+    proposal = Proposal(bytes(32), 2**64, RuleChange(2**64, expires=1, **values))
+    summary = proposal.summary(5)
     assert "\nExpires at 1970-01-01T00:00:01Z\n" in summary
     assert len(summary.encode()) <= 1_024
+    assert summary.splitlines() == [
+        *str(proposal).splitlines()[:3],
+        f"SHA-256 of the whole proposal: {sha256(str(proposal).encode()).hexdigest()}",
+    ]
 
 
 @pytest.mark.parametrize(("revision", "is_whole"), [(4, True), (5, True), (5, False)])

@@ -255,3 +255,31 @@ def test_prices_and_denied_senders_become_rules(tmp_path):
 def test_rules_that_no_chain_can_have_are_refused(tmp_path, flags, words):
     status, said, genesis = run(tmp_path, *FUNDED, *flags)
     assert (status, words in said, genesis) == (2, True, False), said
+
+
+@pytest.mark.parametrize(
+    ("base", "flags", "at_home"),
+    [
+        (None, (), True),
+        (None, ("--no-children-at-home",), False),
+        ({"contract_calls": "any_key", "contract_key": "home"}, (), True),
+        ({"contract_calls": "any_key", "children_at_home": False}, (), False),
+        ({"contract_calls": "any_key", "children_at_home": False}, ("--children-at-home",), True),
+        ({"contract_calls": "any_key", "contract_key": "common"}, (), False),
+        ({"contract_calls": "same_key"}, (), False),
+    ],
+)
+def test_children_live_at_home_unless_a_flag_or_the_base_file_keeps_contracts_together(
+    tmp_path, base, flags, at_home
+):
+    if base is not None:
+        (tmp_path / "base.json").write_bytes(text(**base))
+        flags += ("--base", str(tmp_path / "base.json"))
+    assert run(tmp_path, *FUNDED, *flags)[2].rules.children_at_home == at_home
+
+
+def test_children_at_home_are_refused_where_their_factory_could_not_call_them(tmp_path):
+    (tmp_path / "base.json").write_bytes(text(contract_calls="same_key"))
+    flags = "--base", str(tmp_path / "base.json"), "--children-at-home"
+    status, said, genesis = run(tmp_path, *flags)
+    assert (status, "needs a base file with any_key" in said, genesis) == (2, True, False)

@@ -1,6 +1,6 @@
 """CREATE, CREATE2 and SELFDESTRUCT.
 
-A new contract gets the shard key of the transaction's frames (Journal.create_contract).
+A new contract gets the shard key of the transaction's frames, or its home key (Journal.create_contract).
 """
 
 from __future__ import annotations
@@ -71,7 +71,9 @@ def run_creation(frame: Frame) -> VMError | None:
     is_spread = world.block.spread_contracts and (
         world.spreads or world.journal.entry(world.origin).spread is Spread.CREATIONS
     )
-    world.journal.create_contract(message.storage_address, is_spread=is_spread)
+    world.journal.create_contract(
+        message.storage_address, is_spread=is_spread, at_home=world.creates_at_home
+    )
     world.journal.set_nonce(message.storage_address, 1)
     frame.is_creation = True
     fault = run_call(frame, None, pays=True)
