@@ -33,14 +33,14 @@ PURSE = labelled("0 SLOAD POP 1 CALLDATASIZE GT @back JUMPI STOP :back 0 0 0 0 5
 """Pays 5 wei to a caller with two bytes of data."""
 
 
-def chain_with(codes, vault=STOP, spread=(), count=4, shift=0, coinbase=COINBASE):
+def chain_with(codes, vault=STOP, spread=(), count=4, shift=0, coinbase=COINBASE, at_home=False):
     genesis = entries(dict.fromkeys(CONTRACTS, STOP) | codes, vault, has_abroad=False, shift=shift)
     genesis |= {
         address: entry._replace(spread=Spread.STORAGE if entry.code else Spread.CREATIONS)
         for address, entry in genesis.items()
         if address.recipient in spread
     }
-    return TracedChain(count, genesis, coinbase)
+    return TracedChain(count, genesis, coinbase, at_home)
 
 
 def chains(codes, coinbases=(COINBASE,)):
@@ -64,6 +64,7 @@ def chains(codes, coinbases=(COINBASE,)):
         st.sampled_from([4, 2, 1]),
         st.integers(0, len(KEYS) - 1),
         st.sampled_from(coinbases),
+        st.booleans(),
     ).map(lambda case: lambda: build(case))
 
 

@@ -48,9 +48,10 @@ class Listed(NamedTuple):
 class TracedChain:
     """Makes blocks, and traces them later."""
 
-    def __init__(self, shard_count, entries, coinbase=COINBASE):
-        self.context = CONTEXT._replace(coinbase=coinbase)
-        self.shards = Shards(shard_count, entries, self.context, RULES._replace(coinbase=coinbase))
+    def __init__(self, shard_count, entries, coinbase=COINBASE, children_at_home=False):
+        chosen = {"coinbase": coinbase, "children_at_home": children_at_home}
+        self.context = CONTEXT._replace(**chosen)
+        self.shards = Shards(shard_count, entries, self.context, RULES._replace(**chosen))
         self.genesis = {
             address.recipient: Holding(entry.nonce, entry.balance, entry.code)
             for address, entry in entries.items()

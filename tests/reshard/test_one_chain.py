@@ -47,10 +47,12 @@ def compare(
     shift: int,
     takes_turns: bool,
     spread: set[Recipient],
+    at_home: bool = False,
 ) -> None:
     """Send the transactions to one shard and to many. Raises Violation if a result differs.
 
     `spread`: contracts that are, and users whose creations are. The results must be those without that.
+    `at_home`: whether the chain has the rule `children_at_home`.
     """
     genesis = entries(codes, vault, has_abroad=False, shift=shift)
     unspread = Shards(1, genesis)
@@ -59,9 +61,8 @@ def compare(
         for address, entry in genesis.items()
         if address.recipient in spread
     }
-    one, many = (
-        Shards(each, genesis, CHAIN._replace(spread_contracts=True)) for each in (1, count)
-    )
+    chain = CHAIN._replace(spread_contracts=True, children_at_home=at_home)
+    one, many = (Shards(each, genesis, chain) for each in (1, count))
     many.takes_turns = takes_turns
     for index, wish in enumerate(wanted):
         if index == split:
@@ -87,12 +88,14 @@ def compare(
     )
 )
 @example(FAR_CALL)
+@pytest.mark.parametrize("at_home", [False, True], ids=["with their factory", "at home"])
 def test_random_programs_have_the_same_results_on_one_shard_and_on_many(
+    at_home: bool,
     case: tuple[
         list[Wish], int, int | None, dict[Recipient, bytes], bytes, int, bool, set[Recipient]
     ],
 ) -> None:
-    compare(*case)
+    compare(*case, at_home)
 
 
 def test_a_valid_call_that_is_dropped_is_found(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -17,6 +17,7 @@ from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import home_key
 from tests.runners.assembler import assemble
 from tests.simulation.contracts import CHILD, DEPLOYER, FACTORY, LEDGER, words
+from tests.simulation.lockstep.children import FACTORIES, child_calls
 from tests.simulation.lockstep.cluster import Cluster, new_disks
 from tests.simulation.lockstep.scenes import GAS, GOLD, Scene, genesis_with, user
 from tests.simulation.scenery import factory_of, ledger_of, relay_of
@@ -154,6 +155,12 @@ def _halves(call, pay):
     yield "a call away from home", call(user(0), AWAY, words(twice, 0, 0, twice))
 
 
+def _children(call, _):
+    yield from child_calls(call)
+    yield "a spread factory", call(user(2), SPREAD_FACTORY, words(5, 0))
+    yield "the deployer", call(user(0), DEPLOYER, words(1) + CHILD)
+
+
 SPLIT = "the split"
 CHAINS = {
     "keyed accounts": (4, {}, _accounts),
@@ -162,6 +169,7 @@ CHAINS = {
     "same_key, common": (4, {"contract_calls": "same_key", "contract_key": "common"}, _creations),
     "credits": (4, {}, _credits),
     "a split": (2, {}, _halves),
+    "children at home": (4, {"children_at_home": True}, _children),
 }
 
 
@@ -172,6 +180,7 @@ def genesis_for(shard_count, **fields):
         SPREAD_FACTORY: GenesisEntry(1, 1, 0, FACTORY, {}, Spread.STORAGE),
         FORWARDER: GenesisEntry(1, 1, 0, FORWARDS, {}),
         AWAY: GenesisEntry(1, 1, 0, LEDGER, {}),
+        **FACTORIES,
     }
     return replace(genesis, alloc=sum_up({**genesis.alloc.entries, **more}), **fields)
 
