@@ -27,8 +27,9 @@ def run_npm(command: str, package: str, *options: str, without_npm: str) -> None
 
 
 def packed(package: str, *, without_npm: str) -> Path:
-    """The archive of `@scope/name@version`, which is fetched if it is missing. Raises Unavailable."""
-    archive = Path(sys.prefix) / f"{package[1:].replace('/', '-').replace('@', '-')}.tgz"
+    """The archive of `[@scope/]name@version`, which is fetched if it is missing. Raises Unavailable."""
+    name = package.removeprefix("@").replace("/", "-").replace("@", "-")
+    archive = Path(sys.prefix) / f"{name}.tgz"
     if not archive.exists():
         with TemporaryDirectory(dir=archive.parent) as folder:  # half a file must not stay
             run_npm("pack", package, f"--pack-destination={folder}", without_npm=without_npm)
@@ -36,13 +37,18 @@ def packed(package: str, *, without_npm: str) -> Path:
     return archive
 
 
+def file_in(archive: Path, name: str) -> bytes:
+    """A file within a package. Raises Unavailable."""
+    with tarfile.open(archive) as opened:
+        file = opened.extractfile(f"package/{name}")
+        if file is None:
+            raise Unavailable(f"{archive} has no file {name}; delete it")
+        return file.read()
+
+
 def artifact_in(archive: Path, artifact: str) -> Any:
     """A compiler's JSON file within a package. Raises Unavailable."""
-    with tarfile.open(archive) as opened:
-        file = opened.extractfile(f"package/{artifact}")
-        if file is None:
-            raise Unavailable(f"{archive} has no file {artifact}; delete it")
-        return orjson.loads(file.read())
+    return orjson.loads(file_in(archive, artifact))
 
 
 def bytecode_in(archive: Path, artifact: str) -> bytes:

@@ -21,6 +21,12 @@ def shards_option(least: int = 1) -> Decorator:
 
 
 slaves_option: Final = count_option("--slaves", 2, "slaves")
+pace_option: Final = click.option(
+    "--min-epoch-ms",
+    type=click.IntRange(0, 10_000),
+    help="Minimum time between two blocks of a dapp's chain.",
+    show_default="that of new-genesis",
+)
 quick_option: Final = click.option(
     "--quick", is_flag=True, help="Measure less. This is faster but less precise."
 )

@@ -5,21 +5,30 @@ from __future__ import annotations
 import asyncio
 import shutil
 import sys
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
-from benchmarks.local_cluster import HOST, Node, connect, free_port, running
+import orjson
+
+from benchmarks.local_cluster import HOST, Node, connect, free_port, running, scratch_folder
 from benchmarks.npm import run_npm
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.command import funded_wallets
 from quarkparsec.errors import Unavailable
 
 VERSION: Final = "1.7.1"
-OPTIONS: Final = ("--silent", "--block-time", "1", "--gas-limit", "1000000000")
-"""Blocks that take whatever waits, one each second. Without a block time, each transaction has a block of its own."""
+GAS_LIMIT: Final = 10**9
+"""Blocks take whatever waits."""
+OPTIONS: Final = ("--silent", "--gas-limit", GAS_LIMIT)
+BLOCK_TIME_S: Final = 1
+"""Without a block time, each transaction has a block of its own."""
+BLOCK_TIME_MIN_S: Final = 0.25
+"""About what a busy cluster's epochs take, however short they may be. Each block costs anvil time."""
+_KEPT: Final = ("balance", "nonce", "code", "storage")
+"""The fields of an account that say nothing about shards."""
 LULL_S: Final = 0.05
 """After so long without a new transaction, anvil is told to mine. Or most of a short burst would be its wait."""
 
@@ -49,13 +58,34 @@ async def _mine_in_lulls(client: RpcClient) -> None:
 
 
 @contextmanager
-def running_anvil(program: Path) -> Iterator[Node]:
+def running_anvil(program: Path, genesis: bytes | None = None) -> Iterator[Node]:
+    """Run anvil. With a genesis file of ours, it has that chain's id, accounts and pace."""
     port = free_port()
-    command = [program, "--host", HOST, "--port", port, *OPTIONS]
-    with running("anvil", command) as (pid, wait_until):
-        anvil = Anvil(f"http://{HOST}:{port}", pid, funded_wallets())
-        wait_until(partial(anvil.call, "eth_chainId"))
-        yield anvil
+    with scratch_folder() as folder:
+        chain = _like(orjson.loads(genesis), folder) if genesis else ("--block-time", BLOCK_TIME_S)
+        # It writes old states there, and would leave them in the user's home.
+        cache = "--cache-path", folder / "cache"
+        command = [program, "--host", HOST, "--port", port, *OPTIONS, *cache, *chain]
+        with running("anvil", command) as (pid, wait_until):
+            anvil = Anvil(f"http://{HOST}:{port}", pid, funded_wallets())
+            wait_until(partial(anvil.call, "eth_chainId"))
+            yield anvil
+
+
+def _like(fields: Mapping[str, Any], folder: Path) -> tuple[object, ...]:
+    """The options for a chain like that of a genesis file. Its accounts go into a file of geth's format."""
+    alloc = {
+        address: {"balance": "0x0"} | {name: account[name] for name in _KEPT if name in account}
+        for address, account in fields["alloc"].items()
+    }
+    theirs = {
+        "config": {"chainId": fields["chain_id"]},
+        "gasLimit": hex(GAS_LIMIT),
+        "alloc": alloc,
+    }
+    path = folder / "genesis.json"
+    path.write_bytes(orjson.dumps(theirs))
+    return "--init", path, "--block-time", max(fields["min_epoch_ms"] / 1_000, BLOCK_TIME_MIN_S)
 
 
 def find_anvil() -> Path | None:

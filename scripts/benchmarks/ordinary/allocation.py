@@ -20,7 +20,7 @@ from quarkparsec.types import RECIPIENT_BYTES, Recipient
 CHAIN: Final = orjson.loads(DEVNET.read_bytes())
 """The fields of the genesis file. Only its shards and its accounts are replaced."""
 
-_FUNDED: Final = {"balance": hex(10**22)}
+FUNDED: Final = {"balance": hex(10**22)}
 _TOKEN_CODE: Final = CREATION_CODE[CREATION_CODE.index(b"\xf3\xfe") + 2 :]
 """solc puts the deployed code after the constructor's RETURN and INVALID."""
 _BALANCES, _ALLOWANCES = 1, 2
@@ -39,17 +39,17 @@ class Allocation:
         """Uniswap's router, if there are pairs."""
         self._pairs = 0
 
-    def genesis(self) -> bytes:
-        """The genesis file."""
+    def genesis(self, shards: int) -> bytes:
+        """The genesis file. With fewer shards than the pairs were dealt out to, each shard has more of them."""
         alloc = {data(address): account for address, account in self._accounts.items()}
-        return orjson.dumps(CHAIN | {"shard_count": self._shards, "alloc": alloc})
+        return orjson.dumps(CHAIN | {"shard_count": shards, "alloc": alloc})
 
     def new_address(self) -> Recipient:
         return Recipient(self._chance.randbytes(RECIPIENT_BYTES))
 
     def fund(self, user: Recipient) -> None:
         """Give a user ether."""
-        self._accounts[user] = _FUNDED
+        self._accounts[user] = FUNDED
 
     def add_token(self, *, is_spread: bool = False) -> Recipient:
         """Add the load test's ERC-20 token."""

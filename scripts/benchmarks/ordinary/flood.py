@@ -61,7 +61,7 @@ class Flood:
         self._sent = 0
         self._waiting: Final[dict[str, tuple[Kind, float]]] = {}
         self._committed: Final = Counter[Kind]()
-        self._to_check: Final[list[str]] = []
+        self._to_check: Final[dict[str, Kind]] = {}
         self._progress: Final = asyncio.Event()
 
     async def run(self, urls: Sequence[str], watched: str, is_over: Callable[[], bool]) -> None:
@@ -104,7 +104,8 @@ class Flood:
         """Count a block's transactions as committed."""
         now_s, found = time.monotonic(), [self._waiting.pop(each) for each in hashes]
         self._committed.update(kind for kind, _ in found)
-        self._to_check.extend(hashes[:: len(hashes) // RECEIPTS + 1])
+        for place in range(0, len(hashes), len(hashes) // RECEIPTS + 1):
+            self._to_check[hashes[place]] = found[place][0]
         self.blocks.append(SeenBlock(now_s, [now_s - sent_s for _, sent_s in found]))
         self._progress.set()
 
@@ -143,5 +144,10 @@ class Flood:
 
     async def _check_receipts(self, reader: RpcClient) -> None:
         receipts = await reader.all(("eth_getTransactionReceipt", [one]) for one in self._to_check)
-        if failed := [each["transactionHash"] for each in receipts if each["status"] != "0x1"]:
-            raise Rejected(f"{len(failed)} of {len(receipts)} checked transactions have failed")
+        # A call of an address without code succeeds, too, but leaves no log.
+        failed = sum(
+            each["status"] != "0x1" or (kind is not Kind.PAYMENT and not each["logs"])
+            for each, kind in zip(receipts, self._to_check.values(), strict=True)
+        )
+        if failed:
+            raise Rejected(f"{failed} of {len(receipts)} checked transactions have failed")

@@ -1,6 +1,9 @@
 """The ordinary loads, and their transactions.
 
-Each user does one kind of thing. Users take turns, so one comes back only after all others of its kind.
+A load is either a dapp that one account deploys with the defaults (dapps.py), or a best case, whose contracts the
+genesis file places. This module makes the transactions of the best cases.
+
+There, each user does one kind of thing. Users take turns, so one comes back only after all others of its kind.
 
 Rates depend on the shards in which tokens and pairs happen to live. So figures can be compared only as long as the
 addresses are drawn in the same order.
@@ -12,20 +15,21 @@ import random
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum, auto
+from itertools import islice
 from typing import Final, NamedTuple
 
+from benchmarks.ordinary import dapps
 from benchmarks.ordinary.allocation import CHAIN, Allocation
-from benchmarks.workloads.deploying import calldata
-from benchmarks.workloads.uniswap import AMOUNT, UNLIMITED
+from benchmarks.ordinary.dapps import PAYMENT, PAYMENT_GAS, SWAP_GAS
+from benchmarks.workloads.uniswap import AMOUNT, swap_on_v2
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.signing import DynamicFeeTransaction
 from cluster.commands.loadtest.token import TRANSFER_GAS, transfer_call
 from quarkparsec.types import Recipient
 
 CONTRACTS_PER_SHARD: Final = 4
 """The tokens or pairs of a kind that has many."""
-PAYMENT_GAS, SWAP_GAS = 21_000, 180_000
-TIP, FEE_CAP, PAYMENT = 10**6, 10**11, 10**15
-_SWAP: Final = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
+TIP, FEE_CAP = 10**6, 10**11
 
 
 class Kind(Enum):
@@ -38,6 +42,7 @@ class Kind(Enum):
     SEPARATE_PAIRS = auto()
     WETH_PAIRS = auto()
     HOT_PAIR = auto()
+    DAPP = auto()
 
 
 _GAS_USED_MIN: Final = {
@@ -48,23 +53,47 @@ _GAS_USED_MIN: Final = {
 
 
 class Load(NamedTuple):
-    """A mixture of kinds."""
+    """A dapp, or a mixture of kinds."""
 
     title: str
     shares: Mapping[Kind, float]
     backlog: int
     """The transactions without a block that keep one shard busy."""
     is_weth_spread: bool = True
+    dapp: type[dapps.Dapp] | None = None
+    """Without one, it is a best case."""
+
+    @property
+    def label(self) -> str:
+        """The title, for a place where dapps and best cases stand together."""
+        return self.title if self.dapp else f"{self.title} (best case)"
 
     def users_for(self, epochs: int, backlog: int) -> int:
-        """The users for each shard with whom nobody sends twice in so many epochs, however fast they are."""
+        """The users for each shard. In a best case, nobody sends twice in so many epochs, however fast they are.
+
+        A dapp's users come back, but have about one transaction waiting.
+        """
+        if self.dapp:
+            return backlog
         gas = sum(_GAS_USED_MIN[kind] * share for kind, share in self.shares.items())
         in_a_block = min(backlog, int(int(CHAIN["gas_limit"], 16) / gas))
         return backlog + (epochs + 1) * in_a_block
 
 
+def _deployed(title: str, dapp: type[dapps.Dapp], backlog: int, kind: Kind = Kind.DAPP) -> Load:
+    return Load(title, {kind: 1}, backlog, dapp=dapp)
+
+
 _MIXED: Final = {Kind.PAYMENT: 0.3, Kind.SPREAD_TOKEN: 0.2, Kind.MANY_TOKENS: 0.25}
 LOADS: Final = {
+    "ether": _deployed("payments of ether", dapps.Ether, 2_900, Kind.PAYMENT),
+    "coin": _deployed("transfers of a stablecoin", dapps.Coin, 1_100),
+    "shops": _deployed("the stablecoin, a third to five merchants", dapps.Shops, 1_100),
+    "relayers": _deployed("the stablecoin, sent by eight relayers", dapps.Relayers, 700),
+    "safes": _deployed("the stablecoin, paid by Safes", dapps.Safes, 700),
+    "swaps": _deployed("Uniswap v2 swaps on pairs of one factory", dapps.Swaps, 500),
+    "mint": _deployed("mints of NFTs with one counter", dapps.Mint, 800),
+    "vault": _deployed("deposits in one vault", dapps.Vault, 800),
     "pay": Load("payments", {Kind.PAYMENT: 1}, 2_900),
     "token": Load("transfers of one spread ERC-20 token", {Kind.SPREAD_TOKEN: 1}, 900),
     "plain-token": Load("transfers of one plain ERC-20 token", {Kind.PLAIN_TOKEN: 1}, 300),
@@ -87,7 +116,7 @@ class Order(NamedTuple):
 
 
 class Traffic:
-    """A load among certain users. The same arguments give the same genesis file and the same transactions."""
+    """A best case among certain users. The same arguments give the same genesis file and the same transactions."""
 
     def __init__(self, load: Load, shards: int, users: Sequence[Recipient]) -> None:
         self.load: Final = load
@@ -112,6 +141,12 @@ class Traffic:
         """Whether any user has sent a second transaction."""
         return any(self._made[kind] > len(numbers) for kind, numbers in self._numbers.items())
 
+    def genesis(self, shards: int) -> bytes:
+        return self.allocation.genesis(shards)
+
+    async def set_up(self, client: RpcClient) -> None:
+        """The genesis file has left nothing to do."""
+
     def next(self) -> Order:
         """The next transaction, of the kind that is furthest behind its share."""
         shares = self.load.shares
@@ -127,6 +162,10 @@ class Traffic:
         while (order := self.next()).unsigned.nonce == 0:
             yield order
 
+    def orders(self, count: int) -> list[Order]:
+        """So many of the next transactions, or fewer if a user would have to send a second one."""
+        return list(islice(self.once_each(), count))
+
     def _action(self, user: int) -> tuple[int, bytes, int, bytes]:
         """The gas limit, the destination, the value and the data."""
         tokens, payee = self._tokens[user], self.allocation.new_address()
@@ -134,8 +173,7 @@ class Traffic:
             return PAYMENT_GAS, payee, PAYMENT, b""
         if len(tokens) == 1:
             return TRANSFER_GAS, tokens[0], 0, transfer_call(payee, AMOUNT)
-        path_offset = 5 * 32
-        call = calldata(_SWAP, AMOUNT, 1, path_offset, self.users[user], UNLIMITED, 2, *tokens)
+        call = swap_on_v2(tokens[0], tokens[1], AMOUNT, self.users[user])
         return SWAP_GAS, self.allocation.router, 0, call
 
     def _add_contracts(self, kind: Kind) -> Sequence[Sequence[Recipient]]:
@@ -143,7 +181,7 @@ class Traffic:
         add_token, add_pair = self.allocation.add_token, self.allocation.add_pair
         many = range(CONTRACTS_PER_SHARD * self._shards)
         match kind:
-            case Kind.PAYMENT:
+            case Kind.PAYMENT | Kind.DAPP:
                 return []
             case Kind.SPREAD_TOKEN | Kind.PLAIN_TOKEN:
                 return [(add_token(is_spread=kind is Kind.SPREAD_TOKEN),)]

@@ -1,37 +1,56 @@
-"""An ordinary load on a new cluster of real processes. All is signed before the first transaction is sent."""
+"""An ordinary load on a new node of real processes. All is signed before the first transaction is sent."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import NamedTuple
+from pathlib import Path
+from typing import Final, NamedTuple
 
 import uvloop
 
-from benchmarks.local_cluster import LocalCluster, running_cluster
+from benchmarks.anvil.program import running_anvil
+from benchmarks.local_cluster import Node, running_cluster
+from benchmarks.ordinary.deployed import DeployedTraffic
 from benchmarks.ordinary.flood import Flood
-from benchmarks.ordinary.keys import addresses, sign_orders
-from benchmarks.ordinary.loads import Load, Traffic
+from benchmarks.ordinary.keys import sign_orders
+from benchmarks.ordinary.loads import Traffic
 
 
 class RealRun(NamedTuple):
-    """A cluster at rest, and what is to be sent to it."""
+    """A node that is set up, and what is to be sent to it."""
 
-    local: LocalCluster
+    node: Node
     flood: Flood
 
     def send(self, is_over: Callable[[], bool]) -> None:
-        """Send until `is_over`, or until every user has sent once. Raises Rejected, Unavailable."""
-        uvloop.run(self.flood.run([self.local.url], self.local.url, is_over))
+        """Send until `is_over`, or until the transactions are used up. Raises Rejected, Unavailable."""
+        uvloop.run(self.flood.run([self.node.url], self.node.url, is_over))
 
 
-@contextmanager
-def prepared(load: Load, shards: int, slaves: int, users: int, backlog: int) -> Iterator[RealRun]:
-    """Start a cluster with so many users, and sign one transaction for each. Raises Unavailable."""
-    traffic = Traffic(load, shards, addresses(users))
-    orders = list(traffic.once_each())
-    unsent = zip([each.kind for each in orders], sign_orders(orders), strict=True)
-    genesis = traffic.allocation.genesis()
-    del traffic, orders
-    with running_cluster(None, slaves, genesis=genesis) as local:
-        yield RealRun(local, Flood(unsent, load.shares, backlog))
+class SignedLoad:
+    """The same transactions for any number of nodes. There are `count`, unless a best case has fewer users."""
+
+    def __init__(self, traffic: Traffic | DeployedTraffic, count: int, backlog: int) -> None:
+        orders = traffic.orders(count)
+        self._traffic: Final = traffic
+        self._kinds: Final = [each.kind for each in orders]
+        self._signed: Final = sign_orders(orders)
+        self._backlog: Final = backlog
+
+    @contextmanager
+    def on_cluster(self, shards: int, slaves: int) -> Iterator[RealRun]:
+        """Start a cluster, and set it up. Raises Rejected, Unavailable."""
+        with running_cluster(None, slaves, genesis=self._traffic.genesis(shards)) as local:
+            yield self._set_up(local)
+
+    @contextmanager
+    def on_anvil(self, program: Path) -> Iterator[RealRun]:
+        """Start anvil with the same accounts, and set it up. Raises Rejected, Unavailable."""
+        with running_anvil(program, self._traffic.genesis(1)) as anvil:
+            yield self._set_up(anvil)
+
+    def _set_up(self, node: Node) -> RealRun:
+        node.run(self._traffic.set_up)
+        unsent = zip(self._kinds, self._signed, strict=True)
+        return RealRun(node, Flood(unsent, self._traffic.load.shares, self._backlog))

@@ -7,7 +7,7 @@ measuring        such a cluster under a load
 model            one run, in a process of its own
 running          starts those processes
 check            the same loads on real, pinned processes
-chart            rate against slaves
+chart            multiples of one shard against slaves
 command          `scripts/bench scale`
 aliases          the commands that it has replaced
 """

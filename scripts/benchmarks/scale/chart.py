@@ -1,4 +1,4 @@
-"""The model's chart: rate against slaves."""
+"""The model's chart: multiples of one shard against slaves."""
 
 from __future__ import annotations
 
@@ -8,25 +8,33 @@ from pathlib import Path
 from matplotlib.ticker import LogLocator, StrMethodFormatter
 
 from benchmarks.charts import GRID, INK, new_chart, save_chart
+from benchmarks.ordinary.loads import LOADS
 
 
 def draw(rates: Mapping[str, Mapping[int, float]], path: Path) -> None:
-    """Draw a line for each load, from its rates by the number of slaves. Linear growth is dotted."""
-    figure = new_chart(height_inches=4.6)
+    """Draw a line for each load, from its rates by the number of slaves. Best cases come last, and are dashed.
+
+    Each rate is divided by that of the same load on the fewest slaves.
+    """
+    figure = new_chart(height_inches=5)
     axes = figure.add_subplot(xscale="log", yscale="log")
     sizes = sorted({size for own in rates.values() for size in own})
-    for title, own in rates.items():
-        (line,) = axes.plot(list(own), list(own.values()), marker="o", markersize=4, label=title)
-        fewest = min(own)
-        linear = [own[fewest] * size / fewest for size in own]
-        axes.plot(list(own), linear, ":", color=line.get_color(), linewidth=0.8)
-    axes.plot([], [], ":", color=INK, linewidth=0.8, label="linear growth")
+    fewest = sizes[0]
+    for name in sorted(rates, key=lambda each: LOADS[each].dapp is None):
+        own, load = rates[name], LOADS[name]
+        multiples = [each / own[fewest] for each in own.values()]
+        style = "o-" if load.dapp else "o--"
+        axes.plot(list(own), multiples, style, markersize=4, label=load.label)
+    linear = [size / fewest for size in sizes]
+    axes.plot(sizes, linear, ":", color=INK, linewidth=0.8, label="linear growth")
+    axes.axhline(1, color=INK, linewidth=0.8)
     axes.set_title("A model, not a measurement: a core for each process", loc="left", color=INK)
     axes.set_xticks(sizes, list(map(str, sizes)))
     axes.set_xlabel("slaves, each with one shard", color=INK)
-    axes.set_ylabel("committed a second", color=INK)
-    axes.yaxis.set_major_locator(LogLocator(subs=(1, 2, 5)))
-    axes.yaxis.set_major_formatter(StrMethodFormatter("{x:,.0f}"))
+    unit = "one shard" if fewest == 1 else f"{fewest} shards"
+    axes.set_ylabel(f"multiples of the same load on {unit}", color=INK)
+    axes.yaxis.set_major_locator(LogLocator(base=2))
+    axes.yaxis.set_major_formatter(StrMethodFormatter("{x:g} ×"))
     axes.grid(color=GRID)
-    figure.legend(loc="outside lower center", ncols=3, frameon=False, fontsize=8, labelcolor=INK)
+    figure.legend(loc="outside lower center", ncols=2, frameon=False, fontsize=8, labelcolor=INK)
     save_chart(figure, path)

@@ -1,7 +1,11 @@
 """Checks the model against real processes, at the sizes that two cores allow.
 
+The model's side is what its table and its chart show, so the error of a rate includes the conversion to the reference
+core. That cancels out in a multiple of one shard.
+
 One slave gets a core of its own, as in the model; the master, its gateway and the client share the other. Two slaves
-have a core each, but must lend it to those three. So the model should be too fast there.
+have a core each, but must lend it to those three. So the model should be too fast there. What a transaction costs the
+slaves depends on that much less.
 """
 
 from __future__ import annotations
@@ -13,48 +17,68 @@ from typing import Final, NamedTuple
 
 import psutil
 
+from benchmarks.cpu_time import US_PER_S, cpu_times_s
+from benchmarks.ordinary.deployed import traffic_of
 from benchmarks.ordinary.flood import rate_of
+from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS
-from benchmarks.ordinary.real_run import prepared
-from benchmarks.scale.model import Setting
-from benchmarks.scale.running import run_all
+from benchmarks.ordinary.real_run import SignedLoad
+from benchmarks.scale.model import Modelled, Setting
 from quarkparsec.errors import Rejected, Unavailable
 
-CASES: Final = (("pay", 1), ("pairs", 1), ("token", 2), ("pairs", 2))
+CASES: Final = (("coin", 1), ("coin", 2), ("swaps", 1), ("swaps", 2))
 """Loads, and their slaves."""
-ROUND_TRIP_MS: Final = 0.05
-"""Over loopback."""
 
 
 class Checked(NamedTuple):
-    """One load in the model, with this machine's cores, and on real processes."""
+    """One load in the model and on real processes."""
 
     setting: Setting
     model_per_s: float
     real_per_s: float
+    model_cpu_us: float
+    """The time of all slaves for a transaction."""
+    real_cpu_us: float
 
-    @property
-    def error(self) -> float:
-        return self.model_per_s / self.real_per_s - 1
 
+def check(setting: Setting, modelled: Modelled) -> Checked:
+    """Run real processes, to compare them with a run of the model. Raises Rejected, Unavailable."""
+    blocks, slaves = setting.warm + setting.epochs, setting.slaves
+    traffic = traffic_of(
+        LOADS[setting.load], slaves, addresses(setting.users), setting.min_epoch_ms
+    )
+    # No block takes more than the backlog.
+    signed = SignedLoad(traffic, (blocks + 2) * setting.backlog, setting.backlog)
+    with signed.on_cluster(slaves, slaves) as run, _pinned(run.node.processes):
+        processes, seen, spent_s = _slaves_among(run.node.processes), run.flood.blocks, []
 
-def check(setting: Setting) -> Checked:
-    """Run both, one after the other. Raises Rejected, Unavailable."""
-    setting = setting._replace(round_trip_ms=ROUND_TRIP_MS, is_scaled=False)
-    sizes = setting.slaves, setting.slaves, setting.users, setting.backlog
-    with prepared(LOADS[setting.load], *sizes) as run, _pinned(run.local.processes):
-        run.send(lambda: len(run.flood.blocks) == setting.warm + setting.epochs)
+        def is_over() -> bool:
+            if len(seen) in (setting.warm, blocks):
+                spent_s.append(sum(cpu_times_s(processes).values()))
+            return len(seen) == blocks
+
+        run.send(is_over)
     if run.flood.is_used_up:
         raise Rejected(f"the users of {setting.load} were used up; raise --users")
-    (modelled,) = run_all([setting], jobs=1)
-    return Checked(setting, modelled.per_s, rate_of(run.flood.blocks[setting.warm - 1 :]))
+    committed = sum(len(each.waits_s) for each in seen[setting.warm :])
+    return Checked(
+        setting,
+        modelled.per_s,
+        rate_of(seen[setting.warm - 1 :]),
+        US_PER_S * sum(modelled.busy["slave"]) / modelled.per_s,
+        US_PER_S * (spent_s[1] - spent_s[0]) / committed,
+    )
+
+
+def _slaves_among(processes: Mapping[str, int]) -> dict[str, int]:
+    return {name: pid for name, pid in processes.items() if name.startswith("slave")}
 
 
 @contextmanager
 def _pinned(processes: Mapping[str, int]) -> Iterator[None]:
     """Give each slave a core. The others, with this process, get the cores that are left, or else all."""
     allowed = os.sched_getaffinity(0)
-    slaves = [pid for name, pid in processes.items() if name.startswith("slave")]
+    slaves = _slaves_among(processes).values()
     if len(allowed) < 2:
         raise Unavailable("the check needs two cores; leave it out with --no-check")
     own = dict(zip(slaves, sorted(allowed), strict=False))

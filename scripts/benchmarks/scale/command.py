@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import click
 
 from benchmarks.baseline import checked_out
-from benchmarks.options import count_option
+from benchmarks.options import count_option, pace_option
 from benchmarks.ordinary.loads import LOADS
 from benchmarks.results import Results, benchmark
 from benchmarks.scale.chart import draw
@@ -27,7 +27,11 @@ SIZES: Final = [2**power for power in range(SHARDS_MAX.bit_length())]
 LONE_BACKLOG_FACTOR: Final = 3
 """For one shard alone. Its block could take the usual backlog whole, and it would then wait for the clients."""
 CHECKED_EPOCHS: Final = 3
-"""The check counts so many times as many epochs. Its clusters are small, and real ones are noisy."""
+"""The check's real clusters count so many times as many epochs, because they are noisy."""
+ROUND_TRIP_MS: Final = 0.2
+"""Within a data centre. The check's loopback is shorter, but both are nothing beside an epoch."""
+DEFAULT_LOADS: Final = ("coin", "shops", "safes", "swaps", "mint", "pairs")
+TITLE: Final = "a model with a core for each process"
 
 
 class Sizing(NamedTuple):
@@ -38,11 +42,18 @@ class Sizing(NamedTuple):
     warm: int
     epochs: int
     round_trip_ms: float
+    own_cores: bool
+    min_epoch_ms: int | None
 
     def setting(self, name: str, slaves: int) -> Setting:
-        backlog = self.backlog or LOADS[name].backlog * (LONE_BACKLOG_FACTOR if slaves == 1 else 1)
-        users = self.users or LOADS[name].users_for(self.warm + self.epochs, backlog)
-        rest = self.warm, self.epochs, self.round_trip_ms
+        load = LOADS[name]
+        # Two shards that gain nothing still need the backlog of one alone.
+        is_lone = slaves < LONE_BACKLOG_FACTOR if load.dapp else slaves == 1
+        backlog = (
+            self.backlog or load.backlog * (LONE_BACKLOG_FACTOR if is_lone else slaves) // slaves
+        )
+        users = self.users or load.users_for(self.warm + self.epochs, backlog)
+        rest = self.warm, self.epochs, self.round_trip_ms, not self.own_cores, self.min_epoch_ms
         return Setting(name, slaves, users * slaves, backlog * slaves, *rest)
 
 
@@ -52,7 +63,7 @@ class Sizing(NamedTuple):
     "names",
     multiple=True,
     type=click.Choice(list(LOADS)),
-    default=("pay", "token", "pairs", "mix"),
+    default=DEFAULT_LOADS,
     help="A load. Can be repeated.",
 )
 @click.option(
@@ -60,23 +71,29 @@ class Sizing(NamedTuple):
     "sizes",
     multiple=True,
     type=click.Choice(SIZES),
-    default=(1, 4, 16),
+    default=(1, 2, 4, 16),
     help="Number of slaves, each with a shard and a gateway. Can be repeated.",
 )
 @count_option("--backlog", 0, "transactions without a block, for each shard; 0 suits the load", 0)
-@count_option("--users", 0, "users for each shard; 0 means so many that none sends twice", 0)
+@count_option("--users", 0, "users for each shard; 0 suits the load", 0)
 @count_option("--warm", 15, "epochs before those that count")
 @count_option("--epochs", 8, "epochs that count")
 @click.option(
     "--round-trip-ms",
     type=click.FloatRange(0, 500),
-    default=0.2,
+    default=ROUND_TRIP_MS,
     help="Between any two processes.",
+)
+@pace_option
+@click.option(
+    "--own-cores", is_flag=True, help="Don't convert this machine's CPU times to a 2 GHz Xeon's."
 )
 @count_option("--jobs", os.cpu_count() or 1, "runs at once")
 @click.option("--baseline", metavar="COMMIT", help="Also model the node of this commit.")
 @click.option("--no-check", is_flag=True, help="Don't compare the model with real processes.")
-@click.option("--chart", type=UserPath(), help="Draw the rates into this SVG or PNG file.")
+@click.option(
+    "--chart", type=UserPath(), help="Draw the multiples of one shard into this SVG or PNG file."
+)
 def scale(
     results: Results,
     names: tuple[str, ...],
@@ -87,7 +104,10 @@ def scale(
     chart: Path | None,
     **sizing: Any,
 ) -> None:
-    """Model what more slaves gain, with random addresses and new users.
+    """Model what more slaves gain, as multiples of one shard.
+
+    One account deploys a dapp by transactions, on a chain of new-genesis. The loads from pay on are best cases: the
+    genesis file places their contracts, and every user and every payee is new.
 
     The node's own master, slaves and gateways run in one thread. Each has a virtual clock, which advances by the CPU
     time of its work, as if it had a core. Then small clusters run both in the model and as real processes, which
@@ -100,55 +120,79 @@ def scale(
         before = run_all(settings, jobs, code) if code else []
     results.saved["scale"] = [each._asdict() | found[each]._asdict() for each in found]
     results.saved["baseline"] = before
-    _show(results, found, {baseline: before} if baseline else {})
+    others = {baseline: dict(zip(settings, before, strict=True))} if baseline else {}
+    for title, is_dapp in (TITLE, True), (f"best cases in {TITLE}", False):
+        if some := {one: found[one] for one in found if bool(LOADS[one.load].dapp) == is_dapp}:
+            _show(results, title, some, others)
     if chart:
         rates: dict[str, dict[int, float]] = {}
         for setting, each in found.items():
-            rates.setdefault(LOADS[setting.load].title, {})[setting.slaves] = each.per_s
+            rates.setdefault(setting.load, {})[setting.slaves] = each.per_s
         draw(rates, chart)
     if not no_check:
-        longer = shared._replace(epochs=CHECKED_EPOCHS * shared.epochs)
-        _show_check(results, [check(longer.setting(*case)) for case in CASES])
+        _show_check(results, _checks(shared, found))
+
+
+def _checks(shared: Sizing, found: Mapping[Setting, Modelled]) -> list[Checked]:
+    """Compare real processes with the very runs that are shown, or with further ones where those are missing."""
+    near = shared._replace(round_trip_ms=ROUND_TRIP_MS)
+    longer = near._replace(epochs=CHECKED_EPOCHS * near.epochs)
+    checks = []
+    for case in CASES:
+        setting = near.setting(*case)
+        modelled = found.get(setting) or run_all([setting], 1)[0]
+        checks.append(check(longer.setting(*case), modelled))
+    return checks
 
 
 def _show(
-    results: Results, found: Mapping[Setting, Modelled], others: Mapping[str, Sequence[Modelled]]
+    results: Results,
+    title: str,
+    found: Mapping[Setting, Modelled],
+    others: Mapping[str, Mapping[Setting, Modelled]],
 ) -> None:
     rows = []
     alone = {setting.load: each.per_s for setting, each in found.items() if setting.slaves == 1}
-    for index, (setting, each) in enumerate(found.items()):
-        linear = alone.get(setting.load, 0) * setting.slaves
-        rates = each.per_s, *(own[index].per_s for own in others.values())
+    for setting, each in found.items():
+        load, one = LOADS[setting.load], alone.get(setting.load)
+        rates = each.per_s, *(own[setting].per_s for own in others.values())
         busy = fmean(each.busy["slave"]), max(each.busy["slave"]), each.busy["master"][0]
         cells = (
-            f"{each.per_s / linear:.0%}" if linear else "",
+            f"{each.per_s / one:.2f}" if one else "",
+            f"{each.per_s / one / setting.slaves:.0%}" if one else "",
             f"{each.runs:.2f}",
-            *(f"{one:.0%}" for one in busy),
+            *(f"{share:.0%}" for share in busy),
         )
-        rows.append((LOADS[setting.load].title, setting.slaves, *rates, *cells, each.wait_ms))
-        if each.has_repeated:
+        rows.append((load.title, setting.slaves, *rates, *cells, each.wait_ms))
+        if each.has_repeated and not load.dapp:
             results.misses.append(f"users of {setting.load} have sent twice; raise --users")
-    rest = "of linear", "runs each", "slaves busy", "busiest", "master busy", "wait, p50, ms"
-    results.show(
-        "a model with a core for each process",
-        ("load", "slaves", "committed/s", *others, *rest),
-        rows,
-    )
+    first = "load", "slaves", "committed/s", *others, "× one shard", "of linear", "runs each"
+    results.show(title, (*first, "slaves busy", "busiest", "master busy", "wait, p50, ms"), rows)
 
 
 def _show_check(results: Results, checks: Sequence[Checked]) -> None:
     results.saved["check"] = checks
+    alone = {each.setting.load: each for each in checks if each.setting.slaves == 1}
+    rates, multiples = [], []
+    for each in checks:
+        case = LOADS[each.setting.load].label, each.setting.slaves
+        rates.append((*case, *_compared(each.model_per_s, each.real_per_s, ",.0f")))
+        if (one := alone.get(each.setting.load, each)) is not each:
+            rate = each.model_per_s / one.model_per_s, each.real_per_s / one.real_per_s
+            cost = each.model_cpu_us / one.model_cpu_us, each.real_cpu_us / one.real_cpu_us
+            multiples.append((*case, "the rate", *_compared(*rate, ".2f")))
+            multiples.append((*case, "the slaves' time for each", *_compared(*cost, ".2f")))
     results.show(
-        "the model's error: with this machine's cores, beside real, pinned processes",
+        "the error of the model's rates, beside real, pinned processes on this machine",
         ("load", "slaves", "model/s", "real/s", "error"),
-        [
-            (
-                LOADS[each.setting.load].title,
-                each.setting.slaves,
-                each.model_per_s,
-                each.real_per_s,
-                f"{each.error:+.0%}",
-            )
-            for each in checks
-        ],
+        rates,
     )
+    results.show(
+        "the error of its multiples of one shard",
+        ("load", "slaves", "multiple of", "model", "real", "error"),
+        multiples,
+    )
+
+
+def _compared(model: float, real: float, form: str) -> tuple[str, str, str]:
+    return f"{model:{form}}", f"{real:{form}}", f"{model / real - 1:+.0%}"

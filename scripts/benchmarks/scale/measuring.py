@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 import aiohttp
 
+from benchmarks.ordinary.deployed import DeployedTraffic, traffic_of
 from benchmarks.ordinary.flood import Flood, median_wait_ms, rate_of
 from benchmarks.ordinary.loads import LOADS, Kind, Order, Traffic
 from benchmarks.scale.model import Modelled, Setting
@@ -19,6 +20,7 @@ from benchmarks.scale.stand_ins import SIGNATURE_MARK
 from benchmarks.scale.virtual.loop import VirtualProcess
 from benchmarks.scale.virtual.world import World
 from benchmarks.scale.virtual_cluster import VirtualCluster, scrape
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.signing import DYNAMIC_FEE, Signed
 from cluster.disk.open_files import allow_open_files
 from cluster.metrics.catalogue import Metric
@@ -49,14 +51,18 @@ def measure(world: World, folder: Path, setting: Setting, runs: Counter[int]) ->
     allow_open_files()
     gc.disable()
     users = [Recipient(keccak(each.to_bytes(64))[12:]) for each in range(setting.users)]
-    traffic = Traffic(LOADS[setting.load], setting.slaves, users)
-    cluster = VirtualCluster(world, folder, traffic.allocation.genesis(), setting.slaves)
+    traffic = traffic_of(LOADS[setting.load], setting.slaves, users, setting.min_epoch_ms)
+    cluster = VirtualCluster(world, folder, traffic.genesis(setting.slaves), setting.slaves)
     clients = VirtualProcess(world, "clients", is_free=True)
     return world.run(clients.start(_load(world, cluster, traffic, setting, runs)))
 
 
 async def _load(
-    world: World, cluster: VirtualCluster, traffic: Traffic, setting: Setting, runs: Counter[int]
+    world: World,
+    cluster: VirtualCluster,
+    traffic: Traffic | DeployedTraffic,
+    setting: Setting,
+    runs: Counter[int],
 ) -> Modelled:
     flood = Flood(_transactions(traffic), traffic.load.shares, setting.backlog)
     processes = [each for kind in cluster.processes.values() for each in kind]
@@ -73,6 +79,7 @@ async def _load(
     async with aiohttp.ClientSession() as session:
         await cluster.until_ready(session)
         await asyncio.sleep(SETTLING_S)
+        await traffic.set_up(RpcClient(session, cluster.watched))
         gc.freeze()
         gc.set_threshold(YOUNG_OBJECTS_MAX, NEVER, NEVER)
         gc.enable()
@@ -99,7 +106,7 @@ async def _load(
     )
 
 
-def _transactions(traffic: Traffic) -> Iterator[tuple[Kind, Signed]]:
+def _transactions(traffic: Traffic | DeployedTraffic) -> Iterator[tuple[Kind, Signed]]:
     chance = random.Random(2)  # noqa: S311 - it is no secret
     while True:
         order = traffic.next()

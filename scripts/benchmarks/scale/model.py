@@ -29,6 +29,8 @@ class Setting(NamedTuple):
     round_trip_ms: float
     is_scaled: bool = True
     """Whether its cores are reference cores, and not this machine's."""
+    min_epoch_ms: int | None = None
+    """For a dapp's chain, instead of the default of `new-genesis`."""
 
 
 class Modelled(NamedTuple):

@@ -42,7 +42,7 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
     small caches, so that those are full by then.
     """
     traffic = Traffic(LOADS["mix"], shards, addresses(users))
-    genesis = traffic.allocation.genesis()
+    genesis = traffic.genesis(shards)
     with running_cluster(None, slaves, "--cache.size", CACHE_SIZE, genesis=genesis) as local:
         visitors = Visitors(local.url, traffic, rate)
         samples = uvloop.run(_run(local, visitors, seconds, shards))

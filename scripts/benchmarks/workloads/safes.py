@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cache
 from typing import Final
 
 from benchmarks.npm import bytecode_in, packed
@@ -24,7 +25,8 @@ from cluster.commands.loadtest.workload import (
     Workload,
     spread_senders,
 )
-from quarkparsec.chain.creation import PLACEMENT
+from quarkparsec.chain.creation import PLACEMENT, create2_address
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Recipient, ShardId, home_key
 
@@ -56,8 +58,7 @@ class Safes(Workload):
 
     async def set_up(self, stage: Stage) -> Workload:
         funder = next(iter(stage.funders.values()))
-        codes = code_of("Safe.sol/Safe"), code_of("proxies/SafeProxyFactory.sol/SafeProxyFactory")
-        singleton, factory = await create(stage, [(funder, code) for code in codes])
+        singleton, factory = await create(stage, [(funder, code) for code in creation_codes()])
         owners = [each.recipient for each in stage.senders]
         receipts = await stage.carry_out(
             [(funder, self._opening(factory, singleton, each)) for each in owners]
@@ -72,33 +73,55 @@ class Safes(Workload):
             raise InvalidInput("a script for a Safe needs a sender")
 
         def pay(_: int, source: random.Random) -> Action:
-            call = _payment(owner, source.choice(population.senders[shard_id]))
+            call = execution(owner, source.choice(population.senders[shard_id]), VALUE)
             return Action(self.safe_of[owner], self.gas_limit, call=call)
 
         return pay
 
     def _opening(self, factory: Recipient, singleton: Recipient, owner: Recipient) -> Action:
-        signature = "setup(address[],uint256,address,bytes,address,address,uint256,address)"
-        owners_offset, threshold, data_offset = 8 * 32, 1, 10 * 32
-        setup = calldata(signature, owners_offset, threshold, 0, data_offset, 0, 0, 0, 0)
-        setup += words(1, owner) + _sized(b"")
-        call = calldata("createProxyWithNonce(address,bytes,uint256)", singleton, 3 * 32, 0)
         place = PLACEMENT if self.anywhere else (PLACEMENT, home_key(owner))
-        return Action(factory, OPENING_GAS, call=call + _sized(setup), listed=(place,))
+        return Action(factory, OPENING_GAS, call=opening(singleton, owner), listed=(place,))
 
 
-def _payment(owner: Recipient, payee: Recipient) -> bytes:
-    """A Safe that is given no gas limit and no gas price reverts if its payment fails."""
+def creation_codes() -> tuple[bytes, bytes]:
+    """The singleton's code, which all Safes run, and the factory's."""
+    return code_of("Safe.sol/Safe"), code_of("proxies/SafeProxyFactory.sol/SafeProxyFactory")
+
+
+def opening(singleton: Recipient, owner: Recipient) -> bytes:
+    """Calldata for the factory, which creates a Safe with this one owner."""
+    head = calldata("createProxyWithNonce(address,bytes,uint256)", singleton, 3 * 32, 0)
+    return head + _sized(_setup(owner))
+
+
+def address_of(factory: Recipient, singleton: Recipient, owner: Recipient) -> Recipient:
+    """The Safe that `opening` creates."""
+    salt = int.from_bytes(keccak(words(keccak(_setup(owner)), 0)))
+    code = code_of("proxies/SafeProxy.sol/SafeProxy") + words(singleton)
+    return create2_address(factory, salt, code)
+
+
+def _setup(owner: Recipient) -> bytes:
+    signature = "setup(address[],uint256,address,bytes,address,address,uint256,address)"
+    owners_offset, threshold, data_offset = 8 * 32, 1, 10 * 32
+    head = calldata(signature, owners_offset, threshold, 0, data_offset, 0, 0, 0, 0)
+    return head + words(1, owner) + _sized(b"")
+
+
+def execution(owner: Recipient, to: Recipient, value: int, call: bytes = b"") -> bytes:
+    """Calldata that a Safe's owner sends. Given no gas limit and no gas price, the Safe reverts if its call fails."""
     signature = "execTransaction(address,uint256,bytes,uint8,uint256,uint256,uint256,address,address,bytes)"
-    data_offset, signatures_offset = 10 * 32, 11 * 32
-    head = calldata(signature, payee, VALUE, data_offset, 0, 0, 0, 0, 0, 0, signatures_offset)
-    return head + _sized(b"") + _sized(words(owner, 0) + SENT_BY_OWNER)
+    data_offset, content = 10 * 32, _sized(call)
+    signatures_offset = data_offset + len(content)
+    head = calldata(signature, to, value, data_offset, 0, 0, 0, 0, 0, 0, signatures_offset)
+    return head + content + _sized(words(owner, 0) + SENT_BY_OWNER)
 
 
 def _sized(content: bytes) -> bytes:
     return words(len(content)) + content + bytes(-len(content) % 32)
 
 
+@cache
 def code_of(name: str) -> bytes:
     """The creation code of one of Safe's contracts."""
     archive = packed(

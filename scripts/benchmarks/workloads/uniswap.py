@@ -149,14 +149,24 @@ class UniswapV2(Uniswap):
         pairs = [(market.hub, coin) for coin in market.coins]
         calls = [calldata("createPair(address,address)", *pair) for pair in pairs]
         await stage.carry_out(calls_of(owners.factory, factory, CREATION_GAS, calls))
-        adding = "addLiquidity(address,address,uint256,uint256,uint256,uint256,address,uint256)"
-        calls = [calldata(adding, *pair, *_deposit(owners.router)) for pair in pairs]
+        calls = [adding_liquidity(*pair, owners.router) for pair in pairs]
         await stage.carry_out(calls_of(owners.router, lender, LIQUIDITY_GAS, calls))
 
     def _swap_call(self, sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
-        signature = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
-        path_offset = 5 * 32
-        return calldata(signature, amount, 1, path_offset, to, UNLIMITED, 2, sold, bought)
+        return swap_on_v2(sold, bought, amount, to)
+
+
+def adding_liquidity(one: Recipient, other: Recipient, owner: Wallet) -> bytes:
+    """Calldata for the router of v2, which fills a pair with the owner's coins."""
+    signature = "addLiquidity(address,address,uint256,uint256,uint256,uint256,address,uint256)"
+    return calldata(signature, one, other, *_deposit(owner))
+
+
+def swap_on_v2(sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
+    """Calldata for the router of v2, which swaps on one pair."""
+    signature = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
+    path_offset = 5 * 32
+    return calldata(signature, amount, 1, path_offset, to, UNLIMITED, 2, sold, bought)
 
 
 class UniswapV3(Uniswap):

@@ -21,7 +21,7 @@ def test_the_slowest_sixth_shows_a_stall():
 
 @pytest.mark.processes
 def test_a_load_whose_users_are_used_up_early_is_a_miss(tmp_path):
-    options = "--load plain-token --shards 1 --slaves 1 --users 1000 --seconds 600"
+    options = "--load plain-token --shards 1 --slaves 1 --users 1000 --seconds 600 --alone"
     done = CliRunner().invoke(main, f"sustained {options} --json '{tmp_path}/saved.json'")
     assert (done.exit_code, "used up early" in done.output) == (1, True)
     found = orjson.loads((tmp_path / "saved.json").read_bytes())["sustained"]["plain-token"]

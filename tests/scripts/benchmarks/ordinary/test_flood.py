@@ -8,8 +8,9 @@ import pytest
 from benchmarks.local_cluster import LocalCluster
 from benchmarks.ordinary.allocation import Allocation
 from benchmarks.ordinary.flood import Flood, SeenBlock, median_wait_ms, rate_of
-from benchmarks.ordinary.loads import LOADS, Kind
-from benchmarks.ordinary.real_run import prepared
+from benchmarks.ordinary.keys import addresses
+from benchmarks.ordinary.loads import LOADS, Kind, Traffic
+from benchmarks.ordinary.real_run import SignedLoad
 
 from cluster.commands.loadtest.signing import Signed
 from quarkparsec.codec.quantities import data
@@ -52,12 +53,22 @@ def test_the_first_block_only_starts_the_clock():
     assert (rate_of(blocks), median_wait_ms(blocks)) == (2, 3_000)
 
 
+def _without_code(allocation, address, _code, _real=Allocation._add_contract, **fields):
+    return _real(allocation, address, "", **fields)
+
+
 @pytest.mark.processes
-def test_transfers_that_revert_are_not_counted_as_a_rate(monkeypatch):
-    monkeypatch.setattr(Allocation, "give", lambda *_: None)
+@pytest.mark.parametrize(
+    ("method", "instead"),
+    [("give", lambda *_: None), ("_add_contract", _without_code)],
+    ids=["they revert", "the token has no code"],
+)
+def test_transfers_that_move_nothing_are_not_counted_as_a_rate(monkeypatch, method, instead):
+    monkeypatch.setattr(Allocation, method, instead)
     monkeypatch.setattr(LocalCluster, "wait_until_at_rest", lambda _: None)
+    signed = SignedLoad(Traffic(LOADS["plain-token"], 1, addresses(40)), count=40, backlog=10)
     with (
-        prepared(LOADS["plain-token"], shards=1, slaves=1, users=40, backlog=10) as run,
+        signed.on_cluster(shards=1, slaves=1) as run,
         pytest.raises(Rejected, match="checked transactions have failed"),
     ):
         run.send(lambda: True)

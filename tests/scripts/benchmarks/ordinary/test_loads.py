@@ -41,7 +41,7 @@ def test_a_user_comes_back_after_all_others_and_payees_never_do():
 @needs_npm
 @pytest.mark.parametrize(("name", "spread"), [("weth", 0), ("weth-spread", 1)])
 def test_each_shard_has_four_pairs(name, spread):
-    accounts = orjson.loads(Traffic(LOADS[name], 4, USERS).allocation.genesis())["alloc"].values()
+    accounts = orjson.loads(Traffic(LOADS[name], 4, USERS).genesis(4))["alloc"].values()
     shards = Counter(each["shard_key"] % 4 for each in accounts if "shard_key" in each)
     assert shards == dict.fromkeys(range(4), 4)
     assert sum(each.get("spread", False) for each in accounts) == spread

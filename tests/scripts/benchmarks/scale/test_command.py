@@ -7,7 +7,9 @@ import shutil
 
 import pytest
 from benchmarks.command import main
-from benchmarks.scale import command
+from benchmarks.ordinary.loads import LOADS
+from benchmarks.scale import chart, command
+from benchmarks.scale.check import Checked
 from benchmarks.scale.model import Modelled, Setting
 from benchmarks.scale.running import run_all
 from benchmarks.scale.virtual_cluster import totals_of
@@ -39,13 +41,15 @@ def test_a_mix_is_committed_on_one_slave_and_on_two_distant_ones(tmp_path):
 @pytest.mark.processes
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="the check needs two cores")
 def test_the_model_is_checked_against_real_processes(tmp_path, monkeypatch):
-    monkeypatch.setattr(command, "CASES", [("pay", 1)])
+    monkeypatch.setattr(command, "CASES", [("ether", 1), ("ether", 2)])
     cores = os.sched_getaffinity(0)
-    saved = results_of(f"scale --load pay --slaves 1 {SMALL}", tmp_path)
-    (checked,) = saved["check"]
-    assert not checked["setting"]["is_scaled"]
-    error = checked["model_per_s"] / checked["real_per_s"] - 1
-    assert saved["tables"][1]["rows"][0][-1] == f"{error:+.0%}"
+    saved = results_of(f"scale --load ether --slaves 1 {SMALL} --min-epoch-ms 20", tmp_path)
+    one, two = saved["check"]
+    (shown,) = saved["scale"]
+    assert shown["is_scaled"]
+    assert one["model_per_s"] == shown["per_s"], "what is checked is what is charted"
+    assert two["setting"]["slaves"] == 2, "a case that isn't shown is modelled for the check"
+    assert all(each["real_per_s"] > 0 and each["real_cpu_us"] > 0 for each in (one, two))
     assert os.sched_getaffinity(0) == cores
 
 
@@ -71,25 +75,77 @@ def asked(monkeypatch):
     return settings
 
 
-def test_the_table_compares_with_linear_growth(asked, tmp_path):
+def test_the_table_compares_with_one_shard_and_with_linear_growth(asked, tmp_path):
     saved = results_of(
         "scale --load pairs --slaves 4 --slaves 1 --backlog 50 --no-check", tmp_path
     )
-    assert [row[1:7] for row in saved["tables"][0]["rows"]] == [
-        ["1", "1,000", "100%", "1.00", "40%", "60%"],
-        ["4", "1,300", "32%", "1.00", "40%", "60%"],
+    assert [row[1:8] for row in saved["tables"][0]["rows"]] == [
+        ["1", "1,000", "1.00", "100%", "1.00", "40%", "60%"],
+        ["4", "1,300", "1.30", "32%", "1.00", "40%", "60%"],
     ]
     assert [each.backlog for each in asked] == [50, 200]
 
 
-def test_without_one_shard_alone_nothing_is_compared_with_linear_growth(asked, tmp_path):
+def test_without_one_shard_alone_nothing_is_compared_with_it(asked, tmp_path):
     saved = results_of("scale --load pairs --slaves 4 --no-check", tmp_path)
-    assert [row[1:4] for row in saved["tables"][0]["rows"]] == [["4", "1,300", ""]]
+    assert [row[1:5] for row in saved["tables"][0]["rows"]] == [["4", "1,300", "", ""]]
+
+
+def test_dapps_come_first_and_best_cases_are_called_so(asked, tmp_path):
+    options = f"--load pairs --load mint --no-check --chart '{tmp_path}/a.svg'"
+    dapps, best = results_of(f"scale {options}", tmp_path)["tables"]
+    mint, pairs = LOADS["mint"].title, LOADS["pairs"].title
+    assert [{row[0] for row in each["rows"]} for each in (dapps, best)] == [{mint}, {pairs}]
+    assert ["best case" in each["title"] for each in (dapps, best)] == [False, True]
+    picture = (tmp_path / "a.svg").read_text()
+    assert picture.index(f">{mint}<") < picture.index(f">{pairs} (best case)<")
+
+
+def test_the_chart_divides_each_load_by_its_own_rate_on_one_shard(tmp_path, monkeypatch):
+    figures = []
+    monkeypatch.setattr(chart, "save_chart", lambda figure, _: figures.append(figure))
+    chart.draw({"coin": {1: 2_000, 4: 3_000}, "mint": {1: 500, 4: 400}}, tmp_path / "a.svg")
+    lines = figures[0].axes[0].lines[:3]
+    assert [list(each.get_ydata()) for each in lines] == [[1, 1.5], [1, 0.8], [1, 4]]
+
+
+def test_a_small_cluster_gives_a_dapp_the_backlog_of_one_shard_alone(asked, tmp_path):
+    results_of("scale --load coin --load token --no-check", tmp_path)
+    assert [each.backlog for each in asked] == [
+        *(3_300, 3_300, 4_400, 17_600),
+        *(2_700, 1_800, 3_600, 14_400),
+    ]
+
+
+def test_the_errors_are_those_of_the_charted_rates_and_of_their_multiples(
+    asked, tmp_path, monkeypatch
+):
+    def check(setting, modelled):
+        real_per_s, model_us, real_us = {1: (500, 400, 800), 2: (440, 600, 1_600)}[setting.slaves]
+        return Checked(setting, modelled.per_s, real_per_s, model_us, real_us)
+
+    monkeypatch.setattr(command, "CASES", [("coin", 1), ("coin", 2)])
+    monkeypatch.setattr(command, "check", check)
+    _, rates, multiples = results_of("scale --load coin", tmp_path)["tables"]
+    assert [row[1:] for row in rates["rows"]] == [
+        ["1", "1,000", "500", "+100%"],
+        ["2", "1,100", "440", "+150%"],
+    ]
+    assert [row[3:] for row in multiples["rows"]] == [
+        ["1.10", "0.88", "+25%"],
+        ["1.50", "2.00", "-25%"],
+    ]
+    assert len(asked) == 4, "the check has needed no further run of the model"
 
 
 def test_users_who_send_twice_are_a_miss(asked):
     done = CliRunner().invoke(main, "scale --load pay --slaves 1 --users 1 --no-check")
     assert (done.exit_code, "have sent twice" in done.output) == (1, True)
+
+
+def test_the_users_of_a_dapp_may_come_back(asked):
+    done = CliRunner().invoke(main, "scale --load coin --slaves 1 --users 1 --no-check")
+    assert done.exit_code == 0
 
 
 @pytest.mark.parametrize(

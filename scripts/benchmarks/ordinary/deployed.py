@@ -1,0 +1,80 @@
+"""A dapp's load on a chain of `new-genesis`, whose genesis file gives the accounts nothing but ether."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Sequence
+from contextlib import redirect_stderr, redirect_stdout
+from typing import Final
+
+import orjson
+
+from benchmarks.local_cluster import scratch_folder
+from benchmarks.ordinary.allocation import CHAIN, FUNDED
+from benchmarks.ordinary.dapps import DEPLOYER, Dapp
+from benchmarks.ordinary.loads import FEE_CAP, TIP, Load, Order, Traffic
+from cluster.access.rpc_client import RpcClient
+from cluster.commands import new_genesis
+from cluster.commands.loadtest.fees import Fees
+from cluster.commands.loadtest.funding import carry_out
+from cluster.commands.loadtest.workload import CommonFields, unsigned
+from quarkparsec.codec.quantities import data
+from quarkparsec.types import Recipient
+
+_COMMON: Final = CommonFields(CHAIN["chain_id"], Fees(TIP, FEE_CAP))
+
+
+class DeployedTraffic:
+    """A dapp among certain users, who take turns. `min_epoch_ms` replaces the default of `new-genesis`."""
+
+    def __init__(
+        self, load: Load, dapp: type[Dapp], users: Sequence[Recipient], min_epoch_ms: int | None
+    ) -> None:
+        self.load: Final = load
+        self.users: Final = users
+        self._dapp: Final = dapp(users)
+        self._min_epoch_ms: Final = min_epoch_ms
+        self._made = 0
+
+    @property
+    def has_repeated(self) -> bool:
+        """Whether any user has sent a second transaction."""
+        return self._made > len(self.users)
+
+    def genesis(self, shards: int) -> bytes:
+        """The genesis file. The command itself writes it, so it follows every change of the defaults."""
+        words = [f"--chain-id={CHAIN['chain_id']}", f"--producer={CHAIN['producer']}"]
+        words += [f"--shards={shards}", f"--fund={data(DEPLOYER.recipient)}=1000000"]
+        words += [] if self._min_epoch_ms is None else [f"--min-epoch-ms={self._min_epoch_ms}"]
+        said = io.StringIO()
+        with scratch_folder() as folder, redirect_stdout(said), redirect_stderr(said):
+            path = folder / "genesis.json"
+            new_genesis.main([*words, f"--output={path}"], standalone_mode=False)
+            fields = orjson.loads(path.read_bytes())
+        fields["alloc"] |= {data(each): FUNDED for each in self.users}
+        return orjson.dumps(fields)
+
+    async def set_up(self, client: RpcClient) -> None:
+        """Deploy the dapp. Raises Rejected, Unavailable."""
+        for stage in filter(None, self._dapp.set_up):
+            await carry_out(client, _COMMON, [(DEPLOYER, each) for each in stage], len(stage))
+
+    def next(self) -> Order:
+        """The next user's transaction."""
+        nonce, user = divmod(self._made, len(self.users))
+        self._made += 1
+        (kind,) = self.load.shares
+        return Order(user, kind, unsigned(self._dapp.action(user), nonce, _COMMON))
+
+    def orders(self, count: int) -> list[Order]:
+        """So many of the next transactions."""
+        return [self.next() for _ in range(count)]
+
+
+def traffic_of(
+    load: Load, shards: int, users: Sequence[Recipient], min_epoch_ms: int | None = None
+) -> Traffic | DeployedTraffic:
+    """Any load among these users. A best case has more contracts for more `shards`."""
+    if load.dapp is None:
+        return Traffic(load, shards, users)
+    return DeployedTraffic(load, load.dapp, users[: load.dapp.users_max], min_epoch_ms)
