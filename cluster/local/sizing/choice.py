@@ -44,6 +44,11 @@ def shards_for(cores: int) -> int:
     return 1 << (_room_for_slaves(cores).bit_length() - 1)
 
 
+def cores_for(slaves: int) -> int:
+    """The fewest cores of which so many slaves take no more than their two thirds."""
+    return math.ceil(3 * slaves / 2)
+
+
 def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
     """The lines that tell what a new cluster has got, and how to get more if it has too few shards for its cores."""
     slaves = counted(len(config.slaves), "slave")

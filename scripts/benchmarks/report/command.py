@@ -1,11 +1,7 @@
-"""Runs benchmarks in turn, each in a process of its own, and writes their tables into the manual.
-
-The README's figures are read from the new page, so they can't differ from it.
-"""
+"""Runs benchmarks in turn, each in a process of its own, and writes their tables into the manual."""
 
 from __future__ import annotations
 
-import re
 import shutil
 import subprocess
 import sys
@@ -19,14 +15,19 @@ import orjson
 
 from benchmarks.local_cluster import scratch_folder, stop
 from benchmarks.report.contents import PART_NAMES, SLOW, SOURCES, Source, command_of
+from benchmarks.report.derived import (
+    BREAK_EVEN,
+    CORES_PART,
+    break_even_module,
+    cores_part,
+    headlines,
+)
 from benchmarks.report.manual import (
     PAGE,
     PICTURES,
     README,
     markdown,
-    parts_of,
     require_parts,
-    rows_of,
     with_parts,
 )
 from benchmarks.report.stamp import stamped
@@ -45,8 +46,9 @@ TIMEOUT_S: Final = 3_600
 def report(names: tuple[str, ...], with_slow: bool) -> None:
     """Run benchmarks in turn, and write their figures into the manual.
 
-    Without names, it runs all but the slow ones. The machine should do nothing else. It changes docs/performance.md
-    and the README after each benchmark. One that fails or isn't run keeps its figures.
+    Without names, it runs all but the slow ones. The machine should do nothing else. It changes docs/performance.md,
+    the README, and the number of cores that new-genesis advises, after each benchmark. One that fails or isn't run
+    keeps its figures.
     """
     chosen = [*(names or (each for each in SOURCES if each not in SLOW)), *(SLOW * with_slow)]
     write_report(ROOT, {name: SOURCES[name] for name in chosen})
@@ -55,7 +57,7 @@ def report(names: tuple[str, ...], with_slow: bool) -> None:
 def write_report(root: Path, sources: Mapping[str, Source]) -> None:
     """Run the benchmarks, and write the manual under `root` after each. Raises Rejected in the end if any failed."""
     # A page without the right marks should fail now, not after minutes.
-    require_parts((root / PAGE).read_text(), PART_NAMES)
+    require_parts((root / PAGE).read_text(), PART_NAMES | {CORES_PART})
     require_parts((root / README).read_text(), {""})
     failures, began = [], time.monotonic()
     for number, (name, source) in enumerate(sources.items(), 1):
@@ -93,7 +95,7 @@ def run(command: str, folder: Path) -> list[Figures]:
 
 
 def write_manual(root: Path, command: str, source: Source, tables: Sequence[Figures]) -> None:
-    """Write one benchmark's parts of the page, and the README's figures. Raises Rejected if a part has no table."""
+    """Write one benchmark's parts of the page, and what follows from them. Raises Rejected if a part has no table."""
     parts = {}
     for name, part in source.parts.items():
         chosen = [
@@ -102,20 +104,15 @@ def write_manual(root: Path, command: str, source: Source, tables: Sequence[Figu
         if not chosen:
             raise Rejected(f"it has no table for the part {name!r}")
         parts[name] = stamped(command, "\n".join([*chosen, ""]))
-    page = with_parts((root / PAGE).read_text(), parts)
-    readme = with_parts((root / README).read_text(), {"": headlines(page)})
-    (root / PAGE).write_text(page)
-    (root / README).write_text(readme)
+    write_page(root, with_parts((root / PAGE).read_text(), parts))
 
 
-def headlines(page: str) -> str:
-    """The README's figures, from the page."""
-    rates = [
-        (f"{row['load']}, per second for {row['seconds']} s", row["committed/s"])
-        for row in rows_of(page, "sustained")
-    ]
-    (idle,) = (row for row in rows_of(page, "latency") if row["load"] == "none")
-    median_ms = idle["receipt after p50 / p99, ms"].partition(" /")[0]
-    rows = [*rates, ("time to a receipt on an idle cluster", f"{median_ms} ms")]
-    cores = re.findall(r"\d+ cores", parts_of(page)["sustained"])[-1]
-    return markdown(Figures("", (f"with 4 shards on {cores}", "measured"), rows))
+def write_page(root: Path, page: str) -> None:
+    """Write the page, and all that follows from its figures."""
+    texts = {
+        PAGE: with_parts(page, {CORES_PART: cores_part(page)}),
+        README: with_parts((root / README).read_text(), {"": headlines(page)}),
+        BREAK_EVEN: break_even_module(page),
+    }
+    for path, text in texts.items():
+        (root / path).write_text(text)

@@ -28,7 +28,7 @@ SOURCES: Final = {
     "sustained": Source("", {"sustained": PagePart()}),
     "scale": Source(
         "--warm 10 --epochs 5 --chart scale.svg",
-        {"scale": PagePart(without=("busiest", "wait, p50, ms"))},
+        {"scale": PagePart(without=("of linear", "master busy", "wait, p50, ms"))},
         pictures=("scale.svg",),
     ),
     "against-anvil": Source(

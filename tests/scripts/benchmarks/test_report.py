@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
+import runpy
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
-from benchmarks.report.command import headlines, write_manual, write_report
+from benchmarks.report.command import write_manual, write_report
 from benchmarks.report.contents import SOURCES, command_of
+from benchmarks.report.derived import BREAK_EVEN, break_even_module, cores_part, headlines
 from benchmarks.report.manual import (
     PAGE,
     PART,
@@ -19,7 +22,7 @@ from benchmarks.report.manual import (
     rows_of,
     tables_of,
 )
-from benchmarks.report.stamp import fault_of, stamped
+from benchmarks.report.stamp import commit_in, fault_of, stamped
 from benchmarks.results import Figures
 
 from cluster import ROOT
@@ -27,9 +30,11 @@ from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.versions import RELEASE
 
 TEXT = (ROOT / PAGE).read_text()
-RATES = [("payments", "60", "2,222"), ("swaps", "58", "999")]
+RATES = [("payments", "60", "2,222", "3,333", "4,444"), ("swaps", "58", "999", "888", "777")]
 RUNS = {
-    "sustained": [Figures("rates", ("load", "seconds", "committed/s"), RATES)],
+    "sustained": [
+        Figures("rates", ("load", "seconds", "committed/s", "one shard/s", "anvil/s"), RATES)
+    ],
     "against-anvil": [
         Figures("rates", ("load", "QuarkParsec/s"), [("payment", "1,111")]),
         Figures("CPU", ("load", "QuarkParsec"), [("payment", "7")]),
@@ -48,6 +53,7 @@ RATE = re.compile(
     r"(?<![\w-])\d[\d,.]*\+? (?:[\w-]+ )?(?:transfers|transactions|payments|swaps|reads|tx)"
     r"(?: a second| per second|/s)"
     r"|\d ?(?:TPS|tps|committed/s)|(?:a|per) second[^|\n]*\| *\d[\d,]*(?: \([^|]*\))? *\|"
+    r"|per second.*\n\|---.*\n\|[^|\n]*\| *\d"
 )
 """A rate in a sentence or in a table. Limits, such as those on requests, are no measurements."""
 
@@ -55,10 +61,20 @@ RATE = re.compile(
 @pytest.fixture
 def root(tmp_path: Path) -> Path:
     """A copy of what the report writes."""
-    (tmp_path / PAGE).parent.mkdir()
-    for page in (PAGE, README):
-        shutil.copyfile(ROOT / page, tmp_path / page)
+    for path in (PAGE, README, BREAK_EVEN):
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(ROOT / path, tmp_path / path)
     return tmp_path
+
+
+def model(title: str, **loads: tuple[int, ...]) -> Figures:
+    """A table of the model, from each load's rates on 1, 2, 4 and 16 slaves."""
+    rows = [
+        (load, str(slaves), f"{rate:,}")
+        for load, rates in loads.items()
+        for slaves, rate in zip((1, 2, 4, 16), rates, strict=True)
+    ]
+    return Figures(title, ("load", "slaves", "committed/s"), rows)
 
 
 def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Path) -> None:
@@ -72,17 +88,62 @@ def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Pat
     assert fault_of(parts_of(page)["latency"], "cluster --now", RELEASE) is None
     assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
     assert list(tables_of(parts_of(page)["throughput"])) == ["rates", "CPU"]
-    assert parts_of(readme)[""].splitlines()[2:] == [
-        "| payments, per second for 60 s | 2,222 |",
-        "| swaps, per second for 58 s | 999 |",
-        "| time to a receipt on an idle cluster | 44 ms |",
-    ]
+    head, _, *rows, _, last = parts_of(readme)[""].splitlines()
+    assert head.endswith(" cores, committed per second | 4 shards | 1 shard | anvil |")
+    assert rows == ["| payments | 2,222 | 3,333 | 4,444 |", "| swaps | 999 | 888 | 777 |"]
+    assert last.endswith("a receipt takes 44 ms.")
+
+
+@pytest.mark.parametrize(
+    ("coin", "cores"),
+    [
+        ((1_000, 1_200, 1_500, 3_000), 3),
+        ((1_000, 1_190, 1_500, 3_000), 6),
+        ((1_000, 1_300, 1_100, 3_000), 24),
+        ((1_000, 1_300, 1_500, 900), None),
+    ],
+)
+def test_shards_pay_from_the_size_from_which_on_the_median_dapp_gains_a_fifth(
+    root: Path, coin: tuple[int, ...], cores: int | None
+) -> None:
+    linear = (10, 20, 40, 160)
+    dapps = model("a model", mint=(500, 400, 400, 400), coin=coin, ether=linear)
+    best = model("best cases", token=linear, pairs=linear)
+    write_manual(root, "scale", SOURCES["scale"], [dapps, best])
+    assert runpy.run_path(str(root / BREAK_EVEN))["BREAK_EVEN_CORES"] == cores
+    page, readme = (parts_of((root / each).read_text()) for each in (PAGE, README))
+    words = f"shards pay from {cores} cores on" if cores else "shards don't pay"
+    assert words in page["cores"]
+    assert words in readme[""]
+    assert f"| 4 | 6 | {coin[2] / 1_000:.2f} |" in page["cores"]
+
+
+@pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
+def test_a_stamp_names_the_commit_and_says_if_the_code_differs_from_it(
+    root: Path, monkeypatch
+) -> None:
+    def git(*words: str) -> str:
+        who = "-c", "user.name=test", "-c", "user.email=test@example.org"
+        return subprocess.check_output([shutil.which("git"), *who, *words], cwd=root, text=True)
+
+    monkeypatch.setenv("GIT_CEILING_DIRECTORIES", str(root.parent))
+    monkeypatch.setattr("benchmarks.report.stamp.ROOT", root)
+    assert commit_in(root) == ""
+    git("init", "--quiet")
+    git("add", ".")
+    git("commit", "--quiet", "--message", "Begin")
+    commit = git("rev-parse", "HEAD")[:8]
+    for path in (PAGE, README, BREAK_EVEN):
+        (root / path).write_text("new figures")
+    assert f", commit {commit}: " in stamped("gas", "")
+    (root / "cluster" / "faster.py").touch()
+    assert commit_in(root) == f", commit {commit} with changes"
 
 
 def test_a_benchmarks_picture_goes_into_the_manual(root: Path, monkeypatch) -> None:
     def run(command: str, folder: Path) -> list[Figures]:
         (folder / command.split()[-1]).write_text("<svg/>")
-        return [Figures("a model", ("load", "slaves"), [("payments", "4")])]
+        return [model("a model", payments=(1, 2, 3, 4))]
 
     monkeypatch.setattr("benchmarks.report.command.run", run)
     (root / PICTURES).mkdir()
@@ -163,6 +224,11 @@ def test_the_page_has_no_times_sizes_or_tables_of_its_own() -> None:
 
 def test_the_readme_shows_the_figures_of_the_page() -> None:
     assert parts_of((ROOT / README).read_text()) == {"": headlines(TEXT)}
+
+
+def test_the_page_and_the_node_have_the_cores_that_follow_from_the_model() -> None:
+    assert parts_of(TEXT)["cores"] == cores_part(TEXT)
+    assert (ROOT / BREAK_EVEN).read_text() == break_even_module(TEXT)
 
 
 def test_rates_stand_only_in_generated_parts() -> None:
