@@ -52,6 +52,8 @@ from cluster.disk.durable import write_file
 from cluster.following.keys import add_key, key_beside
 from cluster.gateway.page.faucet_key import faucet_key_beside
 from cluster.local.directory.rollback import Rollback
+from cluster.local.sizing.choice import small_machine_notes
+from cluster.local.sizing.cores import usable_cores
 from quarkparsec.chain.fees import TRANSACTION_GAS, lowest_base_fee
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address
@@ -421,7 +423,7 @@ def _describe(output: Path, genesis: Genesis, of_coinbase: str, key_file: Path |
         click.echo(line)
     if denied := genesis.permissions.denied_senders:
         click.echo(f"Who is denied: {how_many(denied)}")
-    for line in _choices(genesis):
+    for line in (*_choices(genesis), *small_machine_notes(genesis.shard_count, usable_cores())):
         click.echo(line)
     for note in deployer_notes([*map(data, senders)], [*map(data, deployers)]):
         click.echo(note)

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 
 from cluster.configuration.cluster_file import GATEWAY_PROCESSES_MAX, ClusterConfig
 from cluster.local.directory.shape import SLAVES
+from cluster.local.sizing.break_even import BREAK_EVEN_CORES
 from quarkparsec.codec.plurals import counted
 
 SLAVES_MAX: Final = 64
@@ -65,6 +66,15 @@ def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
             else f"start a new chain with --shards {enough}, or run quarkparsec reshard and quarkparsec run-slave"
         )
         yield f"With {counted(shards, 'shard')}, some of these cores stay idle. For more, {how}."
+
+
+def small_machine_notes(shards: int, cores: int) -> Iterator[str]:
+    """The line that tells whoever makes a chain that its shards won't pay on so many cores, if they won't."""
+    if shards > 1 and BREAK_EVEN_CORES is not None and cores < BREAK_EVEN_CORES:
+        yield (
+            f"Note: shards pay from about {BREAK_EVEN_CORES} cores on, and this machine has {cores}. If the chain "
+            "will run on so few, --shards 1 is often faster; quarkparsec reshard doubles the shards later"
+        )
 
 
 def _room_for_slaves(cores: int) -> int:

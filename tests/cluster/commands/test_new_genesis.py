@@ -177,6 +177,20 @@ def test_a_deployer_that_may_not_send_is_noted(tmp_path, senders, is_noted):
 FUNDED = "--chain-id", "7", "--fund", f"{RICH}=5"
 
 
+@pytest.mark.parametrize(
+    ("shards", "cores", "enough", "is_noted"),
+    [(4, 5, 6, True), (2, 5, 6, True), (4, 6, 6, False), (1, 5, 6, False), (4, 5, None, False)],
+)
+def test_several_shards_on_too_few_cores_get_a_note(
+    tmp_path, monkeypatch, shards, cores, enough, is_noted
+):
+    monkeypatch.setattr("cluster.local.sizing.choice.BREAK_EVEN_CORES", enough)
+    monkeypatch.setattr("cluster.commands.new_genesis.usable_cores", lambda: cores)
+    code, said, _ = run(tmp_path, *FUNDED, "--shards", str(shards))
+    assert (code, "shards pay from" in said) == (0, is_noted)
+    assert ("about 6 cores on, and this machine has 5" in said) == is_noted
+
+
 def test_a_new_chain_has_steady_fees_and_ethereums_pace_and_says_so(tmp_path):
     _, said, genesis = run(tmp_path, *FUNDED)
     assert (genesis.base_fee_doubling_s, 0 < genesis.heartbeat_ms <= 12_000) == (72, True)
