@@ -1,0 +1,88 @@
+"""One account deploys each dapp with the defaults, its calls succeed, and its payees repeat."""
+
+from __future__ import annotations
+
+import shutil
+from collections import Counter
+
+import orjson
+import pytest
+from benchmarks.ordinary.dapps import DEPLOYER
+from benchmarks.ordinary.deployed import traffic_of
+from benchmarks.ordinary.keys import addresses
+from benchmarks.ordinary.loads import LOADS
+from benchmarks.scale.model import Setting
+from benchmarks.scale.running import run_all
+from click.testing import CliRunner
+
+from cluster.commands import new_genesis
+from quarkparsec.codec.quantities import data
+from quarkparsec.types import Recipient
+
+DAPPS = [name for name, load in LOADS.items() if load.dapp]
+USERS = [Recipient(each.to_bytes(20)) for each in range(10**6, 10**6 + 5_000)]
+needs_npm = pytest.mark.skipif(shutil.which("npm") is None, reason="the contracts come from npm")
+
+
+def test_the_chain_is_that_of_new_genesis_and_its_users_have_only_ether(tmp_path):
+    path = tmp_path / "chain.json"
+    CliRunner().invoke(new_genesis.main, f"--chain-id 1 --shards 2 --output '{path}'")
+    usual = orjson.loads(path.read_bytes())
+    ours = orjson.loads(traffic_of(LOADS["ether"], 2, USERS[:3]).genesis(2))
+    differing = {name for name in usual | ours if usual.get(name) != ours.get(name)}
+    assert differing == {"chain_id", "producer", "coinbase", "alloc"}
+    added = {
+        name: list(each) for name, each in ours["alloc"].items() if name not in usual["alloc"]
+    }
+    assert added == {data(each): ["balance"] for each in (DEPLOYER.recipient, *USERS[:3])}
+
+
+def test_a_chain_can_have_another_pace():
+    traffic = traffic_of(LOADS["ether"], 1, USERS[:3], min_epoch_ms=0)
+    assert orjson.loads(traffic.genesis(1))["min_epoch_ms"] == 0
+
+
+@pytest.mark.parametrize("users", [2_000, 5_000])
+def test_payees_repeat_equally_often_however_many_users_there_are(users):
+    orders = traffic_of(LOADS["ether"], 4, USERS[:users]).orders(20_000)
+    paid = Counter(each.unsigned.to for each in orders)
+    new = paid.keys() - set(USERS)
+    assert {paid[each] for each in new} == {1}
+    assert len(new) == pytest.approx(5_000, rel=0.05)
+    assert sum(count for _, count in paid.most_common(20)) == pytest.approx(1_500, rel=0.1)
+
+
+@needs_npm
+def test_a_third_of_the_shops_payments_go_to_five_merchants():
+    orders = traffic_of(LOADS["shops"], 4, USERS).orders(6_000)
+    paid = Counter(each.unsigned.data[4:36] for each in orders)
+    *merchants, next_busiest = (count for _, count in paid.most_common(6))
+    assert merchants == pytest.approx([400] * 5, rel=0.15)
+    assert next_busiest < 100
+
+
+@needs_npm
+def test_eight_relayers_send_in_the_order_of_their_nonces_for_many_holders():
+    orders = traffic_of(LOADS["relayers"], 4, USERS).orders(800)
+    assert [(each.unsigned.nonce, each.user) for each in orders] == [
+        (nonce, user) for nonce in range(100) for user in range(8)
+    ]
+    assert len({each.unsigned.data[4:36] for each in orders}) > 600
+
+
+@needs_npm
+@pytest.mark.parametrize("name", DAPPS)
+def test_no_transaction_chooses_a_place(name):
+    dapp = LOADS[name].dapp(addresses(8))
+    actions = [each for stage in dapp.set_up for each in stage] + [dapp.action(0)]
+    assert {each.listed for each in actions} == {()}
+
+
+@needs_npm
+@pytest.mark.processes
+@pytest.mark.parametrize("name", DAPPS)
+def test_the_calls_succeed_on_two_shards_also_when_users_come_back(name):
+    """A run fails unless its set-up succeeds, and the calls whose receipts it reads leave logs."""
+    (found,) = run_all([Setting(name, 2, 20, 20, 1, 2, 0)], jobs=1)
+    assert found.has_repeated
+    assert sum(found.blocks) > 0
