@@ -62,7 +62,7 @@ async def fund(
 
 
 async def carry_out(
-    client: RpcClient, common: CommonFields, steps: Sequence[Step], at_once: int = SENDS_PER_BATCH
+    client: RpcClient, common: CommonFields, steps: Sequence[Step]
 ) -> list[dict[str, Any]]:
     """Send transactions, and return their receipts once all have succeeded. Raises Rejected, Unavailable."""
     wallets = dict.fromkeys(wallet for wallet, _ in steps)
@@ -71,7 +71,7 @@ async def carry_out(
         wallet.sign(unsigned(action, next(nonces[wallet]), common)) for wallet, action in steps
     ]
     receipts = []
-    for chunk in chunks(signed, at_once):
+    for chunk in chunks(signed, SENDS_PER_BATCH):
         await client.all(("eth_sendRawTransaction", [data(each.raw)]) for each in chunk)
         for each in chunk:
             receipts.append(await wait_for_receipt(client, each.hash, POLL_S, RECEIPT_TIMEOUT_S))

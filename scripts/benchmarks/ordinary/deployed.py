@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import itertools
 from collections.abc import Sequence
 from contextlib import redirect_stderr, redirect_stdout
 from typing import Final
@@ -16,9 +17,11 @@ from benchmarks.ordinary.loads import FEE_CAP, TIP, Load, Order, Traffic
 from cluster.access.rpc_client import RpcClient
 from cluster.commands import new_genesis
 from cluster.commands.loadtest.fees import Fees
-from cluster.commands.loadtest.funding import carry_out
+from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
 from cluster.commands.loadtest.workload import CommonFields, unsigned
+from cluster.commands.sending.asking import wait_for_receipt
 from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient
 
 _COMMON: Final = CommonFields(CHAIN["chain_id"], Fees(TIP, FEE_CAP))
@@ -55,9 +58,18 @@ class DeployedTraffic:
         return orjson.dumps(fields)
 
     async def set_up(self, client: RpcClient) -> None:
-        """Deploy the dapp. Raises Rejected, Unavailable."""
-        for stage in filter(None, self._dapp.set_up):
-            await carry_out(client, _COMMON, [(DEPLOYER, each) for each in stage], len(stage))
+        """Deploy the dapp. Raises Rejected, Unavailable.
+
+        A stage is sent whole: the load test's small batches would take a block each, and so minutes for the Safes.
+        """
+        nonces = itertools.count()
+        for stage in self._dapp.set_up:
+            signed = [DEPLOYER.sign(unsigned(each, next(nonces), _COMMON)) for each in stage]
+            await client.all(("eth_sendRawTransaction", [data(each.raw)]) for each in signed)
+            for each in signed:
+                receipt = await wait_for_receipt(client, each.hash, POLL_S, RECEIPT_TIMEOUT_S)
+                if receipt["status"] != "0x1":
+                    raise Rejected(f"the set-up of {self.load.title} has failed")
 
     def next(self) -> Order:
         """The next user's transaction."""

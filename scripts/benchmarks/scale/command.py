@@ -30,7 +30,7 @@ CHECKED_EPOCHS: Final = 3
 """The check's real clusters count so many times as many epochs, because they are noisy."""
 ROUND_TRIP_MS: Final = 0.2
 """Within a data centre. The check's loopback is shorter, but both are nothing beside an epoch."""
-DEFAULT_LOADS: Final = ("coin", "shops", "safes", "swaps", "mint", "pairs")
+DEFAULT_LOADS: Final = ("coin", "shops", "relayers", "safes", "swaps", "mint", "pairs")
 TITLE: Final = "a model with a core for each process"
 
 

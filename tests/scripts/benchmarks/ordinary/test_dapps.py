@@ -7,16 +7,19 @@ from collections import Counter
 
 import orjson
 import pytest
+from benchmarks.local_cluster import LocalCluster
 from benchmarks.ordinary.dapps import DEPLOYER
 from benchmarks.ordinary.deployed import traffic_of
 from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS
+from benchmarks.ordinary.real_run import SignedLoad
 from benchmarks.scale.model import Setting
 from benchmarks.scale.running import run_all
 from click.testing import CliRunner
 
 from cluster.commands import new_genesis
 from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient
 
 DAPPS = [name for name, load in LOADS.items() if load.dapp]
@@ -86,3 +89,13 @@ def test_the_calls_succeed_on_two_shards_also_when_users_come_back(name):
     (found,) = run_all([Setting(name, 2, 20, 20, 1, 2, 0)], jobs=1)
     assert found.has_repeated
     assert sum(found.blocks) > 0
+
+
+@needs_npm
+@pytest.mark.processes
+def test_a_set_up_that_runs_out_of_gas_ends_the_run(monkeypatch):
+    monkeypatch.setattr("benchmarks.ordinary.dapps.GAS_PER_HOLDER", 10_000)
+    monkeypatch.setattr(LocalCluster, "wait_until_at_rest", lambda _: None)
+    signed = SignedLoad(traffic_of(LOADS["coin"], 1, addresses(8)), count=8, backlog=8)
+    with pytest.raises(Rejected, match=r"the set-up of .* has failed"), signed.on_cluster(1, 1):
+        pass
