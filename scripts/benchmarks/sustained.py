@@ -23,8 +23,6 @@ PER_S_MAX: Final = {"ether": 10_000, "pay": 6_000, "token": 2_500, "pairs": 2_00
 """More transactions than two cores can serve."""
 OTHER_DAPPS_PER_S_MAX: Final = 5_000
 STRETCHES: Final = 6
-BACKLOGS_MIN: Final = 4
-"""A dapp has the backlog of so many shards at least. One block of a lone shard could take a smaller one whole."""
 OURS, ONE_SHARD, ANVIL = "sustained", "one shard", "anvil"
 """The keys of the nodes in the JSON file."""
 
@@ -95,7 +93,7 @@ def _sign(
     name: str, seconds: int, users: int, transactions: int, shards: int, min_epoch_ms: int | None
 ) -> SignedLoad:
     load = LOADS[name]
-    backlog = load.backlog * (max(shards, BACKLOGS_MIN) if load.dapp else shards)
+    backlog = load.backlog_for(shards)
     per_s = PER_S_MAX.get(name, OTHER_DAPPS_PER_S_MAX if load.dapp else PER_S_MAX["token"])
     enough = backlog + seconds * per_s
     users = users or (backlog if load.dapp else enough)

@@ -68,6 +68,15 @@ class Load(NamedTuple):
         """The title, for a place where dapps and best cases stand together."""
         return self.title if self.dapp else f"{self.title} (best case)"
 
+    def backlog_for(self, shards: int) -> int:
+        """The backlog of a whole cluster.
+
+        A dapp's `backlog` is about one full block. A busy cluster begins an epoch before its clients have replaced
+        the last block, so it commits at most half of its backlog in each. So up to four shards get two blocks each.
+        Larger clusters get fewer, because they gain less, and the model's time grows with the backlog.
+        """
+        return self.backlog * (min(2 * shards + 1, shards + 4) if self.dapp else shards)
+
     def users_for(self, epochs: int, backlog: int) -> int:
         """The users for each shard. In a best case, nobody sends twice in so many epochs, however fast they are.
 
@@ -91,8 +100,8 @@ LOADS: Final = {
     "shops": _deployed("the stablecoin, a third to five merchants", dapps.Shops, 1_100),
     "relayers": _deployed("the stablecoin, sent by eight relayers", dapps.Relayers, 700),
     "safes": _deployed("the stablecoin, paid by Safes", dapps.Safes, 700),
-    "swaps": _deployed("Uniswap v2 swaps on pairs of one factory", dapps.Swaps, 500),
-    "mint": _deployed("mints of NFTs with one counter", dapps.Mint, 800),
+    "swaps": _deployed("Uniswap v2 swaps on pairs of one factory", dapps.Swaps, 650),
+    "mint": _deployed("mints of NFTs with one counter", dapps.Mint, 1_000),
     "vault": _deployed("deposits in one vault", dapps.Vault, 800),
     "pay": Load("payments", {Kind.PAYMENT: 1}, 2_900),
     "token": Load("transfers of one spread ERC-20 token", {Kind.SPREAD_TOKEN: 1}, 900),

@@ -16,6 +16,9 @@ from benchmarks.ordinary.flood import Flood
 from benchmarks.ordinary.keys import sign_orders
 from benchmarks.ordinary.loads import Traffic
 
+SHARD_BACKLOG_MAX: Final = 12_000
+"""A shard's txpool refuses transactions above 16,384. One shard alone can't take the backlog of a large cluster."""
+
 
 class RealRun(NamedTuple):
     """A node that is set up, and what is to be sent to it."""
@@ -42,15 +45,15 @@ class SignedLoad:
     def on_cluster(self, shards: int, slaves: int) -> Iterator[RealRun]:
         """Start a cluster, and set it up. Raises Rejected, Unavailable."""
         with running_cluster(None, slaves, genesis=self._traffic.genesis(shards)) as local:
-            yield self._set_up(local)
+            yield self._set_up(local, min(self._backlog, shards * SHARD_BACKLOG_MAX))
 
     @contextmanager
     def on_anvil(self, program: Path) -> Iterator[RealRun]:
         """Start anvil with the same accounts, and set it up. Raises Rejected, Unavailable."""
         with running_anvil(program, self._traffic.genesis(1)) as anvil:
-            yield self._set_up(anvil)
+            yield self._set_up(anvil, min(self._backlog, SHARD_BACKLOG_MAX))
 
-    def _set_up(self, node: Node) -> RealRun:
+    def _set_up(self, node: Node, backlog: int) -> RealRun:
         node.run(self._traffic.set_up)
         unsent = zip(self._kinds, self._signed, strict=True)
-        return RealRun(node, Flood(unsent, self._traffic.load.shares, self._backlog))
+        return RealRun(node, Flood(unsent, self._traffic.load.shares, backlog))

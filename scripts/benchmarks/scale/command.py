@@ -25,7 +25,7 @@ from quarkparsec.limits import SHARDS_MAX
 
 SIZES: Final = [2**power for power in range(SHARDS_MAX.bit_length())]
 LONE_BACKLOG_FACTOR: Final = 3
-"""For one shard alone. Its block could take the usual backlog whole, and it would then wait for the clients."""
+"""For a best case on one shard. Its block could take the usual backlog whole, and it would then wait for clients."""
 CHECKED_EPOCHS: Final = 3
 """The check's real clusters count so many times as many epochs, because they are noisy."""
 ROUND_TRIP_MS: Final = 0.2
@@ -47,11 +47,8 @@ class Sizing(NamedTuple):
 
     def setting(self, name: str, slaves: int) -> Setting:
         load = LOADS[name]
-        # Two shards that gain nothing still need the backlog of one alone.
-        is_lone = slaves < LONE_BACKLOG_FACTOR if load.dapp else slaves == 1
-        backlog = (
-            self.backlog or load.backlog * (LONE_BACKLOG_FACTOR if is_lone else slaves) // slaves
-        )
+        factor = LONE_BACKLOG_FACTOR if slaves == 1 and not load.dapp else 1
+        backlog = self.backlog or factor * load.backlog_for(slaves) // slaves
         users = self.users or load.users_for(self.warm + self.epochs, backlog)
         rest = self.warm, self.epochs, self.round_trip_ms, not self.own_cores, self.min_epoch_ms
         return Setting(name, slaves, users * slaves, backlog * slaves, *rest)

@@ -109,10 +109,10 @@ def test_the_chart_divides_each_load_by_its_own_rate_on_one_shard(tmp_path, monk
     assert [list(each.get_ydata()) for each in lines] == [[1, 1.5], [1, 0.8], [1, 4]]
 
 
-def test_a_small_cluster_gives_a_dapp_the_backlog_of_one_shard_alone(asked, tmp_path):
+def test_a_small_cluster_has_two_blocks_of_a_dapp_waiting_for_each_shard(asked, tmp_path):
     results_of("scale --load coin --load token --no-check", tmp_path)
     assert [each.backlog for each in asked] == [
-        *(3_300, 3_300, 4_400, 17_600),
+        *(3_300, 5_500, 8_800, 22_000),
         *(2_700, 1_800, 3_600, 14_400),
     ]
 
