@@ -5,16 +5,9 @@ half of the relays, programs and exchanges are spread. OpenZeppelin's contracts 
 So do tables, spread and unspread, in which each walk changes what the next one has to read.
 """
 
-import json
-import posixpath
-import re
-import shutil
-import subprocess
-import tarfile
 from itertools import cycle
-from tempfile import TemporaryDirectory
 
-from benchmarks.npm import run_npm
+from benchmarks.solidity import compiled
 from benchmarks.workloads.uniswap_code import creation_code
 
 from quarkparsec.chain.creation import create_address
@@ -24,11 +17,9 @@ from quarkparsec.state.spreading import SPREAD_ADDRESS, SWITCH_ON, part_of
 from tests.conformance.blocks.load import ETHER, Load, Wallet
 from tests.runners.assembler import deploying
 from tests.simulation.walks import STEPS_MAX, WALKER, draw_walk, gas_of, new_table
-from tests.system.clients.toolbox import HERE, installed_packages
 from tests.system.processes.payers import ask
 from tests.system.processes.running_cluster import ROOT
 
-OPEN_ZEPPELIN = "@openzeppelin/contracts@5.4.0"
 SOURCE = ROOT / "tests" / "conformance" / "blocks" / "libraries.sol"
 NEVER = 2**64
 GAS = 300_000
@@ -36,43 +27,9 @@ TABLE_SLOTS = 64
 """Few, because the specification hashes the whole state for every block."""
 
 
-def compile_libraries(folder):
+def compile_libraries():
     """The creation codes of `libraries.sol`, by name."""
-    run_npm("pack", OPEN_ZEPPELIN, f"--pack-destination={folder}", without_npm="needs npm")
-    (path,) = folder.glob("openzeppelin-*.tgz")
-    with tarfile.open(path) as archive:
-        files = {
-            each.name: archive.extractfile(each).read().decode()
-            for each in archive
-            if each.name.endswith(".sol")
-        }
-    sources, wanted = {}, [(SOURCE.name, SOURCE.read_text())]
-    for name, text in wanted:  # only those that are imported, because the compiler is slow
-        if name not in sources:
-            sources[name] = {"content": text}
-            found = re.findall(r'^import [^"]*"(.*)";', text, re.MULTILINE)
-            paths = (
-                posixpath.normpath(posixpath.join(posixpath.dirname(name), at)) for at in found
-            )
-            wanted += [(at, files[at]) for at in paths]
-    settings = {"outputSelection": {SOURCE.name: {"*": ["evm.bytecode.object"]}}}
-    asked = {
-        "language": "Solidity",
-        "sources": sources,
-        "settings": settings | {"evmVersion": "cancun"},
-    }
-    with TemporaryDirectory() as folder:  # it keeps its answers beside itself
-        done = subprocess.run(
-            [shutil.which("node"), shutil.copy(HERE / "programs" / "solc.cjs", folder)],
-            input=json.dumps(asked).encode(),
-            env={"NODE_PATH": str(installed_packages())},
-            capture_output=True,
-            check=True,
-        )
-    answer = json.loads(done.stdout)
-    assert answer.get("contracts"), answer
-    compiled = answer["contracts"][SOURCE.name].items()
-    return {name: bytes.fromhex(each["evm"]["bytecode"]["object"]) for name, each in compiled}
+    return compiled(SOURCE, is_optimised=False)
 
 
 class SpreadLoad(Load):

@@ -142,8 +142,8 @@ def poll(rpc, filter_id, collected, count):
 
 
 @pytest.fixture(scope="module")
-def codes(tmp_path_factory):
-    return compile_libraries(tmp_path_factory.mktemp("libraries"))
+def codes():
+    return compile_libraries()
 
 
 @pytest.mark.parametrize("seed", range(amount("BLOCK_SEEDS", 1)))
