@@ -70,7 +70,7 @@ def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
 
 def small_machine_notes(shards: int, cores: int) -> Iterator[str]:
     """The line that tells whoever makes a chain that its shards won't pay on so many cores, if they won't."""
-    if shards > 1 and BREAK_EVEN_CORES is not None and cores < BREAK_EVEN_CORES:
+    if shards > 1 and cores < (BREAK_EVEN_CORES or 0):
         yield (
             f"Note: shards pay from about {BREAK_EVEN_CORES} cores on, and this machine has {cores}. If the chain "
             "will run on so few, --shards 1 is often faster; quarkparsec reshard doubles the shards later"

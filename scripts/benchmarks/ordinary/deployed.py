@@ -79,7 +79,7 @@ class DeployedTraffic:
         return Order(user, kind, unsigned(self._dapp.action(user), nonce, _COMMON))
 
     def orders(self, count: int) -> list[Order]:
-        """So many of the next transactions."""
+        """The next `count` transactions."""
         return [self.next() for _ in range(count)]
 
 

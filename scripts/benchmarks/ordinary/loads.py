@@ -172,7 +172,7 @@ class Traffic:
             yield order
 
     def orders(self, count: int) -> list[Order]:
-        """So many of the next transactions, or fewer if a user would have to send a second one."""
+        """The next `count` transactions, or fewer if a user would have to send a second one."""
         return list(islice(self.once_each(), count))
 
     def _action(self, user: int) -> tuple[int, bytes, int, bytes]:

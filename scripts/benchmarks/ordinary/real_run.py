@@ -32,7 +32,7 @@ class RealRun(NamedTuple):
 
 
 class SignedLoad:
-    """The same transactions for any number of nodes. There are `count`, unless a best case has fewer users."""
+    """Transactions that any number of nodes can get. There are `count`, unless a best case has fewer users."""
 
     def __init__(self, traffic: Traffic | DeployedTraffic, count: int, backlog: int) -> None:
         orders = traffic.orders(count)
