@@ -53,7 +53,7 @@ from cluster.following.keys import add_key, key_beside
 from cluster.gateway.page.faucet_key import faucet_key_beside
 from cluster.local.directory.rollback import Rollback
 from cluster.local.sizing.choice import small_machine_notes
-from cluster.local.sizing.cores import usable_cores
+from cluster.runtime.cores import usable_cores
 from quarkparsec.chain.fees import TRANSACTION_GAS, lowest_base_fee
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.accounts import read_long_address

@@ -11,7 +11,7 @@ master has chosen by the measured load (`root.load`):
 Work that needs several meeting places runs in that of the hottest slot of all, where one batch borrows for all of it.
 
 A route is a guess, and blocks contain nothing of it. A wrong one only means more borrowing. A call goes back to its
-*usual* key, that of its contract, if it needs a turn or an absent shard, or creates a contract.
+*usual* key, that of its contract, if it needs a turn or an absent shard, or gives its key to a new contract.
 """
 
 from __future__ import annotations

@@ -267,8 +267,9 @@ class Batcher:
         to = task.transaction.to
         if self._scouted[to] < SCOUTS_MAX and batch.spare_followers(task):
             self._scouted[to] += 1
-        if task.prediction is NO_PREDICTION:
-            return  # a formula may yet explain its path
+        prediction = task.prediction
+        if prediction is NO_PREDICTION or prediction.guesses:
+            return  # a formula may yet explain its path, or has done so
         self._changed_paths[to] += task.has_changed_path
         has_turns = self._draft.context.revision >= ONLY_GAS_DECIDES
         if has_turns and self._changed_paths[to] >= CHANGED_PATHS_MAX:

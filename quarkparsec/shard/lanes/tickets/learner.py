@@ -102,7 +102,7 @@ class Learner:
         """Whether the call that has just run could have run in any shard."""
         call, draft = task.transaction, self._draft
         is_pinned = task.submitted.usual_key == draft.journal.frame_key
-        return can_route(call, draft.context) and not (is_pinned or draft.journal.newborn)
+        return can_route(call, draft.context) and not (is_pinned or draft.journal.has_given_key)
 
     def _lacks_pattern(self, task: Task) -> bool:
         """Whether the call that has just run needs a pattern before it can follow the epoch's routes."""
