@@ -49,8 +49,6 @@ class Routes(Struct, frozen=True, array_like=True):
     """For busy contracts, whether their calls without a hot slot run in their senders' shards."""
     crowded: tuple[ShardId, ...] = ()
     """The shards whose other contracts' calls do that."""
-    lenders: tuple[ShardId, ...] = ()
-    """The shards that have enough to do with lending, so that the calls of their own senders leave, too."""
 
 
 NO_ROUTES: Final = Routes()

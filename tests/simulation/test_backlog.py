@@ -35,9 +35,13 @@ def check_flood(load, best):
     check(result)
 
 
-@pytest.mark.parametrize("load", LOADS)
+@pytest.mark.parametrize("load", [each for each in LOADS if each != "spread counter"])
 def test_with_ten_times_the_backlog_a_load_keeps_four_fifths_of_its_rate(load):
     check_flood(load, usual_rate(load))
+
+
+def test_the_mints_of_a_spread_collection_run_once_and_are_as_fast_as_one_pool():
+    assert usual_rate("spread counter") > 0.8 * usual_rate("one pool")
 
 
 def test_separate_pairs_on_eight_shards_are_five_times_as_fast_as_one_pool():

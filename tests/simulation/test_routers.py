@@ -67,7 +67,6 @@ def routed(monkeypatch):
             {each: random.choice(shards) for each in some if shards},
             {each: random.random() < 0.7 for each in [*targets][-30:] if random.random() < 0.5},
             tuple(each for each in shards if random.random() < 0.7),
-            tuple(each for each in shards if random.random() < 0.2),
         )
 
     def watching(candidate, *more):

@@ -105,8 +105,7 @@ class Balancer:
         leaves = {flow.contract: False for flow in flows if flow.home in crowded}
         leaves |= {contract: True for contract, _ in leaving}
         leaves.pop(OTHER_CONTRACTS, None)
-        lenders = sorted({home for _, home in leaving if placement.only_lends(home)})
-        self.routes = Routes(meetings, leaves, tuple(crowded), tuple(lenders))
+        self.routes = Routes(meetings, leaves, tuple(crowded))
         return self.routes
 
     def _is_bottleneck(self, slave: str, loads: Mapping[str, float]) -> bool:
@@ -178,13 +177,6 @@ class _Placement:
         """Calls run in their senders' shards."""
         self._loads[self._slaves[home]] -= (1 - BORROWING_COST) * share
         self._scattered += (1 + BORROWING_COST) * share / len(self._loads)
-
-    def only_lends(self, shard_id: ShardId) -> bool:
-        """Whether a shard's slave would have more to do than another, even if the others ran its scattered calls."""
-        loads = self._loads
-        return loads[self._slaves[shard_id]] > min(loads.values()) + self._scattered * len(
-            loads
-        ) / max(1, len(loads) - 1)
 
     def deal(
         self,

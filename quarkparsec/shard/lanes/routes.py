@@ -67,7 +67,7 @@ class Router:
         if (meeting := self._meeting(forecast.changed)) is not None:
             return Route(ShardKey(meeting), is_hot=True)
         if leaves and forecast.is_whole:
-            return Route(self._away(call.origin_key))
+            return Route(call.origin_key)
         if (main := forecast.main) is None:
             return Route(usual_key)
         key = self._predictor.place_of(main, self._shard)
@@ -106,17 +106,9 @@ class Router:
             places = map(destination_of, free.values())
             if sum([one != other for one, other in pairwise(places)]) > HOPS_MAX:
                 is_hot = sender in self._hot_senders
-                key = ShardKey(self._hottest()) if is_hot else self._away(home_key(sender))
+                key = ShardKey(self._hottest()) if is_hot else home_key(sender)
                 for index, each in free.items():
                     queue[index] = self._sent_to(each, key)
-
-    def _away(self, origin_key: ShardKey) -> ShardKey:
-        """Where a sender's calls run that leave their home: in its own shard, unless that only lends."""
-        count, lenders = self._lane_router.shard_count, self._routes.lenders
-        if origin_key % count not in lenders:
-            return origin_key
-        other = origin_key // count % count
-        return origin_key if other in lenders else ShardKey(other)
 
     def _meeting(self, changed: Iterable[bytes]) -> ShardId | None:
         meetings = self._routes.meetings

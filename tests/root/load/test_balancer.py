@@ -127,11 +127,6 @@ def test_pools_that_live_in_all_shards_stay_there():
     assert Master().run(20, *load)[-1].meetings == {each.slot: each.home for each in load}
 
 
-@pytest.mark.parametrize(("shards", "lenders"), [(2, ()), (4, ()), (16, (0,))])
-def test_a_shard_that_lends_to_many_runs_none_of_the_calls(shards, lenders):
-    assert Master(shards).run(8, calls(500))[-1].lenders == lenders
-
-
 def test_no_slot_meets_in_a_shard_that_is_away():
     master = Master()
     assert 3 in master.run(8, *pools(16, 40))[-1].meetings.values()

@@ -276,12 +276,6 @@ def test_calls_that_change_a_hot_slot_meet_while_the_others_leave(place):
     assert pay(shards, routes) == [0, 1, 2, 3]
 
 
-def test_a_shard_that_only_lends_sends_the_calls_of_its_own_senders_away():
-    shards = Ledgers().teach(COIN, SHOP)
-    calls = [shards.call(each, COIN, each.recipient[::-1]) for each in PEOPLE[0]]
-    assert any(shards.shards_of(*calls, routes=Routes(leaving={COIN: True}, lenders=(0,))))
-
-
 def test_a_call_that_has_waited_takes_the_route_of_the_present_epoch():
     shards = Ledgers().teach(COIN, SHOP)
     call = shards.call(ALICE, COIN, SHOP)

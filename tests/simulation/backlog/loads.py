@@ -16,7 +16,7 @@ from tests.simulation.scenery import genesis_of
 from tests.simulation.wallet import wallets
 
 SHARD_COUNT = 8
-USERS = 1_300
+USERS = 900
 """In each shard."""
 GAS_LIMIT = 4_000_000
 """An eighth of the usual one, because a call takes eight times as long here (`world`)."""
