@@ -2,6 +2,7 @@
 
 driver          feeds a state machine events, and carries out its effects
 engine          chooses the interpreter for contracts, and caches its machine code
+cores           how many cores a process may use; core_meter, how many of them are idle
 logs            the form of log lines
 exit_status     what an exit status means
 system_errors   errors of the operating system, as advice

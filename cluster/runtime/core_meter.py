@@ -18,9 +18,9 @@ class _Reading(NamedTuple):
     wall_s: float
     own_s: float
     idle_s: float
-    """Of the cores on which this process may run."""
+    """The idle time of the cores on which this process may run."""
     used_s: tuple[float, ...]
-    """For each quota, of all processes that share it."""
+    """For each quota, the CPU time of all processes that share it."""
 
 
 class CoreMeter:

@@ -167,7 +167,7 @@ class LockTable:
         return verdict, self._take_replies()
 
     def held_against(self, ticket: int, keys: Mapping[bytes, LockType]) -> set[bytes]:
-        """Those of the keys that other tickets hold, and `ticket` can't share with them."""
+        """Which of these keys other tickets hold, and `ticket` can't share with them."""
         return {key for _, key in self._holders_against(ticket, keys)}
 
     def skip_to(self, position: int) -> None:

@@ -33,7 +33,7 @@ BOTTLENECK_SHARE: Final = (0.25, 0.1)
 """The share of a core for runs with which a slave becomes a bottleneck, and stays one. It does as much besides."""
 
 BOTTLENECK_RATIO: Final = (1.5, 1.2)
-"""Likewise, how many times the slaves' average it must have."""
+"""How many times the slaves' average load a slave needs to become a bottleneck, and to stay one."""
 
 BUSY_SHARE: Final = (0.1, 0.05)
 """The share of a bottleneck's runs with which a contract's calls begin to leave, and go on leaving."""
@@ -48,7 +48,7 @@ HINDERED_SHARE_MAX: Final = 0.5
 """If more of a contract's calls miss or give way, leaving costs them more than it gains."""
 
 HINDERED_FADES: Final = 3
-"""That must last so many times as long as heat fades. At first, each shard misses until it has the codes."""
+"""Calls are held after so many times as long as heat fades. At first, each shard misses until it has the codes."""
 
 HOLD_MS: Final = 30_000
 """For how long such calls stay at home. The next attempt wastes a few epochs at most."""

@@ -15,7 +15,7 @@ SPARE_FROM: Final = 1.8
 """With so many cores for the slaves, there is one to spare beside the bottleneck's."""
 
 SPARE_UNTIL: Final = 1.6
-"""That holds until there are fewer than these."""
+"""A core stays to spare until the slaves have fewer than these."""
 
 
 class Cores:

@@ -6,7 +6,8 @@
     3  transfers  sends money to other shards
     4  credits    receives money from other shards, and the epoch's tips: `legs`
 
-The `lane_router` decides which lane a transaction takes, and the `predictor` guesses what a call will use. All lanes
-write to the `draft` of a block, and keep the transactions that aren't in it yet in a `worklist`. An `open_round` has
-everything that the lanes work on, and `run` runs them in their order.
+The `lane_router` decides which lane a transaction takes. The `predictor` guesses what a call will use, `routes` says
+in which shard it runs, and `tallies` counts what it has cost. All lanes write to the `draft` of a block, and keep the
+transactions that aren't in it yet in a `worklist`. An `open_round` has everything that the lanes work on, and `run`
+runs them in their order.
 """

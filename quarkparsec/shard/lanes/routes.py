@@ -38,7 +38,7 @@ class Route(NamedTuple):
 
     key: ShardKey
     sought: Recipient | None = None
-    """Its main contract, if that key is only the contract's home, which knows the true one."""
+    """The main contract, if that key is only the contract's home, which knows the true one."""
     is_hot: bool = False
 
 

@@ -151,7 +151,7 @@ def main_contract(changes: Changes, usual_key: ShardKey) -> Entry | None:
 
 
 def _leading(ranked: list[bytes], calls: Iterable[Changes]) -> list[bytes]:
-    """Those of the ranked slots that come first in any call."""
+    """The ranked slots that come first in any call."""
     ranks = {key: rank for rank, key in enumerate(ranked)}
     firsts = {min([ranks[key] for key in each if key in ranks], default=-1) for each in calls}
     return [key for key in ranked if ranks[key] in firsts]

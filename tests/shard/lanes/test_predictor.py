@@ -3,7 +3,7 @@
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.shard.lanes import predictor
+from quarkparsec.shard.lanes import patterns
 from quarkparsec.shard.lanes.predictor import Predictor
 from quarkparsec.state.missing import StaleCopies
 from quarkparsec.types import LockType, home_key
@@ -126,7 +126,7 @@ def test_calls_for_which_recording_does_not_help_do_it_ever_more_rarely():
 
 
 def test_a_large_pattern_pushes_out_as_many_small_ones_as_it_needs_room(shard, monkeypatch):
-    monkeypatch.setattr(predictor, "FORMULAS_MAX", 990)
+    monkeypatch.setattr(patterns, "FORMULAS_MAX", 990)
     small, large = (sign(BOB, 0, NEAR, data=name) for name in (b"less", b"more"))
     shard.learn(small, TOKEN + words(1))
     assert shard.keys(swap(BOB, TOKEN))

@@ -4,12 +4,12 @@ The way of a transaction that lane 1 has deferred:
 
     the sender's shard     the executing shard                                 each lender
 
-    submitter ─ Submit ─→  batcher    chooses a batch; the `broker` locks ──→  participant   grants, with copies
+    submitter ─ Submit ─→  batcher    forms a `batch`; the `broker` locks ──→  participant   grants, with copies
                            decider    runs each `task` on that `loan`     ←──
                            batcher    commits what the batch has changed  ──→  participant   adopts the changes
     submitter ←─ answer ─  batcher    says which weren't executed, and why
 
-Lane 1 has chosen the executing shard, by what it predicts the call to write (`lanes.routes`).
+Lane 1 has chosen the executing shard, by what it predicts the call to write, and by the load (`lanes.routes`).
 
 Every shard plays all these roles at once, and `lane` passes the messages between them. A transaction that batches
 can't finish goes to `turn` instead of the batcher, and runs on a `fetching_loan`.

@@ -5,7 +5,8 @@ accessed:
 
 - If no other ticket holds them, the transaction is committed at once. A younger ticket that isn't prepared loses its
   locks, and doesn't count.
-- If a younger ticket that is prepared holds one, the run is undone, and the batch waits until a holder changes.
+- If a younger ticket that is prepared holds one, the run is undone. The batch waits until a holder changes, if the
+  transaction insists (`batch`).
 - If an older ticket holds one, the run is undone, and the transaction is left to a later batch.
 
 So a popular contract of this shard is never locked for a round trip. The transaction doesn't run again before the
