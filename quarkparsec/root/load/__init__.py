@@ -3,4 +3,6 @@
 heat      the shards' tallies, summed up and fading
 cores     how many cores the slaves can have
 balancer  the routes of an epoch, from those two
+minute    the tallies of the last minute, for people to look at
+advice    what limits the chain, and whether more slaves would help
 """

@@ -22,6 +22,7 @@ from typing import Final, TypeVar
 
 from quarkparsec.root.load.cores import Cores
 from quarkparsec.root.load.heat import Flow, Heat, Warmth
+from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.routing import NO_ROUTES, OTHER_CONTRACTS, Routes, Tally
@@ -61,6 +62,7 @@ class Balancer:
 
     def __init__(self, min_epoch_ms: int) -> None:
         self.cores: Final = Cores()
+        self.minute: Final = LastMinute(min_epoch_ms, self.cores)
         self.routes = NO_ROUTES
         """The routes of the last epoch."""
         self._heat: Final = Heat(min_epoch_ms)
@@ -73,6 +75,7 @@ class Balancer:
     def hear(self, now_ms: int, tallies: Mapping[ShardId, Iterable[Tally]]) -> None:
         """The lanes of an epoch have ended, and each shard has executed these calls."""
         self._heat.add(now_ms, [each for some in tallies.values() for each in some])
+        self.minute.add(now_ms, tallies, self._held_until_ms)
 
     def plan(self, now_ms: int, present: Collection[ShardId], topology: Topology) -> Routes:
         """The routes of an epoch that opens now."""

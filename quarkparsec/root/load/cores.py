@@ -6,7 +6,7 @@ the calls would swing back and forth.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 from quarkparsec.root.topology import Topology
 from quarkparsec.wire.routing import CoreUse
@@ -18,6 +18,16 @@ SPARE_UNTIL: Final = 1.6
 """A core stays to spare until the slaves have fewer than these."""
 
 
+class CoreSample(NamedTuple):
+    """A cluster's cores at one moment."""
+
+    busiest: float = 0
+    """What the busiest slave uses."""
+    idle: float = 0
+    total: float = 0
+    """The idle ones, and what all slaves use."""
+
+
 class Cores:
     """What the slaves have last reported. One that reports nothing counts as without a core."""
 
@@ -25,6 +35,7 @@ class Cores:
         self._uses: Final[dict[str, CoreUse]] = {}
         self.has_spare = False
         """Whether two slaves can work at once."""
+        self.sample = CoreSample()
 
     def hear(self, slave: str, use: CoreUse, topology: Topology) -> None:
         """A slave has reported."""
@@ -33,6 +44,12 @@ class Cores:
             del self._uses[name]
         usable = sum(min(len(names), self._on_host(names)) for names in topology.hosts())
         self.has_spare = usable >= (SPARE_UNTIL if self.has_spare else SPARE_FROM)
+        used, total = [each.own for each in self._uses.values()], self.total(topology)
+        self.sample = CoreSample(max(used, default=0), total - sum(used), total)
+
+    def silent(self, topology: Topology) -> list[str]:
+        """The slaves that lead shards, but haven't reported. One of release 0.9.0 never does."""
+        return sorted(set(topology.holders) - self._uses.keys())
 
     def total(self, topology: Topology) -> float:
         """The cores that the slaves, and further ones on their hosts, could have."""

@@ -1,0 +1,210 @@
+"""Bottleneck analysis: what has limited the chain in its busy seconds, and whether more slaves would help.
+
+The limits that no slave lifts are looked for first, so that nobody is sent to buy machines in vain.
+
+Tallies have only the runs of calls. A slave spends as much again on each call, and three times as much if the call
+borrows. So a slave that does nothing else is full when runs take 50 to 60 % of its time, or 20 % with borrowing.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from statistics import median
+from typing import Final
+
+from quarkparsec.codec.quantities import data
+from quarkparsec.root.load.cores import SPARE_FROM
+from quarkparsec.root.load.minute import SLOTS_MAX, LastMinute, Period
+from quarkparsec.root.topology import Topology
+from quarkparsec.state.missing import is_variable
+from quarkparsec.types import RECIPIENT_BYTES, ShardId, Slot
+from quarkparsec.wire.load import Limit, LoadReport
+from quarkparsec.wire.routing import OTHER_CONTRACTS
+
+ROWS_MAX: Final = 8
+"""The contracts that a report names. The rest count for the other contracts."""
+
+BUSY_SHARE: Final = 0.35
+"""With this share of its time for runs, a slave is about two thirds full."""
+
+BORROWING_SHARE: Final = 0.1
+"""From this share on, calls may fill a slave by borrowing. Its process's use of a core says whether they do."""
+
+PRESSED_CORES: Final = 0.6
+"""A slave's process that uses this much of a core is busy."""
+
+STARVED_CORES: Final = 0.1
+"""If no core is idle, a busy slave may get as little as this."""
+
+IDLE_CORES_MIN: Final = 0.25
+"""With fewer idle cores than this, processes wait for each other."""
+
+NEARLY_ALL: Final = 0.8
+"""If this share of a slave's work can't leave it, moving the rest gains less than borrowing costs."""
+
+UNEVEN_RATIO: Final = 1.5
+"""A slave with so many times the average has more to do than the others."""
+
+LENT_SHARE: Final = 1 / 3
+"""With this share of a slave's calls running elsewhere, they have left it. On two slaves, only half of them do."""
+
+LENDER_SLAVES: Final = 16
+"""With about so many slaves, the one that lends a plain contract's state to the others is full."""
+
+_Verdict = tuple[Limit, str]
+
+_WONT: Final = "More slaves wouldn't help"
+
+
+def report_load(minute: LastMinute, now_ms: int, topology: Topology) -> LoadReport:
+    """The busiest contracts of the last minute, and what limits them."""
+    whole, busy = minute.whole(now_ms), minute.busiest(now_ms)
+    whole.trim(ROWS_MAX, SLOTS_MAX * ROWS_MAX)
+    if silent := minute.cores.silent(topology):
+        reason = f"{silent[0]} is starting, is away or runs an earlier release"
+        return LoadReport(Limit.UNKNOWN, unknown(reason), whole.rows())
+    if not whole.calls and not whole.payments:
+        return LoadReport(Limit.NOTHING, f"{_WONT}: no transaction ran in the last minute.")
+    limit, advice = _Analysis(busy, topology).verdict()
+    return LoadReport(limit, f"{advice}.", whole.rows(), whole.payments, busy.span_ms)
+
+
+def unknown(reason: str) -> str:
+    """The advice of a node that has no measurements."""
+    return f"This node can't say whether more slaves would help: {reason}."
+
+
+def slot_name(key: bytes, holder: bytes) -> str:
+    """A shared slot in words."""
+    account, slot = data(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
+    if not slot:
+        return f"the balance of {account}"
+    if holder:
+        return f"the entry of {data(holder)} in {account}"
+    if is_variable(slot):
+        return f"slot {int.from_bytes(slot)} of {account}"
+    return f"slot {data(slot[:4])}… of {account}"
+
+
+class _Analysis:
+    """The busy seconds of a cluster, slave by slave."""
+
+    def __init__(self, busy: Period, topology: Topology) -> None:
+        self._busy: Final = busy
+        self._topology: Final = topology
+        self._slave_count: Final = len(set(topology.holders))
+        self._ran_us: Final = self._by_slave(busy.ran_us)
+        self._home_us: Final = self._by_slave(busy.home_us)
+        self._peak_us: Final = max(self._ran_us.values())
+        # The median, because slaves report a second late: a burst's first sample still shows the calm before it.
+        used, idle, total = map(median, zip(*busy.cores, strict=True))
+        self._is_pressed: Final = used >= (
+            STARVED_CORES if idle < IDLE_CORES_MIN else PRESSED_CORES
+        )
+        self._has_core: Final = total >= self._slave_count - 1 + SPARE_FROM
+        """Whether one more slave would have a core."""
+
+    def verdict(self) -> _Verdict:
+        """The limit, and a sentence without its full stop."""
+        share = self._share(max(self._peak_us, *self._home_us.values()))
+        if share >= (BORROWING_SHARE if self._is_pressed else BUSY_SHARE):
+            return self._slot() or self._prediction() or self._lender() or self._divisible()
+        if self._busy.payments <= self._busy.calls:
+            percent = max(1, round(100 * self._share(self._peak_us)))
+            return Limit.NOTHING, f"{_WONT}: calls take at most {percent} % of any slave's time"
+        if not self._is_pressed:
+            return Limit.NOTHING, f"{_WONT}: the load is mostly payments, and there is time for it"
+        return self._more("the load is mostly payments, and those of different senders divide")
+
+    def _slot(self) -> _Verdict | None:
+        slots_us = Counter[bytes]()
+        for (_, slot), time_us in self._busy.slots_us.items():
+            slots_us[slot] += time_us
+        if not slots_us:
+            return None
+        ((slot, time_us),), total_us = slots_us.most_common(1), self._busy.time_us
+        name = slot_name(slot, self._busy.holders.get(slot, b""))
+        reason = (
+            f"the calls that change {name} run one after another, "
+            f"and take {round(100 * time_us / total_us)} % of all calls' time"
+        )
+        # A small slot may be all that a lender runs itself. That limits nothing while other calls can divide.
+        is_large = self._share(time_us) >= BUSY_SHARE or slots_us.total() >= NEARLY_ALL * total_us
+        if is_large and time_us >= NEARLY_ALL * self._peak_us:
+            return Limit.SLOT, f"{_WONT}: {reason}"
+        if 2 * time_us > total_us:
+            return Limit.SLOT, f"More slaves would help little: {reason}"
+        return None
+
+    def _prediction(self) -> _Verdict | None:
+        contracts = self._busy.contracts
+        reason = "they can't be predicted or keep waiting for each other"
+        if 2 * sum(each.held_us for each in contracts.values()) > self._peak_us:
+            name = _contract_name(max(contracts, key=lambda it: contracts[it].held_us))
+            return Limit.PREDICTION, f"{_WONT}: the calls of {name} stay at home, because {reason}"
+        if 2 * sum(each.hindered for each in contracts.values()) > self._busy.calls:
+            name = _contract_name(max(contracts, key=lambda it: contracts[it].hindered))
+            return (
+                Limit.PREDICTION,
+                f"{_WONT}: the calls of {name} are held up across shards, because {reason}",
+            )
+        return None
+
+    def _lender(self) -> _Verdict | None:
+        ((slave, home_us),), contracts = self._home_us.most_common(1), self._busy.contracts
+        lent_us = self._by_slave(self._busy.lent_us)[slave]
+        if not self._is_uneven(home_us) or lent_us < LENT_SHARE * home_us:
+            return None
+        name = _contract_name(max(contracts, key=lambda it: contracts[it].away_us))
+        reason = (
+            f"the calls of {name} run in other shards, but {slave} lends and seals all their state"
+        )
+        if self._slave_count >= LENDER_SLAVES:
+            return Limit.LENDER, f"More slaves would hardly help: {reason}"
+        on_four = "about 1.6 times one shard's rate on 4 slaves, and 3 times"
+        gain = on_four if self._slave_count < 4 else "about 3 times one shard's rate"
+        return (
+            Limit.LENDER,
+            f"More slaves{self._needs()} would help, up to {gain} near {LENDER_SLAVES}: {reason}",
+        )
+
+    def _divisible(self) -> _Verdict:
+        if self._slave_count == 1:
+            return self._more(
+                "one slave runs all calls, and those of different senders can divide"
+            )
+        if self._has_core and self._is_uneven(self._peak_us):
+            ((slave, _),) = self._ran_us.most_common(1)
+            reason = f"{slave} runs far more calls than the others, which have time to spare"
+            return Limit.PLACEMENT, f"{_WONT} yet: {reason}"
+        return self._more("the calls are spread evenly, and keep all slaves busy")
+
+    def _more(self, reason: str) -> _Verdict:
+        """The verdict on a load that divides."""
+        if not self._has_core:
+            lack = "the slaves' hosts have no core to spare"
+            return Limit.CORES, f"More slaves would help only with more cores: {lack}"
+        return Limit.SLAVES, f"More slaves{self._needs()} would help: {reason}"
+
+    def _needs(self) -> str:
+        """What a further slave lacks."""
+        lacking = ["shards"] * (self._slave_count == self._topology.shard_count)
+        lacking += ["cores"] * (not self._has_core)
+        return f", with more {' and '.join(lacking)}," if lacking else ""
+
+    def _is_uneven(self, time_us: int) -> bool:
+        return time_us >= UNEVEN_RATIO * self._busy.time_us / self._slave_count
+
+    def _share(self, time_us: int) -> float:
+        return time_us / 1_000 / self._busy.span_ms
+
+    def _by_slave(self, times_us: Mapping[ShardId, int]) -> Counter[str]:
+        sums = Counter[str]()
+        for shard_id, slave in enumerate(self._topology.holders):
+            sums[slave] += times_us.get(ShardId(shard_id), 0)
+        return sums
+
+
+def _contract_name(contract: bytes) -> str:
+    return "many small contracts" if contract == OTHER_CONTRACTS else data(contract)

@@ -1,0 +1,217 @@
+"""The last minute: a sliding window of the shards' tallies, in one bucket of bounded size for each second.
+
+Heat forgets within seconds, because routes must follow the load. People look later, and want sums.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict, deque
+from collections.abc import Container, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from quarkparsec.root.load.cores import Cores, CoreSample
+from quarkparsec.types import ShardId
+from quarkparsec.wire.load import BusyContract, BusySlot
+from quarkparsec.wire.routing import OTHER_CONTRACTS, Tally
+
+WINDOW_MS: Final = 60_000
+
+BUCKET_MS: Final = 1_000
+"""Short enough to tell a burst from the calm around it."""
+
+CONTRACTS_MAX: Final = 32
+"""The contracts that a bucket knows by name. The calls of the least busy ones count for the other contracts."""
+
+SLOTS_MAX: Final = 64
+"""The shared slots in a bucket. One that is forgotten took too little time to limit anything."""
+
+BURST_MS_MIN: Final = 2_000
+"""A load is judged over at least this time, so that one slow call or one pause of a slave decides nothing."""
+
+PAYMENT_US: Final = 150
+"""A payment's weight beside the runs of calls. It only serves to find the busy seconds."""
+
+_EPOCH_PER_RUNS: Final = 3
+"""A busy epoch takes up to so many times as long as the runs of its busiest shard."""
+
+
+@dataclass(slots=True)
+class ContractSums:
+    """The calls that have entered one contract."""
+
+    calls: int = 0
+    hindered: int = 0
+    time_us: int = 0
+    away_us: int = 0
+    """The time of those that ran outside their home shard."""
+    held_us: int = 0
+    """The time of those that ran while the balancer held them at home."""
+    shards: int = 0
+    """A bit for each shard that ran any."""
+
+    def add(self, other: ContractSums) -> None:
+        """Count further calls."""
+        self.calls += other.calls
+        self.hindered += other.hindered
+        self.time_us += other.time_us
+        self.away_us += other.away_us
+        self.held_us += other.held_us
+        self.shards |= other.shards
+
+
+@dataclass(slots=True)
+class Period:
+    """The sums of some epochs."""
+
+    span_ms: int = 0
+    transactions: int = 0
+    contracts: defaultdict[bytes, ContractSums] = field(
+        default_factory=lambda: defaultdict(ContractSums)
+    )
+    slots_us: Counter[tuple[bytes, bytes]] = field(default_factory=Counter)
+    """By the contract that the calls have entered, and their shared slot."""
+    holders: dict[bytes, bytes] = field(default_factory=dict)
+    ran_us: Counter[ShardId] = field(default_factory=Counter)
+    """By the shard that ran the calls."""
+    home_us: Counter[ShardId] = field(default_factory=Counter)
+    """By the calls' home, wherever they ran."""
+    lent_us: Counter[ShardId] = field(default_factory=Counter)
+    """By the home of the calls that ran elsewhere."""
+    cores: list[CoreSample] = field(default_factory=list)
+    """A sample for each second."""
+
+    @property
+    def calls(self) -> int:
+        return sum(each.calls for each in self.contracts.values())
+
+    @property
+    def payments(self) -> int:
+        """The calls of an aborted epoch are tallied but not committed, so this may be too low."""
+        return max(0, self.transactions - self.calls)
+
+    @property
+    def time_us(self) -> int:
+        return self.ran_us.total()
+
+    def count(self, shard_id: ShardId, tally: Tally, *, is_held: bool) -> None:
+        """Count calls that a shard has run."""
+        time_us, away_us = tally.time_us, tally.time_us * (shard_id != tally.home)
+        self.contracts[tally.contract].add(
+            ContractSums(
+                tally.calls, tally.hindered, time_us, away_us, time_us * is_held, 1 << shard_id
+            )
+        )
+        self.ran_us[shard_id] += time_us
+        self.home_us[tally.home] += time_us
+        self.lent_us[tally.home] += away_us
+        if tally.slot:
+            self.slots_us[tally.contract, tally.slot] += time_us
+        if tally.holder:
+            self.holders[tally.slot] = tally.holder
+
+    def add(self, other: Period) -> None:
+        """Count the epochs of another period."""
+        self.span_ms += other.span_ms
+        self.transactions += other.transactions
+        for contract, sums in other.contracts.items():
+            self.contracts[contract].add(sums)
+        self.slots_us.update(other.slots_us)
+        self.holders.update(other.holders)
+        self.ran_us.update(other.ran_us)
+        self.home_us.update(other.home_us)
+        self.lent_us.update(other.lent_us)
+        self.cores += other.cores
+
+    def trim(self, contracts_max: int, slots_max: int) -> None:
+        """Keep the busiest contracts and slots. The other contracts become one, so no time is lost."""
+        if len(self.contracts) <= contracts_max and len(self.slots_us) <= slots_max:
+            return
+        for contract in self._named()[contracts_max:]:
+            self.contracts[OTHER_CONTRACTS].add(self.contracts.pop(contract))
+        slots_us = Counter[tuple[bytes, bytes]]()
+        for (contract, slot), time_us in self.slots_us.items():
+            slots_us[contract if contract in self.contracts else OTHER_CONTRACTS, slot] += time_us
+        self.slots_us = Counter(dict(slots_us.most_common(slots_max)))
+        self.holders = {it: self.holders[it] for _, it in self.slots_us if it in self.holders}
+
+    def rows(self) -> tuple[BusyContract, ...]:
+        """Each contract with its hottest slot: the busiest first, and the other contracts last."""
+        hottest: dict[bytes, BusySlot] = {}
+        for (contract, slot), time_us in self.slots_us.most_common():
+            hottest.setdefault(contract, BusySlot(slot, self.holders.get(slot, b""), time_us))
+        rows = []
+        for contract in [*self._named(), *self.contracts.keys() & {OTHER_CONTRACTS}]:
+            sums, slot = self.contracts[contract], hottest.get(contract)
+            shards = [ShardId(it) for it in sorted(self.ran_us) if sums.shards >> it & 1]
+            rows.append(BusyContract(contract, sums.calls, sums.time_us, tuple(shards), slot))
+        return tuple(rows)
+
+    def _named(self) -> list[bytes]:
+        named = self.contracts.keys() - {OTHER_CONTRACTS}
+        return sorted(named, key=lambda it: (-self.contracts[it].time_us, it))
+
+
+class LastMinute:
+    """What one master has heard in the last minute."""
+
+    def __init__(self, min_epoch_ms: int, cores: Cores) -> None:
+        self.cores: Final = cores
+        self._pause_ms: Final = max(BUCKET_MS, min_epoch_ms)
+        self._heard_ms: int | None = None
+        self._buckets: Final = deque[tuple[int, Period]](maxlen=WINDOW_MS // BUCKET_MS)
+        """Each with the time of its first epoch."""
+
+    def add(
+        self, now_ms: int, tallies: Mapping[ShardId, Iterable[Tally]], held: Container[bytes]
+    ) -> None:
+        """Count the calls of an epoch whose lanes end now. `held`: the contracts whose calls had to stay at home."""
+        if not self._buckets or now_ms >= self._buckets[-1][0] + BUCKET_MS:
+            self._buckets.append((now_ms, Period()))
+        bucket, longest_us = self._buckets[-1][1], 0
+        for shard_id, some in tallies.items():
+            before_us = bucket.ran_us[shard_id]
+            for tally in some:
+                bucket.count(shard_id, tally, is_held=tally.contract in held)
+            longest_us = max(longest_us, bucket.ran_us[shard_id] - before_us)
+        # An epoch has had the time since the last one, unless the chain has rested meanwhile.
+        span_ms = max(self._pause_ms, _EPOCH_PER_RUNS * longest_us // 1_000)
+        if self._heard_ms is not None:
+            span_ms = min(span_ms, now_ms - self._heard_ms)
+        bucket.span_ms += span_ms
+        bucket.cores = [self.cores.sample]
+        bucket.trim(CONTRACTS_MAX, SLOTS_MAX)
+        self._heard_ms = now_ms
+
+    def committed(self, transactions: int) -> None:
+        """The last epoch has become a block with so many calls and payments."""
+        if self._buckets:
+            self._buckets[-1][1].transactions += transactions
+
+    def whole(self, now_ms: int) -> Period:
+        """The sums of the minute."""
+        return _summed(self._recent(now_ms))
+
+    def busiest(self, now_ms: int) -> Period:
+        """The sums of the minute's peak, and of all seconds that had at least half as much to do."""
+        ranked = sorted(self._recent(now_ms), key=_intensity, reverse=True)
+        busy = Period()
+        while ranked and busy.span_ms < BURST_MS_MIN:
+            busy.add(ranked.pop(0))
+        busy.span_ms = max(busy.span_ms, BURST_MS_MIN)
+        least = _intensity(busy) / 2
+        return _summed([busy, *(each for each in ranked if _intensity(each) >= least)])
+
+    def _recent(self, now_ms: int) -> list[Period]:
+        return [each for began_ms, each in self._buckets if began_ms > now_ms - WINDOW_MS]
+
+
+def _intensity(period: Period) -> float:
+    return (period.time_us + PAYMENT_US * period.payments) / max(1, period.span_ms)
+
+
+def _summed(periods: Iterable[Period]) -> Period:
+    total = Period()
+    for each in periods:
+        total.add(each)
+    return total

@@ -1,0 +1,46 @@
+"""A master's balancer under a scripted load."""
+
+from __future__ import annotations
+
+from quarkparsec.root.load.advice import report_load
+from quarkparsec.root.load.balancer import Balancer
+from quarkparsec.root.topology import SlavePlace, first_topology
+from quarkparsec.wire.routing import CoreUse, Tally
+
+EPOCH_MS = 250
+COIN, POOL, TREASURY = (bytes([number]) * 20 for number in (0xC0, 0xB0, 0x7E))
+COUNTER = COIN + (6).to_bytes(32)
+
+
+def calls(share, home=0, contract=COIN, slot=b"", holder=b"", hindered=False):
+    """The calls of one epoch whose runs take this share of it, at 250 µs each."""
+    count = round(1_000 * share)
+    return Tally(contract, slot, home, count, count * EPOCH_MS, count * hindered, holder)
+
+
+class Scene:
+    """Slaves on one host, which have reported that they rest."""
+
+    def __init__(self, slaves=4, shards=None, idle=8.0, min_epoch_ms=0):
+        places = tuple(SlavePlace(f"slave-{n}", "host", n) for n in range(slaves))
+        self.topology = first_topology(places, shards or slaves)
+        self.balancer = Balancer(min_epoch_ms)
+        self.minute = self.balancer.minute
+        self.now_ms = 1_000_000
+        self.use_cores(0, idle)
+
+    def use_cores(self, own, idle):
+        for slave in self.topology.slaves:
+            self.balancer.cores.hear(slave.name, CoreUse(own, idle), self.topology)
+
+    def run(self, seconds, tallies, payments=0, epoch_ms=EPOCH_MS):
+        """Epochs, each with these tallies by shard and so many payments."""
+        for _ in range(int(1_000 * seconds) // epoch_ms):
+            self.balancer.plan(self.now_ms, range(self.topology.shard_count), self.topology)
+            self.now_ms += epoch_ms
+            self.balancer.hear(self.now_ms, tallies)
+            self.minute.committed(payments + sum(t.calls for ts in tallies.values() for t in ts))
+        return self
+
+    def report(self):
+        return report_load(self.minute, self.now_ms, self.topology)
