@@ -21,6 +21,7 @@ from cluster.following.forwarding import Forwarder
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
 from cluster.gateway.load import recent_transactions
+from cluster.gateway.load_cache import LoadCache
 from cluster.gateway.pending import next_plan, pending_block
 from cluster.gateway.range_server import RangeServer
 from cluster.gateway.read_cache import AccountCache, CallCache
@@ -134,6 +135,7 @@ class ClusterNode:
         self.revert_data = self._reverts.find
         self.chosen_traces = traces.of_chosen
         self.storage_words = RemoteStorage(router).words
+        self.load_report = LoadCache(router.root.request).report
 
     def close(self) -> None:
         """Stop the thread for large answers, and the search for revert data."""

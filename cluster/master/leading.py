@@ -49,6 +49,7 @@ from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_transfer import Reach, reach_of
 from quarkparsec.root.following.role import NetworkSettings
+from quarkparsec.root.load.advice import report_load
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.members.attester import MaySign
 from quarkparsec.root.members.certifier import Equivocated
@@ -70,6 +71,7 @@ from quarkparsec.types import Epoch, Recipient
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Work
+from quarkparsec.wire.load import ReadLoad
 from quarkparsec.wire.member_status import (
     Measurements,
     ReadMeasurements,
@@ -283,6 +285,10 @@ class Master:
             return self._poller.answer(message)
         if isinstance(message, SigningQuery):
             return await self._signing.answer(message)
+        return await self._answer(connection, message)
+
+    async def _answer(self, connection: Connection, message: Message) -> Message:
+        """Answer what the master knows itself. Raises InvalidInput for any other message."""
         match message:
             case ShowSuccession():
                 await self._poller.hear(message.packed)
@@ -293,6 +299,8 @@ class Master:
                 return self._filter.answer()
             case ReadMeasurements():
                 return await self._measure(connection)
+            case ReadLoad():
+                return report_load(self.machine.balancer.minute, now_ms(), self._topology)
             case Follow():
                 self._health.hear(connection, message, self.machine.head.number)
                 self._follow(connection)

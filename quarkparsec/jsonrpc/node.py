@@ -53,6 +53,7 @@ from quarkparsec.types import (
 )
 from quarkparsec.wire.development import Order, Settings
 from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.load import LoadReport
 from quarkparsec.wire.member_status import MemberStatus, Starving
 from quarkparsec.wire.network import NetworkOrder, NetworkStatus
 from quarkparsec.wire.operations import ClockOrder, ClockStatus, Moves, Operation, RulesChanged
@@ -320,6 +321,9 @@ class Node(Protocol):
 
     def cluster_view(self) -> ClusterView:
         """The shards and slaves, as far as the node knows them now."""
+
+    async def load_report(self) -> LoadReport:
+        """The leading master's report on the last minute. If it gives none, one that says why."""
 
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
         """Make a view of `items` transactions and logs. Large ones are made where they don't block others."""

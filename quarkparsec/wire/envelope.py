@@ -33,6 +33,7 @@ from quarkparsec.wire.copies import CopyMessage
 from quarkparsec.wire.development import DevelopmentMessage
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages
+from quarkparsec.wire.load import LoadMessage
 from quarkparsec.wire.member_status import MemberStatusMessage
 from quarkparsec.wire.moves import MoveOrder, MoveReport
 from quarkparsec.wire.network import NetworkMessage
@@ -70,6 +71,7 @@ Message = (
     | FromMaster
     | HeadAdvanced
     | LaneMessages
+    | LoadMessage
     | MoveOrder
     | MoveReport
     | QueryMessage

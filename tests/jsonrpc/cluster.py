@@ -84,6 +84,7 @@ from quarkparsec.types import (
     shard_of,
 )
 from quarkparsec.wire.development import Settings
+from quarkparsec.wire.load import Limit, LoadReport
 from quarkparsec.wire.queries import StoredFilter, Submission, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
@@ -287,6 +288,7 @@ class MemoryCluster:
     is_development = False
     limits = DEFAULT_LIMITS
     min_epoch_ms = 0
+    load = LoadReport(Limit.NOTHING, "All is well.")
 
     def last_seen_head(self) -> RootBlock:
         return self.roots[-1]
@@ -296,6 +298,9 @@ class MemoryCluster:
 
     async def pending_block(self) -> None:
         return None
+
+    async def load_report(self) -> LoadReport:
+        return self.load
 
     def cluster_view(self) -> ClusterView:
         shards = [

@@ -36,12 +36,15 @@ from quarkparsec.jsonrpc.views.cluster import (
     shard_block_view,
     shard_key_view,
 )
+from quarkparsec.jsonrpc.views.load import load_view
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
 from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.queries.blocks import MinedTransaction, ReadBlock, ReadIndexProgress
+from quarkparsec.root.load.advice import unknown
 from quarkparsec.state.account import Spread
 from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key
+from quarkparsec.wire.load import Limit, LoadReport
 
 
 async def get_cluster(node: Node) -> dict[str, Any]:
@@ -63,6 +66,17 @@ async def get_index_status(node: Node) -> dict[str, Any]:
         "percent": quantity(percent if is_enabled else 0),
         "untracedBlocks": quantity(untraced),
     }
+
+
+async def get_load(node: Node) -> dict[str, Any]:
+    """The busiest contracts of the last minute, what limits the chain, and whether more slaves would help."""
+    if node.is_development:
+        reason = "a development chain is one process, and doesn't measure its calls"
+    elif node.network.status.follows:
+        reason = "it follows another cluster, so ask the producer, which measures the calls"
+    else:
+        return load_view(await node.load_report())
+    return load_view(LoadReport(Limit.UNKNOWN, unknown(reason)))
 
 
 async def get_shard_block(node: Node, shard_id: int, height: Height) -> dict[str, Any] | None:
@@ -155,6 +169,7 @@ _ADDRESS: Final = Argument("24-byte address", parse_address)
 METHODS: Final = (
     Method("qp_getCluster", get_cluster, (), Cost.MEMORY),
     Method("qp_getIndexStatus", get_index_status, (), Cost.SEARCH),
+    Method("qp_getLoad", get_load, (), Cost.LOOKUP),
     Method(
         "qp_getShardBlock",
         get_shard_block,

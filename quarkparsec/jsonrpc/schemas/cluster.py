@@ -31,6 +31,38 @@ FINGERPRINT: Final = component("Fingerprint")
 
 _STAGE: Final = word(*[stage.name.lower() for stage in Stage])
 
+_BUSY_SLOT: Final = record(
+    {
+        "address": RECIPIENT,
+        "key": or_null(HASH),
+        "holder": or_null(RECIPIENT),
+        "percent": QUANTITY,
+        "name": TEXT,
+    }
+)
+
+_BUSY_CONTRACT: Final = record(
+    {
+        "address": or_null(RECIPIENT),
+        "calls": QUANTITY,
+        "microseconds": QUANTITY,
+        "percent": QUANTITY,
+        "shards": list_of(QUANTITY),
+        "slot": or_null(_BUSY_SLOT),
+    }
+)
+
+LOAD: Final = record(
+    {
+        "limit": TEXT,
+        "advice": TEXT,
+        "calls": QUANTITY,
+        "payments": QUANTITY,
+        "busySeconds": QUANTITY,
+        "contracts": list_of(_BUSY_CONTRACT),
+    }
+)
+
 _REPLICA: Final = record(
     {
         "name": TEXT,

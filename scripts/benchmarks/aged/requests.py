@@ -36,7 +36,7 @@ _WITHOUT_PARAMETERS: Final = """
     eth_newPendingTransactionFilter eth_gasPrice eth_maxPriorityFeePerGas eth_baseFee eth_blobBaseFee net_version
     net_listening net_peerCount web3_clientVersion qp_getCluster qp_getProducers qp_getTenure ots_getApiLevel
     txpool_status txpool_content txpool_inspect rpc_modules rpc.discover qp_getIndexStatus page_getHistory
-    qp_getCertificate qp_getMemberChanges"""
+    qp_getCertificate qp_getMemberChanges qp_getLoad"""
 _BY_NUMBER: Final = """
     eth_getBlockReceipts eth_getBlockTransactionCountByNumber eth_getUncleCountByBlockNumber qp_getRules
     qp_getSignedRoot debug_getRawHeader debug_getRawBlock debug_getRawReceipts trace_block ots_getBlockDetails

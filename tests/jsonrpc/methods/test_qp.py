@@ -9,6 +9,8 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.blocks import BlockId
 from quarkparsec.types import Address, Nonce, Recipient, ShardKey, Wei, home_key
+from quarkparsec.wire.load import BusyContract, BusySlot, Limit, LoadReport
+from quarkparsec.wire.network import NetworkStatus
 from tests.jsonrpc.cluster import BOB, TOKEN, Door, MemoryCluster, sign
 from tests.state.words import new_account
 
@@ -47,6 +49,47 @@ def test_a_shard_that_was_carried_over_has_no_block(door: Door) -> None:
 def test_a_shard_that_does_not_exist_is_an_error(door: Door) -> None:
     error = {"code": -32602, "message": "no such shard: there are 4"}
     assert door.refusal("qp_getShardBlock", "0x4", "latest") == error
+
+
+# --- the load
+
+
+def test_the_load_names_contracts_slots_and_holders(door: Door, cluster: MemoryCluster) -> None:
+    token, bob = "0x" + TOKEN.hex(), "0x" + BOB.hex()
+    rows = (
+        BusyContract(TOKEN, 30, 750, (0, 3), BusySlot(TOKEN + b"\xee" * 32, BOB, 500)),
+        BusyContract(b"", 2, 250, (1,), BusySlot(BOB, b"", 100)),
+    )
+    cluster.load = LoadReport(Limit.SLOT, "No.", rows, payments=5, busy_ms=2_900)
+    load = door.request("qp_getLoad")
+    first, others = load.pop("contracts")
+    counts = {"calls": "0x20", "payments": "0x5", "busySeconds": "0x3"}
+    assert load == {"limit": "slot", "advice": "No.", **counts}
+    assert first == {
+        "address": token,
+        "calls": hex(30),
+        "microseconds": hex(750),
+        "percent": hex(75),
+        "shards": ["0x0", "0x3"],
+        "slot": {
+            "address": token,
+            "key": "0x" + "ee" * 32,
+            "holder": bob,
+            "percent": hex(50),
+            "name": f"the entry of {bob} in {token}",
+        },
+    }
+    assert (others["address"], others["slot"]["key"], others["slot"]["holder"]) == (None,) * 3
+
+
+def test_a_node_that_measures_no_load_says_why(door: Door, cluster: MemoryCluster) -> None:
+    cluster.network.status = NetworkStatus(follows=True)
+    of_follower = door.request("qp_getLoad")
+    cluster.is_development = True
+    of_development = door.request("qp_getLoad")
+    assert of_follower["limit"] == of_development["limit"] == "unknown"
+    assert "ask the producer" in of_follower["advice"]
+    assert "development chain" in of_development["advice"]
 
 
 # --- addresses and keys

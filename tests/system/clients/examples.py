@@ -174,6 +174,7 @@ def _cluster(scene: Scene) -> list[Example]:
     return [
         Example("qp_getCluster"),
         Example("qp_getIndexStatus"),
+        Example("qp_getLoad"),
         *_all("qp_getRules", (), ("earliest",), ("pending",)),
         *_all("qp_getAddress", (scene.token,), (scene.account,)),
         *_all("qp_getSpreading", (scene.token,)),

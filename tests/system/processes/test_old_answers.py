@@ -44,7 +44,8 @@ NOT_ABOUT_OLD_BLOCKS: Final = {
     "is about the pool": "txpool_status txpool_content txpool_contentFrom txpool_inspect",
     "is about the latest block": """eth_blockNumber eth_capabilities eth_gasPrice eth_maxPriorityFeePerGas
         eth_baseFee eth_blobBaseFee eth_fillTransaction qp_getSpreading""",
-    "is about the present shards": "qp_getCluster qp_getIndexStatus qp_getAddress qp_chooseKey net_peerCount",
+    "is about the present shards": """qp_getCluster qp_getIndexStatus qp_getLoad qp_getAddress qp_chooseKey
+        net_peerCount""",
     "reads no block": """eth_chainId eth_syncing eth_accounts eth_coinbase eth_config ots_getApiLevel net_version
         net_listening web3_clientVersion web3_sha3 rpc_modules rpc.discover""",
 }
