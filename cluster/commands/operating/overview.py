@@ -12,6 +12,7 @@ from rich.text import Text
 
 from cluster.commands.allow_lists import EVERYBODY, NOBODY, how_many
 from cluster.commands.members.consequences import unapproved
+from cluster.commands.operating.busiest import busiest
 from cluster.commands.operating.diagnosis import View, since
 from cluster.commands.operating.fee_options import FEE_RULES, shown_fee_rule
 from quarkparsec.chain.rules import (
@@ -54,7 +55,7 @@ _RULES: Final = {
 
 
 def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableType:
-    """The shards, the processes, and what is wrong."""
+    """The shards, the processes, the busiest contracts, and what is wrong."""
     replicas = max(len(shard["replicas"]) for shard in view["shards"])
     title = Text.assemble(
         ("block ", "dim"),
@@ -66,6 +67,7 @@ def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableTyp
         title,
         Padding(_shards(view, now_s), (1, 0)),
         Padding(_processes(view, now_s), (0, 0, 1, 0)),
+        *busiest(view.get("load")),
         *verdict,
         *(Text.assemble(("! ", "bold red"), problem) for problem in problems),
     )

@@ -37,6 +37,9 @@ PATIENCE_S: Final = MASTER_RESTART_MS / 1000 + 3
 INDEX_PATIENCE_S: Final = 2.0
 """A slave that is stuck must not keep the rest from being shown."""
 
+LOAD_PATIENCE_S: Final = 2.0
+"""A gateway waits less than this for the master's report on the load."""
+
 OTHERS_PATIENCE_S: Final = 1.0
 """The time for the other gateways, once one has shown a chain that goes on. A lost host never answers."""
 
@@ -66,6 +69,8 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
 
     For each shard: its leader, the replicas that follow, and those that lag or are away. Then all processes, and the
     progress of the history index while it is being built. All gateways are asked, so one that is cut off is named.
+
+    If there were calls in the last minute, it shows the busiest contracts, and says whether more slaves would help.
 
     Exits with status 1 if something is wrong.
     """
@@ -124,6 +129,14 @@ async def _read_index(gateway: RpcClient, view: Mapping[str, Any]) -> Any:
     return None
 
 
+async def _read_load(gateway: RpcClient) -> Any:
+    """The load of the last minute; None if the gateway is of an earlier release, refuses this user, or is late."""
+    with contextlib.suppress(QuarkparsecError, TimeoutError):
+        async with asyncio.timeout(LOAD_PATIENCE_S):
+            return await gateway.call("qp_getLoad")
+    return None
+
+
 async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str, Any]:
     """The cluster as its gateways see it. Raises Unavailable if none answers."""
     views: dict[str, Any] = {}
@@ -156,4 +169,6 @@ async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str
             f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
         )
     url, view = weigh({url: views[url] for url in urls if url in views})
-    return view | {"index": await _read_index(RpcClient(session, url), view)}
+    gateway = RpcClient(session, url)
+    index, load = await asyncio.gather(_read_index(gateway, view), _read_load(gateway))
+    return view | {"index": index, "load": load}

@@ -1,4 +1,6 @@
-"""If `status` gets no answer, its advice fits the reason."""
+"""If `status` gets no answer, its advice fits the reason. It doesn't depend on an answer about the load."""
+
+import json
 
 import pytest
 from click.testing import CliRunner
@@ -6,6 +8,9 @@ from click.testing import CliRunner
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.operating import status
 from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.views.load import load_view
+from tests.jsonrpc.cluster import Door, MemoryCluster
+from tests.root.load.scenes import COUNTER, Scene, calls
 
 
 @pytest.mark.parametrize(
@@ -24,3 +29,25 @@ def test_only_a_cluster_that_is_away_should_be_started(error, advice, monkeypatc
     assert result.exit_code == 2
     assert str(error) in result.output
     assert result.output.strip().endswith(advice)
+
+
+@pytest.mark.parametrize("error", [None, Rejected("no such method"), Unavailable("it is gone")])
+def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
+    door = Door(MemoryCluster())
+    view = door.request("qp_getCluster")
+    load = load_view(Scene().run(5, {0: [calls(0.5, slot=COUNTER)]}).report())
+
+    async def answer(_, method):
+        if method == "qp_getLoad" and error:
+            raise error
+        return {"qp_getCluster": view, "qp_getLoad": load}.get(method)
+
+    monkeypatch.setattr(RpcClient, "call", answer)
+    monkeypatch.setattr(status, "diagnose", lambda *_: [])
+    shown, as_json = (
+        CliRunner().invoke(status.main, ["--url", "http://127.0.0.1:1", *flags])
+        for flags in ((), ("--json",))
+    )
+    assert (shown.exit_code, as_json.exit_code) == (0, 0)
+    assert ("More slaves wouldn't help" in shown.output) == (error is None)
+    assert json.loads(as_json.output)["load"] == (None if error else load)
