@@ -139,6 +139,11 @@ def test_lists_tell_methods_ages_and_names(tmp_path: Path, toolbox: Toolbox) -> 
         toolbox.run(cluster, "live_page_lists", KEYS[0], CHROMIUM=str(CHROMIUM), GENESIS=genesis)
 
 
+def test_the_page_shows_the_busiest_contracts(tmp_path: Path, toolbox: Toolbox) -> None:
+    with RunningCluster(tmp_path / "data", "--slaves", "1") as cluster:
+        toolbox.run(cluster, "live_page_load", KEYS[0], CHROMIUM=str(CHROMIUM))
+
+
 def test_the_page_says_what_is_pruned(tmp_path: Path, toolbox: Toolbox) -> None:
     with RunningCluster(tmp_path / "data", "--keep-blocks", "32") as cluster:
         toolbox.run(cluster, "live_page_pruned", KEYS[0], CHROMIUM=str(CHROMIUM))

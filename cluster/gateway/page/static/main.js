@@ -11,6 +11,7 @@ import { followLinks, retrySheet } from "./explorer/sheet.js";
 import { showCluster, showOffline } from "./live/cluster.js";
 import * as feed from "./live/feed.js";
 import * as figures from "./live/figures.js";
+import { readLoad } from "./live/load.js";
 import * as stage from "./live/stage.js";
 import { call, stayConnected, subscribe } from "./node.js";
 
@@ -46,6 +47,7 @@ async function readCluster() {
   chain.shardCount = cluster.shards.length;
   stage.showShards(cluster.shards);
   showCluster(cluster);
+  readLoad();
 }
 
 async function readPast() {

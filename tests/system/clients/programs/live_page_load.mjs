@@ -1,0 +1,50 @@
+// The busiest contracts, from the shards' tallies to the page.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Wallet, parseEther } from "ethers";
+import { page, provider, sees, send, short, wallet } from "./visitor.mjs";
+import { url } from "./world.mjs";
+
+const COUNTER = "0x6a6001600654016006550000600052600b6015f3"; // each call adds 1 to slot 6
+
+test("an idle chain needs no more slaves", async () => {
+  await page.goto(url);
+  await sees("#advice", "More slaves wouldn't help: no transaction ran in the last minute.");
+  assert.equal(await page.locator("#load li").count(), 0);
+});
+
+test("a counter is shown with its slot", async () => {
+  const other = Wallet.createRandom(provider);
+  await send({ to: other.address, value: parseEther("1") });
+  await sees("#load header", "0 calls and 1 payment");
+  const { contractAddress: to } = await send({ data: COUNTER });
+  // A slot is shared once two senders have changed it in one block.
+  const isShared = ({ contracts }) => contracts.some(({ slot }) => slot);
+  for (let round = 0; round < 500 && !isShared(await provider.send("qp_getLoad", [])); round++) {
+    const raws = await Promise.all([wallet, other].map(async (each) => each.signTransaction(await each.populateTransaction({ to, gasLimit: 50_000 }))));
+    const hashes = await Promise.all(raws.map((raw) => provider.send("eth_sendRawTransaction", [raw])));
+    for (const hash of hashes) await provider.waitForTransaction(hash);
+  }
+  await sees("#load li h3", short(to));
+  await sees("#load li .slot", `in calls that wait for slot 6 of ${short(to)}`);
+  await page.setViewportSize({ width: 360, height: 740 });
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+});
+
+test("the advice is text, and a refusal hides only the card", async () => {
+  const advice = "<img src=x>.";
+  let answer = { result: { limit: "unknown", advice, calls: "0x0", payments: "0x0", contracts: [] } };
+  await page.routeWebSocket(/./, (socket) => {
+    const node = socket.connectToServer();
+    socket.onMessage((text) => {
+      const { id, method } = JSON.parse(text);
+      if (method === "qp_getLoad") socket.send(JSON.stringify({ id, ...answer }));
+      else node.send(text);
+    });
+  });
+  await page.reload();
+  await sees("#advice", advice);
+  answer = { error: { code: -32601, message: "no such method" } };
+  await sees("#load[hidden]");
+  await sees("#status.good", "all working");
+});
