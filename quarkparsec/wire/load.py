@@ -15,6 +15,7 @@ class Limit(StrEnum):
 
     UNKNOWN = "unknown"
     NOTHING = "nothing"
+    GAS = "gas"
     SLOT = "slot"
     PREDICTION = "prediction"
     LENDER = "lender"

@@ -43,6 +43,9 @@ IDLE_CORES_MIN: Final = 0.25
 NEARLY_ALL: Final = 0.8
 """If this share of a slave's work can't leave it, moving the rest gains less than borrowing costs."""
 
+FULL_SHARE: Final = 0.8
+"""Blocks count as full if calls use this share of their gas on average. The next call often doesn't fit."""
+
 UNEVEN_RATIO: Final = 1.5
 """A slave with so many times the average has more to do than the others."""
 
@@ -110,6 +113,11 @@ class _Analysis:
         share = self._share(max(self._peak_us, *self._home_us.values()))
         if share >= (BORROWING_SHARE if self._is_pressed else BUSY_SHARE):
             return self._slot() or self._prediction() or self._lender() or self._divisible()
+        fills = self._busy.fills
+        # One full block is no limit: the next one takes the rest.
+        if max(fills.values(), default=0) >= FULL_SHARE * max(2, self._busy.epochs):
+            reason = f"the blocks of shard {max(fills, key=fills.__getitem__)} are full"
+            return Limit.GAS, f"{_WONT}, but more gas would: there is time to spare, and {reason}"
         if self._busy.payments <= self._busy.calls:
             percent = max(1, round(100 * self._share(self._peak_us)))
             return Limit.NOTHING, f"{_WONT}: calls take at most {percent} % of any slave's time"

@@ -16,6 +16,7 @@ from quarkparsec.wire.load import BusyContract, BusySlot
 from quarkparsec.wire.routing import OTHER_CONTRACTS, Tally
 
 WINDOW_MS: Final = 60_000
+"""Long enough to start a load in one terminal, and to ask in another after it has ended."""
 
 BUCKET_MS: Final = 1_000
 """Short enough to tell a burst from the calm around it."""
@@ -65,6 +66,7 @@ class Period:
     """The sums of some epochs."""
 
     span_ms: int = 0
+    epochs: int = 0
     transactions: int = 0
     contracts: defaultdict[bytes, ContractSums] = field(
         default_factory=lambda: defaultdict(ContractSums)
@@ -78,6 +80,8 @@ class Period:
     """By the calls' home, wherever they ran."""
     lent_us: Counter[ShardId] = field(default_factory=Counter)
     """By the home of the calls that ran elsewhere."""
+    fills: defaultdict[ShardId, float] = field(default_factory=lambda: defaultdict(float))
+    """For each shard, how many blocks the gas of its calls would fill."""
     cores: list[CoreSample] = field(default_factory=list)
     """A sample for each second."""
 
@@ -105,6 +109,7 @@ class Period:
         self.ran_us[shard_id] += time_us
         self.home_us[tally.home] += time_us
         self.lent_us[tally.home] += away_us
+        self.fills[shard_id] += tally.fill
         if tally.slot:
             self.slots_us[tally.contract, tally.slot] += time_us
         if tally.holder:
@@ -113,6 +118,7 @@ class Period:
     def add(self, other: Period) -> None:
         """Count the epochs of another period."""
         self.span_ms += other.span_ms
+        self.epochs += other.epochs
         self.transactions += other.transactions
         for contract, sums in other.contracts.items():
             self.contracts[contract].add(sums)
@@ -121,6 +127,8 @@ class Period:
         self.ran_us.update(other.ran_us)
         self.home_us.update(other.home_us)
         self.lent_us.update(other.lent_us)
+        for shard_id, fill in other.fills.items():
+            self.fills[shard_id] += fill
         self.cores += other.cores
 
     def trim(self, contracts_max: int, slots_max: int) -> None:
@@ -142,9 +150,9 @@ class Period:
             hottest.setdefault(contract, BusySlot(slot, self.holders.get(slot, b""), time_us))
         rows = []
         for contract in [*self._named(), *self.contracts.keys() & {OTHER_CONTRACTS}]:
-            sums, slot = self.contracts[contract], hottest.get(contract)
+            sums, hot = self.contracts[contract], hottest.get(contract)
             shards = [ShardId(it) for it in sorted(self.ran_us) if sums.shards >> it & 1]
-            rows.append(BusyContract(contract, sums.calls, sums.time_us, tuple(shards), slot))
+            rows.append(BusyContract(contract, sums.calls, sums.time_us, tuple(shards), hot))
         return tuple(rows)
 
     def _named(self) -> list[bytes]:
@@ -179,6 +187,7 @@ class LastMinute:
         if self._heard_ms is not None:
             span_ms = min(span_ms, now_ms - self._heard_ms)
         bucket.span_ms += span_ms
+        bucket.epochs += 1
         bucket.cores = [self.cores.sample]
         bucket.trim(CONTRACTS_MAX, SLOTS_MAX)
         self._heard_ms = now_ms

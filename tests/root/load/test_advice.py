@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.root.load.advice import slot_name
 from quarkparsec.root.load.balancer import Balancer
@@ -44,6 +45,20 @@ def test_a_light_load_needs_nothing_even_on_one_slot():
 def test_at_a_slow_pace_the_calls_of_a_block_have_its_whole_time():
     scene = Scene(min_epoch_ms=5_000).run(30, {0: [calls(2.0)]}, epoch_ms=5_000)
     says(scene, Limit.NOTHING, WONT, "at most 10 %")
+
+
+@pytest.mark.parametrize(
+    ("blocks", "fill", "limit", "words"),
+    [
+        (6, 0.95, Limit.GAS, "more gas would: there is time to spare, and the blocks of shard 2"),
+        (6, 0.5, Limit.NOTHING, "at most"),
+        (1, 0.95, Limit.NOTHING, "at most"),
+    ],
+)
+def test_blocks_that_stay_full_need_gas_and_no_slaves(blocks, fill, limit, words):
+    tallies = {2: [replace(calls(0.5, home=2), fill=fill)]}
+    scene = Scene(min_epoch_ms=5_000).run(5 * blocks, tallies, epoch_ms=5_000)
+    says(scene, limit, WONT, words)
 
 
 @pytest.mark.parametrize(
