@@ -140,7 +140,7 @@ def test_lists_tell_methods_ages_and_names(tmp_path: Path, toolbox: Toolbox) -> 
 
 
 def test_the_page_shows_the_busiest_contracts(tmp_path: Path, toolbox: Toolbox) -> None:
-    with RunningCluster(tmp_path / "data", "--slaves", "1") as cluster:
+    with RunningCluster(tmp_path / "data", "--shards", "1") as cluster:
         toolbox.run(cluster, "live_page_load", KEYS[0], CHROMIUM=str(CHROMIUM))
 
 

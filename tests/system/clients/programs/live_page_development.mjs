@@ -7,6 +7,7 @@ await visit("");
 
 test("blocks that are reverted vanish, and those that take their numbers appear", async () => {
   await sees("#supply", "exact");
+  await sees("#advice", "a development chain is one process");
   const snapshot = await provider.send("evm_snapshot", []);
   await send({ to: livingIn(1), value: 1 });
   await sees('[data-flow="2>1"]');

@@ -18,13 +18,11 @@ test("a counter is shown with its slot", async () => {
   await send({ to: other.address, value: parseEther("1") });
   await sees("#load header", "0 calls and 1 payment");
   const { contractAddress: to } = await send({ data: COUNTER });
-  // A slot is shared once two senders have changed it in one block.
-  const isShared = ({ contracts }) => contracts.some(({ slot }) => slot);
-  for (let round = 0; round < 500 && !isShared(await provider.send("qp_getLoad", [])); round++) {
-    const raws = await Promise.all([wallet, other].map(async (each) => each.signTransaction(await each.populateTransaction({ to, gasLimit: 50_000 }))));
-    const hashes = await Promise.all(raws.map((raw) => provider.send("eth_sendRawTransaction", [raw])));
-    for (const hash of hashes) await provider.waitForTransaction(hash);
-  }
+  // A slot is shared once two senders have changed it in one block. One batch reaches the only shard at once.
+  const sign = async (sender) => sender.signTransaction(await sender.populateTransaction({ to, gasLimit: 50_000 }));
+  const raws = await Promise.all([wallet, other].map(sign));
+  const batch = raws.map((raw, id) => ({ jsonrpc: "2.0", id, method: "eth_sendRawTransaction", params: [raw] }));
+  await fetch(url, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(batch) });
   await sees("#load li h3", short(to));
   await sees("#load li .slot", `in calls that wait for slot 6 of ${short(to)}`);
   await page.setViewportSize({ width: 360, height: 740 });

@@ -42,6 +42,7 @@ test("a follower shows its sources, and their errors as text", async () => {
   changes = {};
   await page.goto(FOLLOWER_URL);
   await sees("#status.good", "Follower, in sync.");
+  await sees("#advice", "ask the producer");
   await sees(".sources li", `${producerUrl}in useSource, at block`);
   const before = await page.textContent(".sources p");
   await send({ to: livingIn(1), value: 1 });
