@@ -28,7 +28,7 @@ LATER_LANE_TIME_MS: Final = 100
 so under a flood of calls between shards, this keeps its wait below half a second."""
 
 UNPAID_TIME_MS: Final = LATER_LANE_TIME_MS // 2
-"""The share of lane 2 for runs of transactions that miss again and again."""
+"""The share of lane 1 for abandoned heavy runs, and of lane 2 for those of calls that miss again and again."""
 
 
 def paced_ms(usual_ms: int, min_epoch_ms: int) -> int:
@@ -63,7 +63,7 @@ class BlockTime:
 
     @property
     def has_unpaid_time(self) -> bool:
-        """Whether a transaction may run that has missed again and again."""
+        """Whether this lane's share for abandoned runs has time left."""
         return self._unpaid_ms < UNPAID_TIME_MS * self._later_ms / LATER_LANE_TIME_MS
 
     @property
@@ -82,6 +82,7 @@ class BlockTime:
 
     def renew(self) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
+        self._unpaid_ms = 0.0
         for kind in (Kind.PAYMENT, Kind.LIGHT):
             self._left_ms[kind] = float(self._later_ms)
             self._begun.discard(kind)
@@ -121,13 +122,13 @@ class BlockTime:
         self._begun.add(kind)
         return False
 
-    def abandon_run(self, *, is_repeated: bool = False) -> int:
+    def abandon_run(self, *, is_counted: bool = False) -> int:
         """The run that has just ended is undone. Returns the time that it took, rounded up.
 
-        `is_repeated`: whether its transaction had missed again and again before.
+        `is_counted`: whether it counts against the lane's share for such runs.
         """
         took_ms = self.run_ms
-        if is_repeated:
+        if is_counted:
             self._unpaid_ms += took_ms
         return int(took_ms) + 1
 

@@ -10,7 +10,8 @@ which keys are resolved. When it is taken, a transaction is
   that is away, or it needs a turn of lane 2 (`tickets.turn`) that this shard hasn't got. It waits for another block,
   and so do the later ones of its sender, because nonces stay in order;
 - *invalid*: the runner refuses it. The pool drops it once the block is committed;
-- *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards;
+- *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards, or because it is
+  heavy and abandoned runs of heavy calls have used up their share of this lane;
 - *rerouted*, because its contract has another key than was known when it was sent, or has portable code, or
   because its route leads to another shard (`routes`);
 - *given another place*, because it touched a key outside its label. It is rolled back, and runs again with a larger
@@ -53,7 +54,7 @@ from quarkparsec.ordering.timeline import Timeline
 from quarkparsec.ordering.worker import Worker
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done, Failed, NeedKeys
-from quarkparsec.shard.candidate import Candidate, Finding, kind_of
+from quarkparsec.shard.candidate import Candidate, Finding, Kind, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import can_route
@@ -259,7 +260,11 @@ class Taker:
         is_next = transaction.sender not in self._work.deferred
         if not (is_next and (is_local or lane_router.is_local(candidate))):
             return self._defer(candidate)
-        if self._time.is_up_for(kind_of(transaction)):
+        kind = kind_of(transaction)
+        # Heavy calls have one time for both lanes. Runs that nobody pays for must leave some to other shards.
+        if kind is Kind.HEAVY and not self._time.has_unpaid_time:
+            return self._defer(candidate)
+        if self._time.is_up_for(kind):
             return self._pass_over(transaction)
         return self._execute(candidate, label)
 
@@ -291,16 +296,22 @@ class Taker:
                 return INCLUDED
             draft.journal.rollback(0)
             if key is not None:
-                undone = candidate.abandoned(outcome.gas_used, took_ms=self._time.abandon_run())
-                self._pin(undone, key)
+                self._pin(self._abandon(candidate, outcome.gas_used), key)
                 return self._pass_over(transaction)
             outcome = NeedKeys(needs, outcome.gas_used)
-        candidate = candidate.abandoned(outcome.gas_used, outcome.needs, self._time.abandon_run())
+        candidate = self._abandon(candidate, outcome.gas_used, outcome.needs)
         self._work.learn(candidate)
         self._lacked[_function_of(transaction)] += 1
         if not self._lane_router.can_reach(outcome.needs):
             return self._wait_for_shards(transaction)
         return self._defer(candidate)
+
+    def _abandon(
+        self, candidate: Candidate, gas_used: int, needs: tuple[Need, ...] | None = None
+    ) -> Candidate:
+        """The candidate after the run that has just been undone."""
+        took_ms = self._time.abandon_run(is_counted=kind_of(candidate.transaction) is Kind.HEAVY)
+        return candidate.abandoned(gas_used, needs, took_ms)
 
     def _note_call(self, candidate: Candidate) -> None:
         """The block has included a transaction that may have run code."""
@@ -333,7 +344,7 @@ class Taker:
         """Undo a run that touched keys outside its label, and try again with a larger label."""
         transaction = candidate.transaction
         self._draft.journal.rollback(0)
-        self._work.learn(candidate.abandoned(gas_used, took_ms=self._time.abandon_run()))
+        self._work.learn(self._abandon(candidate, gas_used))
         if transaction.hash in self._missed:
             label = WHOLE_SHARD
         self._missed.add(transaction.hash)

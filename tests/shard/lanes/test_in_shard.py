@@ -13,8 +13,9 @@ from quarkparsec.interfaces.effects import Stopwatch
 from quarkparsec.runners.evm import forks
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.rules import Precompile
-from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate
+from quarkparsec.shard.lanes import in_shard
+from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS, BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
@@ -187,6 +188,31 @@ def test_a_transaction_that_turns_out_to_need_another_shard_is_rolled_back_and_d
     assert after.transaction.nonce == 1
     assert lane.scene.working.changes() == {}
     assert lane.included() == []
+
+
+@pytest.mark.parametrize(
+    ("undone_gas", "run_ms", "next_gas", "is_deferred"),
+    [
+        (HEAVY_GAS_MIN, UNPAID_TIME_MS, HEAVY_GAS_MIN, True),
+        (HEAVY_GAS_MIN, UNPAID_TIME_MS - 1, HEAVY_GAS_MIN, False),
+        (HEAVY_GAS_MIN, UNPAID_TIME_MS, HEAVY_GAS_MIN - 1, False),
+        (HEAVY_GAS_MIN - 1, UNPAID_TIME_MS, HEAVY_GAS_MIN, False),
+    ],
+)
+def test_once_undone_heavy_runs_have_had_their_share_heavy_calls_are_left_to_lane_2(
+    undone_gas: int, run_ms: int, next_gas: int, is_deferred: bool, monkeypatch
+) -> None:
+    lane, time, runs, execute = Lane(), BlockTime(), [], in_shard.execute
+    monkeypatch.setattr(in_shard, "execute", lambda *given: runs.append(1) or execute(*given))
+    lane.scene.contract(generous := recipient(0xC1), paying(recipient(9, home=2), 5), balance=9)
+    undone = lane.candidate(0, generous, gas_limit=undone_gas, runs_code=True)
+    local = lane.candidate(0, CONTRACT, gas_limit=next_gas, sender=OTHER_SENDER)
+    offered = [Pooled.of(each, RULES, 0, 0, Epoch(1)) for each in (undone, local)]
+    with time.job(Stopwatch(lambda: run_ms * len(runs), lambda: 0.0)):
+        run_in_shard(lane.work, offered, lane.lane_router, time, lane.caches)
+    assert (OTHER_SENDER in lane.work.deferred, len(runs)) == (is_deferred, 2 - is_deferred)
+    time.renew()
+    assert time.has_unpaid_time
 
 
 def test_a_creation_at_home_happens_at_once() -> None:

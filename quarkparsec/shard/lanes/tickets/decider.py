@@ -201,7 +201,7 @@ class Decider:
         else:
             due_key, lacking = None, outcome.needs
         self._draft.journal.rollback(0)
-        task.unpaid_ms += self._time.abandon_run(is_repeated=task.is_likely_unpaid)
+        task.unpaid_ms += self._time.abandon_run(is_counted=task.is_likely_unpaid)
         if due_key is not None:
             task.refuse(Obstacle.ELSEWHERE, key=due_key)
             return Decision.REFUSED
