@@ -69,7 +69,8 @@ class Finding(Enum):
     """What the lanes find out about a transaction that keeps waiting."""
 
     KEEPS_MISSING = auto()
-    """REPEATED_MISSES of the transaction, or if it is heavy, of another heavy call of its contract."""
+    """REPEATED_MISSES of the transaction, or if it is heavy, of another heavy call in its pool. Or such a call
+    wants a turn."""
     IS_OVERTAKEN = auto()
     """Others of its shard were executed instead of a heavy transaction, after it had waited for some blocks."""
     STARVES = auto()

@@ -76,6 +76,8 @@ _LAST: Final = 2**62
 """More than any number of arrivals."""
 _BEFORE_ALL_TIPS: Final = -(2**257)
 
+_Head = tuple[int, int, AccountQueue, int, bool]
+
 
 class Pool:
     """Pending and queued transactions of all senders of one shard."""
@@ -172,8 +174,7 @@ class Pool:
         A ranked transaction may never pay (`ranking`). So neither its tip counts, nor those of its sender's later
         ones. It is offered by its rank, and lane 2 decides how much time it gets.
         """
-        heads = [head for queue in self._accounts.values() if (head := _head(queue, 0, base_fee))]
-        heapify(heads)
+        heads, ranks = self._heads(base_fee)
         chosen: list[Pooled] = []
         heavy_max = max(HEAVY_CANDIDATES_MAX, HEAVY_CANDIDATES_PER_MS * min_epoch_ms)
         left = [count_max, count_max // 2, min(count_max, heavy_max), TURN_CANDIDATES_MAX]
@@ -194,12 +195,22 @@ class Pool:
                     continue
                 gas_by_target[transaction.to] = gas + transaction.gas_limit
             left[kind] -= 1
-            chosen.append(item)
+            chosen.append(replace(item, rank=ranks[item.hash]) if is_apart and not index else item)
             if head := _head(queue, index + 1, base_fee):
                 heapreplace(heads, head)
             else:
                 heappop(heads)
         return chosen
+
+    def _heads(self, base_fee: Wei) -> tuple[list[_Head], Mapping[Hash32, int]]:
+        """A heap of the senders' first candidates, and the ranks of the ranked ones."""
+        heads = [head for queue in self._accounts.values() if (head := _head(queue, 0, base_fee))]
+        ranked = {at: head[2].pending[0] for at, head in enumerate(heads) if head[4]}
+        ranks = self._ranking.ranks(ranked.values(), self._stuck)
+        for at, item in ranked.items():
+            heads[at] = (_BEFORE_ALL_TIPS + ranks[item.hash], *heads[at][1:])
+        heapify(heads)
+        return heads, ranks
 
     def _work(self, queue: AccountQueue, base_fee: Wei) -> Work:
         if not queue.pending:
@@ -233,8 +244,7 @@ class Pool:
                 if account
                 else AccountQueue(0, 0, queued_max)
             )
-        rank = self._ranking.rank_of(candidate)
-        item = Pooled.of(candidate, self.rules, now_ms, self._sequence + 1, epoch, rank)
+        item = Pooled.of(candidate, self.rules, now_ms, self._sequence + 1, epoch)
         if transaction.from_key is not None:
             check_key(transaction, account, item.cost)
         size_bytes = len(transaction.raw)
@@ -367,12 +377,11 @@ class Pool:
 
     def _learn_all(self, learned: Mapping[Hash32, Candidate]) -> None:
         """Keep what a block has learned about these waiting transactions, and what follows for others."""
-        firsts = [
+        firsts = (
             learned.get(queue.pending[0].hash, queue.pending[0].candidate)
             for queue in self._accounts.values()
             if queue.pending
-        ]
-        self._ranking.note_line(firsts)
+        )
         ranked = {each.transaction.hash: each for each in ranked_with(learned.values(), firsts)}
         for candidate in {**learned, **ranked}.values():
             self._learn(candidate)
@@ -383,14 +392,15 @@ class Pool:
         item = self._by_hash.get(transaction.hash)
         if item is None:
             return
-        sequence, rank, before = item.sequence, item.rank, item.candidate
-        if (candidate.misses, candidate.delays) != (before.misses, before.delays):
-            self._ranking.note_left_out()
+        sequence, before = item.sequence, item.candidate
+        is_served = (candidate.misses, candidate.wants_turn) != (before.misses, before.wants_turn)
+        if is_served and before.is_ranked:
+            self._ranking.note_served(item)
         if candidate.misses > before.misses:
             self._sequence += 1
-            sequence, rank = self._sequence, self._ranking.rank_of(candidate)
+            sequence = self._sequence
         label = label_of(candidate, self.rules)
-        newer = replace(item, label=label, candidate=candidate, sequence=sequence, rank=rank)
+        newer = replace(item, label=label, candidate=candidate, sequence=sequence)
         self._accounts[transaction.sender].replace(item, newer)
         self._by_hash[transaction.hash] = newer
 
@@ -424,8 +434,7 @@ class Pool:
                 unpaid_ms=known.unpaid_ms,
                 stage=known.stage,
             )
-            label, rank = label_of(candidate, self.rules), self._ranking.rank_of(candidate)
-            item = replace(item, candidate=candidate, label=label, rank=rank)
+            item = replace(item, candidate=candidate, label=label_of(candidate, self.rules))
         queue.replace(held, item)
         self.refusals.note(held, "replaced by another transaction with the same nonce")
         self._forget([held])
@@ -444,6 +453,8 @@ class Pool:
         for item in items:
             del self._by_hash[item.hash]
             self._bytes -= len(item.transaction.raw)
+            if item.candidate.is_ranked:
+                self._ranking.note_served(item)
 
     def _settle(self, recipient: Recipient, queue: AccountQueue) -> None:
         """Update the eviction order after a change of one account."""
@@ -511,9 +522,7 @@ def _why_it_stays(
     return _UNDERPRICED if is_cheap else ""
 
 
-def _head(
-    queue: AccountQueue, index: int, base_fee: Wei
-) -> tuple[int, int, AccountQueue, int, bool] | None:
+def _head(queue: AccountQueue, index: int, base_fee: Wei) -> _Head | None:
     """A sender's next candidate as a heap entry; None if it has no more that pay the base fee.
 
     The last field says whether it counts among TURN_CANDIDATES_MAX. Sequence numbers are unique, so queues are never
@@ -530,7 +539,7 @@ def _head(
         return -tip, item.sequence, queue, index, False
     if index:
         return 0, item.sequence, queue, index, first.needs_turn
-    return _BEFORE_ALL_TIPS + item.rank, item.sequence, queue, index, True
+    return _BEFORE_ALL_TIPS, item.sequence, queue, index, True
 
 
 def _can_begin(queue: AccountQueue, base_fee: Wei) -> bool:

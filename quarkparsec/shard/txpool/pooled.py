@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.ordering.messages import TransactionCandidate
@@ -9,6 +11,9 @@ from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.labels import label_of
 from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.types import Epoch, Hash32
+
+NO_RANK: Final = 2**62
+"""Behind every place in line."""
 
 
 class Pooled(TransactionCandidate, frozen=True, gc=False):
@@ -21,13 +26,16 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
     """The most it can take from its sender, in wei."""
     arrived_ms: int
     sequence: int
-    """The number of its arrival. It breaks every tie, so the order of a block is deterministic."""
+    """The number of its arrival, or of its last abandoned run. It breaks every tie, so the order of a block is
+    deterministic."""
+    arrival: int
+    """The sequence number with which it entered the pool."""
     epoch: Epoch
     """The first epoch that can include it."""
     replaced: tuple[Hash32, ...] = ()
     """Earlier transactions with its nonce that were replaced without a higher price."""
-    rank: int = 0
-    """The place in line for a turn, and once the tip doesn't count (`ranking`)."""
+    rank: int = NO_RANK
+    """The place in line with which a block is offered it, if it is ranked and its sender's first one (`ranking`)."""
 
     @classmethod
     def of(
@@ -37,7 +45,7 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
         arrived_ms: int,
         sequence: int,
         epoch: Epoch,
-        rank: int = 0,
+        rank: int = NO_RANK,
     ) -> Pooled:
         """Add to a candidate the label for its first run."""
         transaction = candidate.transaction
@@ -50,6 +58,7 @@ class Pooled(TransactionCandidate, frozen=True, gc=False):
             transaction,
             transaction.gas_limit * transaction.max_fee_per_gas + transaction.value,
             arrived_ms,
+            sequence,
             sequence,
             epoch,
             (),

@@ -1,50 +1,101 @@
-"""Least-attained-service scheduling for transactions that may never pay, and so can offer any tip.
+"""Fair queuing for transactions that may never pay, and so can offer any tip.
 
-Such a transaction is *ranked*: it keeps missing, or it is heavy, and a heavy call of the same contract keeps missing.
-The lowest rank comes first. Ranks grow with each transaction that a block leaves out, which alone would give the
-order of arrival. But after an abandoned run, a transaction goes back by one more place for each in line that has had
-no more unpaid time. So a call that needs one further run overtakes those that never finish, and none waits for ever.
+Such a transaction is *ranked*. Nothing tells it from an honest one before it has run, so a heavy call that keeps
+missing gets all heavy calls of its pool ranked. Three orders give the places in line alternately:
 
-Ranked transactions get every second place in lane 2 (`lanes.tickets.submitter`). So nobody can stop the users of a
-contract by getting them ranked.
+- *by contract*: one call of each contract, first that of the contract which was served longest ago. So a crowd on
+  a few contracts has a few places, however large it is;
+- *oldest first*: no call waits for ever, and a crowd that comes after a call doesn't hold it up;
+- *newest first*: nor does a crowd that has come before it, whichever contracts that calls.
+
+A block may have time for only one call. So an order keeps the first place until the call in that place is served,
+and then the next order leads. Calls that want a turn have a line of their own, because turns are rarer than batches.
+
+Ranked transactions get every second place in lane 2 (`lanes.tickets.submitter`), so they can't shut out the others.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Iterable, Iterator
+from collections import Counter, OrderedDict
+from collections.abc import Collection, Iterable, Iterator, Sequence, Set
+from itertools import chain, count
+from typing import Final
 
 from quarkparsec.shard.candidate import Candidate, Finding, Kind, kind_of
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.types import Hash32, Recipient
+
+CONTRACTS_MAX: Final = 4_096
+"""A line remembers when it has served this many contracts. One that it has forgotten counts as new."""
+
+
+class Line:
+    """The order of ranked transactions that wait for the same thing: a batch, or a turn."""
+
+    def __init__(self) -> None:
+        self._clock: Final = count(1)
+        self._served: Final = OrderedDict[Recipient | None, int]()
+        """When a call of each contract was last served, by that clock, and in that order."""
+        self._lead = 0
+        """The order that gives the first place."""
+        self._first: Hash32 | None = None
+
+    def arrange(self, waiting: Iterable[Pooled]) -> list[Hash32]:
+        """The transactions in the order in which the next block should try them."""
+        orders = self._orders(sorted(waiting, key=lambda item: item.arrival))
+        rows = zip(*orders[self._lead :], *orders[: self._lead], strict=True)
+        line = list(dict.fromkeys([item.hash for item in chain.from_iterable(rows)]))
+        self._first = line[0] if line else None
+        return line
+
+    def note_served(self, item: Pooled) -> None:
+        """A transaction has had a run, or has left this line."""
+        self._served[item.transaction.to] = next(self._clock)
+        self._served.move_to_end(item.transaction.to)
+        if len(self._served) > CONTRACTS_MAX:
+            self._served.popitem(last=False)
+        if item.hash == self._first:
+            self._lead, self._first = (self._lead + 1) % 3, None
+
+    def _orders(self, oldest_first: Sequence[Pooled]) -> list[Sequence[Pooled]]:
+        seen = Counter[Recipient | None]()
+
+        def share(item: Pooled) -> tuple[int, int, int]:
+            """Among new contracts, the call comes first that can waste least."""
+            to = item.transaction.to
+            seen[to] += 1
+            return seen[to], self._served.get(to, 0), item.transaction.gas_limit
+
+        return [sorted(oldest_first, key=share), oldest_first[::-1], oldest_first]
 
 
 class Ranking:
     """Gives the ranks of one pool."""
 
     def __init__(self) -> None:
-        self._left_out = 0
-        self._unpaid_ms: list[int] = []
-        """The unpaid times of the transactions in line, in ascending order."""
+        self._lines: Final = {False: Line(), True: Line()}
+        """By whether their transactions want a turn."""
 
-    def note_line(self, firsts: Iterable[Candidate]) -> None:
-        """The senders' first transactions after a block. The ranked ones are in line."""
-        self._unpaid_ms = sorted([each.unpaid_ms for each in firsts if each.is_ranked])
+    def ranks(self, ranked: Collection[Pooled], stuck: Set[Hash32]) -> dict[Hash32, int]:
+        """The place of each in its line. Those that are `stuck` come last, or they would keep the first one."""
+        ranks = {item.hash: len(ranked) for item in ranked}
+        free = [item for item in ranked if item.hash not in stuck]
+        for wants_turn, line in self._lines.items():
+            waiting = [item for item in free if item.candidate.wants_turn == wants_turn]
+            ranks.update(zip(line.arrange(waiting), count()))
+        return ranks
 
-    def note_left_out(self) -> None:
-        """A block has tried a transaction, and left it in the pool."""
-        self._left_out += 1
-
-    def rank_of(self, candidate: Candidate) -> int:
-        """The rank of a transaction that arrives now, or has just had an abandoned run."""
-        return self._left_out + bisect_right(self._unpaid_ms, candidate.unpaid_ms)
+    def note_served(self, item: Pooled) -> None:
+        """A ranked transaction has had a run, or has left its line."""
+        self._lines[item.candidate.wants_turn].note_served(item)
 
 
 def ranked_with(learned: Iterable[Candidate], firsts: Iterable[Candidate]) -> Iterator[Candidate]:
     """The first transactions of senders that become ranked because of what a block has learned about others."""
-    contracts = {each.transaction.to for each in learned if each.keeps_missing and _is_heavy(each)}
-    contracts.discard(None)  # creations have nothing in common
-    for each in firsts if contracts else ():
-        if not each.is_ranked and each.transaction.to in contracts and _is_heavy(each):
-            yield each.after(Finding.KEEPS_MISSING)
+    if any(_is_heavy(each) and (each.keeps_missing or each.wants_turn) for each in learned):
+        for each in firsts:
+            if not each.is_ranked and _is_heavy(each):
+                yield each.after(Finding.KEEPS_MISSING)
 
 
 def _is_heavy(candidate: Candidate) -> bool:

@@ -1,14 +1,18 @@
-"""Transactions that may never pay are offered by the unpaid time that they have had, and not by their tips."""
+"""Transactions that may never pay are offered by contract and by arrival, and not by their tips."""
 
 from __future__ import annotations
 
+from itertools import count
+
+import pytest
 from msgspec.structs import replace
 
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES, Stage
+from quarkparsec.shard.txpool import ranking
 from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Pool
 from quarkparsec.types import Recipient, Wei
 from quarkparsec.wire.borrowing import Need
-from tests.shard.txpool.senders import ALICE, BOB, CAROL, KEY, RULES, add, signed
+from tests.shard.txpool.senders import ALICE, BOB, KEY, RULES, add, signed
 
 POPULAR, OTHER = Recipient(b"\xa1" * 20), Recipient(b"\xa2" * 20)
 
@@ -19,64 +23,131 @@ def call(pool: Pool, sender, to=POPULAR, gas_limit=HEAVY_GAS_MIN, price=100):
     return transaction.hash
 
 
-def miss(pool: Pool, name, took_ms: int) -> None:
+def miss(pool: Pool, name, **more) -> None:
     """A block has abandoned runs of a transaction."""
     known = pool.find(name).candidate
-    misses, unpaid_ms = known.misses + REPEATED_MISSES, known.unpaid_ms + took_ms
-    pool.follow(
-        {}, (), [replace(known, needs=(Need(BOB, KEY),), misses=misses, unpaid_ms=unpaid_ms)]
-    )
+    misses = known.misses + REPEATED_MISSES
+    pool.follow({}, (), [replace(known.counted(needs=(Need(BOB, KEY),), misses=misses), **more)])
 
 
-def ranked(pool: Pool) -> list[Recipient]:
-    return [each.sender for each in pool.candidates(Wei(1), 1_000) if each.candidate.is_ranked]
+def line(pool: Pool) -> list:
+    """The ranked transactions, as a block is offered them."""
+    return [each.hash for each in pool.candidates(Wei(1), 1_000) if each.candidate.is_ranked]
 
 
-def with_hogs(count: int) -> tuple[Pool, list]:
-    """A pool in which so many calls with high tips have had three runs each, one after the other."""
+class Crowd:
+    """Calls with high tips, each of a new sender, and of a new contract unless one is named."""
+
+    def __init__(self, to=None, gas_limit=HEAVY_GAS_MIN):
+        self.pool, self._to, self._gas_limit = Pool(RULES), to, gas_limit
+        self._addresses = (Recipient(each.to_bytes(20, "big")) for each in count(1_000))
+
+    def send(self, amount: int) -> list:
+        return [
+            call(self.pool, next(new), self._to or next(new), self._gas_limit, price=900)
+            for new in [self._addresses] * amount
+        ]
+
+    def runs_before(self, name, *, newcomers: int = 0) -> int:
+        """Each block has time for one run, which never pays. How many come before the next one of this call?"""
+        for runs in range(1_000):
+            first = line(self.pool)[0]
+            miss(self.pool, first, stage=Stage.RANKED)
+            if first == name:
+                return runs
+            self.send(newcomers)
+        raise AssertionError("it starves")
+
+
+@pytest.mark.parametrize("size", [20, 400])
+@pytest.mark.parametrize(
+    ("to", "share_before"),
+    [(OTHER, 0.5), (None, 0), (None, 1), (POPULAR, 0), (POPULAR, 1)],
+    ids=["amid one contract", "before many", "after many", "before its own", "after its own"],
+)
+def test_a_call_waits_for_few_runs_of_a_crowd_of_any_size(size, to, share_before):
+    crowd = Crowd(to)
+    others = crowd.send(int(size * share_before))
+    ordinary = call(crowd.pool, ALICE, price=2)
+    others += crowd.send(size - len(others))
+    miss(crowd.pool, others[0])
+    assert max([crowd.runs_before(ordinary) for _ in range(4)]) <= 5
+
+
+def test_amid_calls_of_new_contracts_the_lowest_gas_limit_is_tried_first():
+    crowd = Crowd(gas_limit=HEAVY_GAS_MIN + 1)
+    first, *_ = crowd.send(20)
+    ordinary = call(crowd.pool, ALICE, price=2)
+    crowd.send(20)
+    miss(crowd.pool, first)
+    assert line(crowd.pool)[0] == ordinary
+
+
+def test_a_stream_of_calls_of_new_contracts_does_not_starve_a_call_that_has_missed():
+    crowd = Crowd()
+    miss(crowd.pool, old := call(crowd.pool, ALICE, gas_limit=HEAVY_GAS_MIN + 1))
+    crowd.send(2)
+    miss(crowd.pool, crowd.send(1)[0])
+    assert [crowd.runs_before(old, newcomers=2) for _ in range(4)] == [2, 2, 2, 2]
+
+
+def test_an_order_keeps_the_first_place_until_the_call_in_it_is_served():
+    crowd = Crowd(POPULAR)
+    oldest, middle, newest = crowd.send(3)
+    miss(crowd.pool, middle)
+    assert line(crowd.pool) == [oldest, newest, middle]
+    miss(crowd.pool, newest)
+    assert line(crowd.pool)[0] == oldest
+    crowd.pool.drop(oldest)
+    assert line(crowd.pool) == [newest, middle]
+
+
+def test_a_call_that_waits_for_an_absent_shard_does_not_keep_the_first_place():
+    crowd = Crowd(POPULAR)
+    stuck, other = crowd.send(2)
+    miss(crowd.pool, stuck)
+    assert line(crowd.pool) == [stuck, other]
+    crowd.pool.follow({}, (), stuck={stuck})
+    assert line(crowd.pool) == [other, stuck]
+
+
+def test_calls_that_want_a_turn_have_a_line_of_their_own():
+    crowd = Crowd(POPULAR)
+    names = crowd.send(9)
+    miss(crowd.pool, names[4], stage=Stage.NEEDS_TURN)
+    ranks = {each.hash: each.rank for each in crowd.pool.candidates(Wei(1), 1_000)}
+    assert ranks.pop(names[4]) == 0
+    assert sorted(ranks.values()) == list(range(8))
+
+
+def test_a_line_forgets_the_contract_that_it_has_served_longest_ago(monkeypatch):
+    monkeypatch.setattr(ranking, "CONTRACTS_MAX", 2)
+    crowd, queue = Crowd(), ranking.Line()
+    items = [crowd.pool.find(name) for name in crowd.send(4)]
+    for index in (2, 1, 2, 3):
+        queue.note_served(items[index])
+    # Among contracts that count as new, the oldest call is first.
+    assert queue.arrange([items[0], items[1]])[0] == items[0].hash
+    assert queue.arrange([replace(items[0], arrival=9), items[1]])[0] == items[1].hash
+    assert queue.arrange([replace(items[0], arrival=9), items[2]])[0] == items[0].hash
+
+
+def test_a_heavy_call_that_keeps_missing_gets_all_heavy_calls_ranked_and_no_others():
+    crowd = Crowd()
+    names = crowd.send(2 * HEAVY_CANDIDATES_MAX)
+    heavy = call(crowd.pool, ALICE, price=2)
+    light = call(crowd.pool, BOB, gas_limit=HEAVY_GAS_MIN - 1, price=2)
+    assert heavy not in [each.hash for each in crowd.pool.candidates(Wei(1), 1_000)]
+    miss(crowd.pool, light)
+    assert line(crowd.pool) == [light]
+    crowd.pool.drop(light)
+    call(crowd.pool, BOB, gas_limit=HEAVY_GAS_MIN - 1, price=3)
+    miss(crowd.pool, names[0])
+    assert set(line(crowd.pool)) == {*names, heavy}
+
+
+def test_a_replacement_stays_ranked_and_keeps_its_misses():
     pool = Pool(RULES)
-    names = [
-        call(pool, Recipient(b"\x77" * 19 + bytes((each,))), price=900) for each in range(count)
-    ]
-    for name in names * 3:
-        miss(pool, name, 300)
-    return pool, names
-
-
-def test_a_call_with_little_unpaid_time_overtakes_those_that_have_had_much_whatever_they_offer():
-    pool, _ = with_hogs(30)
-    miss(pool, call(pool, CAROL, OTHER, price=2), 10)
-    assert CAROL in ranked(pool)[:3]
-
-
-def test_a_stream_of_new_calls_overtakes_one_with_much_unpaid_time_only_for_a_while():
-    pool = Pool(RULES)
-    others = [call(pool, each) for each in (BOB, CAROL)]
-    for each in others:
-        miss(pool, each, 1)
-    miss(pool, call(pool, ALICE), 10_000)
-    firsts = []
-    for each in others * 3:
-        miss(pool, each, 1)
-        firsts.append(ranked(pool)[0])
-    assert firsts[0] != ALICE
-    assert firsts[-3:] == [ALICE] * 3
-
-
-def test_a_crowd_at_a_contract_whose_calls_keep_missing_keeps_no_other_heavy_call_out():
-    pool = Pool(RULES)
-    crowd = [Recipient(b"\x77" * 19 + bytes((each,))) for each in range(2 * HEAVY_CANDIDATES_MAX)]
-    names = [call(pool, each, price=900) for each in crowd]
-    call(pool, ALICE, OTHER, price=2)
-    call(pool, BOB, gas_limit=HEAVY_GAS_MIN - 1, price=2)
-    assert ALICE not in [each.sender for each in pool.candidates(Wei(1), 1_000)]
-    miss(pool, names[0], 10)
-    assert ranked(pool) == [*crowd[1:], crowd[0]]
-    assert [each.sender for each in pool.candidates(Wei(1), 1_000)][-2:] == [ALICE, BOB]
-
-
-def test_a_replacement_stays_ranked_and_keeps_the_unpaid_time():
-    pool = Pool(RULES)
-    miss(pool, call(pool, ALICE), 300)
+    miss(pool, call(pool, ALICE))
     replacement = pool.find(call(pool, ALICE, price=900)).candidate
-    assert (replacement.is_ranked, replacement.unpaid_ms) == (True, 300)
+    assert (replacement.is_ranked, replacement.misses) == (True, REPEATED_MISSES)

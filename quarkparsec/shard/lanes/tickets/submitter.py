@@ -14,7 +14,7 @@ If the shard has the epoch's turn (`turn`), one more submission follows all othe
 a turn and share their destination with the first of them.
 
 Neither tips nor the shuffle count for a transaction that wants a turn or may never pay, or some would never be first.
-The pool has ranked those by the unpaid time that they have had (`txpool.ranking`).
+The pool has given those their places in line (`txpool.ranking`).
 """
 
 from __future__ import annotations
