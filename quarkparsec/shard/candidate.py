@@ -114,8 +114,6 @@ class Candidate(Struct, frozen=True, gc=False):
     """How many keys its last turn has used of those that were known before."""
     setbacks: int = 0
     """Counts its turns that have ended without a result, and without more progress than the one before."""
-    unpaid_ms: int = 0
-    """The time that its abandoned runs and its turns have taken."""
     stage: Stage = Stage.ORDINARY
     usual_key: ShardKey | None = None
     """The key that it had before it took a route (`lanes.routes`). If that equals `frame_key`, its key is final."""
@@ -160,14 +158,11 @@ class Candidate(Struct, frozen=True, gc=False):
         }
         return reduce(Candidate.after, filter(reached.get, reached), candidate)
 
-    def abandoned(
-        self, gas_used: int, needs: tuple[Need, ...] | None = None, took_ms: int = 0
-    ) -> Candidate:
+    def abandoned(self, gas_used: int, needs: tuple[Need, ...] | None = None) -> Candidate:
         """The candidate after another abandoned run, with the needs that are known now, if there are new ones."""
         return self.counted(
             needs=self.needs if needs is None else needs,
             misses=self.misses + misses_of(gas_used, needs or (), self.misses),
-            unpaid_ms=self.unpaid_ms + took_ms,
         )
 
     def routed(self, key: ShardKey, sought: Recipient | None) -> Candidate:

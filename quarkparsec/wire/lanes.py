@@ -66,6 +66,7 @@ class Submitted(Struct, frozen=True, array_like=True):
     fields: DecodedFields | None = None
     """The decoded fields of the transaction; without them, it is decoded again."""
     unpaid_ms: CountField = 0
+    """Unused. The fields after it are known by their positions."""
     usual_key: ShardKeyField | None = None
     sought: RecipientField | None = None
     """A contract that has its home in the destination, and whose key the source wants to know."""
@@ -150,6 +151,7 @@ class NotExecuted(Struct, frozen=True, array_like=True):
     progress: CountField = 0
     """How many of the keys that were known before its turn it has used again in that turn."""
     unpaid_ms: CountField = 0
+    """Unused. Earlier releases send it."""
 
 
 class Route(Struct, frozen=True, array_like=True):

@@ -122,15 +122,9 @@ class BlockTime:
         self._begun.add(kind)
         return False
 
-    def abandon_run(self, *, is_counted: bool = False) -> int:
-        """The run that has just ended is undone. Returns the time that it took, rounded up.
-
-        `is_counted`: whether it counts against the lane's share for such runs.
-        """
-        took_ms = self.run_ms
-        if is_counted:
-            self._unpaid_ms += took_ms
-        return int(took_ms) + 1
+    def charge_unpaid(self) -> None:
+        """Count the run that has just been undone against the lane's share for such runs."""
+        self._unpaid_ms += self.run_ms
 
     def switch_to(self, kind: Kind) -> None:
         """Charge the time since the last call to the last transaction's kind. From now on, time belongs to `kind`."""

@@ -310,8 +310,9 @@ class Taker:
         self, candidate: Candidate, gas_used: int, needs: tuple[Need, ...] | None = None
     ) -> Candidate:
         """The candidate after the run that has just been undone."""
-        took_ms = self._time.abandon_run(is_counted=kind_of(candidate.transaction) is Kind.HEAVY)
-        return candidate.abandoned(gas_used, needs, took_ms)
+        if kind_of(candidate.transaction) is Kind.HEAVY:
+            self._time.charge_unpaid()
+        return candidate.abandoned(gas_used, needs)
 
     def _note_call(self, candidate: Candidate) -> None:
         """The block has included a transaction that may have run code."""

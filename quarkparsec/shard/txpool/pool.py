@@ -428,12 +428,7 @@ class Pool:
         if kind_of(transaction) is not Kind.PAYMENT:
             # Otherwise each replacement would get its unpaid runs anew.
             known = held.candidate
-            candidate = replace(
-                item.candidate,
-                misses=known.misses,
-                unpaid_ms=known.unpaid_ms,
-                stage=known.stage,
-            )
+            candidate = replace(item.candidate, misses=known.misses, stage=known.stage)
             item = replace(item, candidate=candidate, label=label_of(candidate, self.rules))
         queue.replace(held, item)
         self.refusals.note(held, "replaced by another transaction with the same nonce")

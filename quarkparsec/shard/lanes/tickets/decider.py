@@ -201,7 +201,8 @@ class Decider:
         else:
             due_key, lacking = None, outcome.needs
         self._draft.journal.rollback(0)
-        task.unpaid_ms += self._time.abandon_run(is_counted=task.is_likely_unpaid)
+        if task.is_likely_unpaid:
+            self._time.charge_unpaid()
         if due_key is not None:
             task.refuse(Obstacle.ELSEWHERE, key=due_key)
             return Decision.REFUSED
@@ -293,7 +294,7 @@ class Decider:
         elif task.misses >= MISSES_MAX:
             task.refuse(Obstacle.NEEDS_TURN)
         elif is_costly:
-            # those that have had less unpaid time come first, and only its pool knows them
+            # others may be next in line, and only its pool knows them
             task.refuse(Obstacle.NO_ROOM)
 
     def _judge(

@@ -286,7 +286,6 @@ class Submitter:
             self._lane_router.needs_of(candidate),
             misses=candidate.misses,
             fields=fields_of(transaction),
-            unpaid_ms=candidate.unpaid_ms,
             usual_key=candidate.usual_key,
             sought=candidate.sought,
             delays=candidate.delays,
@@ -351,7 +350,6 @@ def _with_findings(candidate: Candidate, refusal: NotExecuted) -> Candidate:
     return candidate.counted(
         needs=refusal.needs or candidate.needs,
         misses=max(candidate.misses, refusal.misses),
-        unpaid_ms=max(candidate.unpaid_ms, refusal.unpaid_ms),
     )
 
 

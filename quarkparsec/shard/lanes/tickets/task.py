@@ -51,8 +51,6 @@ class Task:
         """What that run has lacked."""
         self.has_changed_path = False
         """Whether that run has come to none of the slots that the one before had lacked."""
-        self.unpaid_ms = submitted.unpaid_ms
-        """The time that its abandoned runs and its turns have taken, those of earlier epochs included."""
         self.is_executed = False
         self.prediction = NO_PREDICTION
         """What its last batch has locked for it on a guess."""
@@ -137,5 +135,4 @@ class Task:
             shard_key=key,
             misses=self.misses,
             progress=progress,
-            unpaid_ms=self.unpaid_ms,
         )

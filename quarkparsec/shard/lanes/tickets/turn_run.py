@@ -129,7 +129,7 @@ class TurnRun:
                 held_back.add(sender)
 
     def _run_one(self, task: Task, ticket: int) -> None:
-        known, began_ms, self._scouting = set(task.needs), self.took_ms, Scouting()
+        known, self._scouting = set(task.needs), Scouting()
         while True:
             task.needs.clear()  # guesses that this run doesn't confirm would pile up
             self._used, self._missing.is_limited = None, True
@@ -143,7 +143,6 @@ class TurnRun:
             self._fetch_all(wanted)
         self._missing.is_limited = True
         if decision is Decision.MISSED:
-            task.unpaid_ms += self.took_ms - began_ms
             self._put_off(task, known)
 
     def _put_off(self, task: Task, known: Set[bytes]) -> None:

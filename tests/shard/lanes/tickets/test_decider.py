@@ -270,7 +270,7 @@ def test_a_run_that_is_stopped_for_lacking_too_much_is_not_repeated_in_its_block
     shard.scene.contract(greedy, assemble(" ".join(reads)))
     ((refusal,),) = shard.execute(greedy)
     assert (refusal.obstacle, refusal.misses) == (Obstacle.NO_ROOM, HEAVY_RUN_MISSES)
-    assert (refusal.unpaid_ms, len(shard.sent(lanes.TryLock))) == (1, 1)
+    assert len(shard.sent(lanes.TryLock)) == 1
 
 
 def test_nothing_is_locked_for_a_call_whose_contract_has_another_key() -> None:

@@ -27,7 +27,7 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
     offered = []
     for index, rank in enumerate((9, 3, 7, 5, None, None)):
         candidate = shards.candidate(sign(senders[index], 0, contract_at(1)))
-        candidate = replace(candidate, stage=Stage(rank is not None), unpaid_ms=index)
+        candidate = replace(candidate, stage=Stage(rank is not None))
         offered.append(Pooled.of(candidate, RULES, 0, index, Epoch(1), rank or 0))
     draft = BlockDraft(
         shards.context().working_state(shards.states[0], shards.states[0].place), shards.context()
@@ -35,7 +35,8 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
     router = LaneRouter(ShardId(0), 4, frozenset(shards.states))
     run_in_shard(work := Worklist(draft), offered, router, BlockTime(), LaneCaches())
     ((_, item),) = Submitter(work, router, 200, LaneCaches()).submit(0)
-    assert [each.unpaid_ms for each in item.transactions] == [1, 4, 3, 5, 2, 0]
+    order = [senders[index].recipient for index in (1, 4, 3, 5, 2, 0)]
+    assert [each.sender for each in item.transactions] == order
 
 
 @pytest.mark.parametrize(("destinations", "asks"), [((1, 1), False), ((1, 2), True)])

@@ -100,7 +100,6 @@ def test_a_turn_without_a_result_keeps_a_limited_number_of_new_keys():
     call = sign(ALICE, 0, CALLER, gas_limit=FULL_GAS)
     (waiting,) = shards.run(in_turn(shards, call), turn=0, **SLOW).learned
     assert len(waiting.needs) == KEPT_KEYS_MAX
-    assert waiting.unpaid_ms >= FETCHES * 2 * SLOW["delay_ms"]
 
 
 def test_a_turn_waits_for_no_absent_shard_that_only_a_stand_in_has_led_to():
