@@ -1,0 +1,1 @@
+"""Ordinary heavy calls beside a crowd of calls that hardly ever pay."""
