@@ -24,10 +24,13 @@ from quarkparsec.shard.blocks.replay import own_faults, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.opening import open_block_again
+from tests.simulation.clients import WINDOW
 from tests.simulation.clusters.node import key_of
 from tests.simulation.clusters.world import NetworkWorld
 from tests.simulation.faults import Faults
+from tests.simulation.scenery import WALLETS_PER_SHARD
 from tests.simulation.traffic import draw_traffic
+from tests.simulation.wallet import wallets
 
 
 class _OldWorld(NetworkWorld):
@@ -47,7 +50,12 @@ def honest(*, is_old=False):
 @cache
 def _finished(kind):
     drawn = (draw_traffic(Random(seed)) for seed in count())
-    world = kind(2, Faults(), next(each for each in drawn if each.shard_count == 4))
+    traffic = next(each for each in drawn if each.shard_count == 4)
+    # However the lanes schedule the rest, these make at least five blocks, and the last needs few shards.
+    payer, payee = wallets(4, WALLETS_PER_SHARD)[0][:2]
+    row = [*traffic.to_send[payer.recipient]]
+    row += [payer.sign(nonce, payee.recipient, 1) for nonce in range(len(row), 5 * WINDOW)]
+    world = kind(2, Faults(), traffic._replace(to_send={**traffic.to_send, payer.recipient: row}))
     world.run()
     return world
 
