@@ -316,7 +316,7 @@ class Taker:
 
     def _note_call(self, candidate: Candidate) -> None:
         """The block has included a transaction that may have run code."""
-        self._work.tallies.note(candidate.transaction, candidate.lasting_key, self._time.run_ms)
+        self._work.tallies.note(candidate.transaction, candidate.lasting_key, self._time)
         if self._lacked:
             self._lacked.pop(_function_of(candidate.transaction), None)
 

@@ -101,6 +101,10 @@ class Predictor:
 
     # --- predicting
 
+    @property
+    def has_patterns(self) -> bool:
+        return bool(self._patterns)
+
     def words(self, shard: ShardReader, given: Iterable[StoredWord] = ()) -> StoredWords:
         """The stored words for calls that run one after the other."""
         return StoredWords(shard, self._stale, given)

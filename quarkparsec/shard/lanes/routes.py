@@ -82,7 +82,9 @@ class Router:
 
     def routed(self, candidate: Candidate) -> Candidate:
         """A waiting call on its route of this round."""
-        if candidate.needs_turn:
+        if candidate.needs_turn or (
+            candidate.usual_key is None and not self._predictor.has_patterns
+        ):
             return candidate
         key, sought, is_hot = self.route(candidate.transaction, candidate.lasting_key)
         if is_hot:

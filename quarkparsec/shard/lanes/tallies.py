@@ -10,9 +10,12 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from itertools import chain
-from typing import Final, NamedTuple
+from typing import Final
+
+from msgspec import Struct
 
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
@@ -20,6 +23,12 @@ from quarkparsec.state.missing import is_variable
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, ShardKey, Slot, shard_of
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.routing import OTHER_CONTRACTS, Tally
+
+UNSAMPLED_MAX: Final = 128
+"""After so many calls, a block looks only at a sample. Looking costs a thirtieth of a simple call."""
+
+SAMPLE_STRIDE: Final = 5
+"""One in so many calls is in the sample. Batches alternate among 2ⁿ shards, so it is odd."""
 
 SHARED_MAX: Final = 64
 """The shared slots that a block reports. Calls that change only a colder one count as if they shared none."""
@@ -34,7 +43,7 @@ Changes = Mapping[bytes, Entry]
 """The slots that a call has changed, and the accounts whose balances it has. Each with the entry that has it."""
 
 
-class _Call(NamedTuple):
+class _Call(Struct, gc=False):
     """An executed call."""
 
     transaction: Transaction
@@ -43,6 +52,8 @@ class _Call(NamedTuple):
     gas: int
     took_ms: float
     was_hindered: bool
+    weight: int = 1
+    """For how many calls it stands: itself, and those that follow it."""
 
 
 class Tallies:
@@ -59,12 +70,20 @@ class Tallies:
         """The slots that calls have waited for, because a ticket of another shard held them."""
 
     def note(
-        self, call: Transaction, usual_key: ShardKey, took_ms: float, *, was_hindered: bool = False
+        self,
+        call: Transaction,
+        usual_key: ShardKey,
+        time: BlockTime,
+        *,
+        was_hindered: bool = False,
     ) -> None:
         """Count the call that the block has just included."""
+        if len(self._calls) >= UNSAMPLED_MAX and (last := self._calls[-1]).weight < SAMPLE_STRIDE:
+            last.weight += 1
+            return
         journal, gas = self._journal, self._draft.receipts[-1].gas_used
         changes = changes_of(journal, call)
-        self._calls.append(_Call(call, changes, usual_key, gas, took_ms, was_hindered))
+        self._calls.append(_Call(call, changes, usual_key, gas, time.run_ms, was_hindered))
         if journal.contracts.spread_slots:
             self._spread.update(journal.contracts.spread_slots)
 
@@ -88,13 +107,12 @@ class Tallies:
         for (contract, slot, home), calls in groups.items():
             name = self._spread.get(slot, slot[:RECIPIENT_BYTES]) + slot[RECIPIENT_BYTES:]
             is_asked = ranks.get(slot, HOLDERS_MAX) < HOLDERS_MAX and not _is_variable(slot)
-            time_us = int(1_000 * sum([each.took_ms for each in calls]))
-            hindered = sum([each.was_hindered for each in calls])
+            time_us = int(1_000 * sum([each.weight * each.took_ms for each in calls]))
+            hindered = sum([each.weight * each.was_hindered for each in calls])
             holder = holder_of(calls[0].transaction, name) if is_asked else b""
-            fill = sum([each.gas for each in calls]) / self._draft.context.gas_limit
-            tallies.append(
-                Tally(contract, name, home, len(calls), time_us, hindered, holder, fill)
-            )
+            count = sum([each.weight for each in calls])
+            fill = sum([each.weight * each.gas for each in calls]) / self._draft.context.gas_limit
+            tallies.append(Tally(contract, name, home, count, time_us, hindered, holder, fill))
         return tuple(tallies)
 
     def _shared(self) -> dict[bytes, int]:
@@ -112,8 +130,9 @@ class Tallies:
                     shared.add(key)
                     repeated.remove(key)
         ranked = sorted(shared, key=lambda key: (-counts[key], not _is_variable(key), key))
-        leading = _leading(ranked, [each.changes for each in self._calls])
-        return {key: rank for rank, key in enumerate(leading[:SHARED_MAX])}
+        if len(ranked) > SHARED_MAX:
+            ranked = _leading(ranked, [each.changes for each in self._calls])[:SHARED_MAX]
+        return {key: rank for rank, key in enumerate(ranked)}
 
 
 def changes_of(journal: Journal, call: Transaction) -> Changes:

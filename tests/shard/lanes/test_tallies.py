@@ -34,3 +34,11 @@ def test_contracts_with_few_calls_share_a_tally(monkeypatch):
     shards.shards_of(*calls, shards.call(PEOPLE[2][0], COIN, SHOP), routes=NO_ROUTES)
     expected = {(COLLECTION, COLLECTION + bytes(32), 0): 3, (OTHER_CONTRACTS, b"", 0): 1}
     assert counted(shards, 0) == expected
+
+
+def test_a_sample_stands_for_the_later_calls_of_a_large_block(monkeypatch):
+    monkeypatch.setattr(tallies, "UNSAMPLED_MAX", 4)
+    shards = Ledgers()
+    calls = [shards.call(it, COLLECTION, later=at) for at in range(7) for it in PEOPLE[0]]
+    shards.shards_of(*calls, routes=NO_ROUTES)
+    assert counted(shards, 0) == {(COLLECTION, COLLECTION + bytes(32), 0): 21}

@@ -323,9 +323,9 @@ class Decider:
             self._work.witnesses.update([need.shard_key for need in self._homes(task, loan)])
         include_in_leg(self._draft, transaction, done)
         if task.kind is not Kind.PAYMENT:
-            took_ms, was_hindered = self._time.run_ms, task.has_missed or task.has_given_way
+            was_hindered = task.has_missed or task.has_given_way
             self._work.tallies.note(
-                transaction, task.usual_key, took_ms, was_hindered=was_hindered
+                transaction, task.usual_key, self._time, was_hindered=was_hindered
             )
         self._learner.learn(task, loan, done)
         loan.keep()

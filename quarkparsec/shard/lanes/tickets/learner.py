@@ -25,6 +25,7 @@ from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.account import Spread
+from quarkparsec.state.missing import is_variable
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey, Slot, home_key
 from quarkparsec.wire.borrowing import is_slot
 from quarkparsec.wire.lanes import Footprint, StoredWord, Use
@@ -109,8 +110,19 @@ class Learner:
         if task.prediction is not NO_PREDICTION or not task.may_teach or not self._is_free(task):
             return False
         call = task.transaction
-        is_hot = not self._meetings.keys().isdisjoint(changes_of(self._draft.journal, call))
-        return is_hot or self._router.leaves(call, task.usual_key)
+        shard, hot = (
+            self._draft.state.shard,
+            self._meetings.keys() & changes_of(self._draft.journal, call),
+        )
+        # A variable that meets here needs no route. For an entry of a mapping, the formula also names the holder.
+        matters = any(
+            not (
+                shard.owns(ShardKey(self._meetings[key]))
+                and is_variable(Slot(key[RECIPIENT_BYTES:]))
+            )
+            for key in hot
+        )
+        return matters or self._router.leaves(call, task.usual_key)
 
     def _is_misplaced(self, task: Task) -> bool:
         """Whether this shard would have sent the call that has just run to another shard."""
