@@ -300,7 +300,8 @@ class Master:
             case ReadMeasurements():
                 return await self._measure(connection)
             case ReadLoad():
-                return report_load(self.machine.balancer.minute, now_ms(), self._topology)
+                minute, away = self.machine.balancer.minute, self.machine.members.away
+                return report_load(minute, now_ms(), self._topology, away)
             case Follow():
                 self._health.hear(connection, message, self.machine.head.number)
                 self._follow(connection)

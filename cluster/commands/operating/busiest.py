@@ -13,6 +13,8 @@ from rich.text import Text
 ROWS_MAX: Final = 3
 """The rows that fit beside the rest of the status. `--json` has all."""
 
+_SHARDS_WIDTH: Final = 18
+
 
 def busiest(load: Mapping[str, Any] | None) -> list[RenderableType]:
     """The busiest contracts and the advice; nothing if there were no calls, or the gateway hasn't said."""
@@ -41,6 +43,7 @@ def _percent(one: Mapping[str, Any]) -> str:
 
 
 def _ranges(numbers: Sequence[int]) -> str:
-    """Ascending numbers, such as "0-3, 7"."""
+    """Ascending shards, such as "0-3, 7", or their number if that is too long for the column."""
     runs = [[it for _, it in run] for _, run in groupby(enumerate(numbers), lambda p: p[1] - p[0])]
-    return ", ".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else f"{run[0]}" for run in runs)
+    text = ", ".join(f"{run[0]}-{run[-1]}" if len(run) > 1 else f"{run[0]}" for run in runs)
+    return text if len(text) <= _SHARDS_WIDTH else f"{len(numbers)} shards"

@@ -9,7 +9,7 @@ borrows. So a slave that does nothing else is full when runs take 50 to 60 % of 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from statistics import median
 from typing import Final
 
@@ -60,16 +60,21 @@ _Verdict = tuple[Limit, str]
 _WONT: Final = "More slaves wouldn't help"
 
 
-def report_load(minute: LastMinute, now_ms: int, topology: Topology) -> LoadReport:
-    """The busiest contracts of the last minute, and what limits them."""
+def report_load(
+    minute: LastMinute, now_ms: int, topology: Topology, away: Iterable[ShardId] = ()
+) -> LoadReport:
+    """The busiest contracts of the last minute, and what limits them. `away`: the shards that are down."""
     whole, busy = minute.whole(now_ms), minute.busiest(now_ms)
     whole.trim(ROWS_MAX, SLOTS_MAX * ROWS_MAX)
-    if silent := minute.cores.silent(topology):
+    if silent := [*map(topology.holder, away), *minute.cores.silent(topology)]:
         reason = f"{silent[0]} is starting, is away or runs an earlier release"
         return LoadReport(Limit.UNKNOWN, unknown(reason), whole.rows())
     if not whole.calls and not whole.payments:
         return LoadReport(Limit.NOTHING, f"{_WONT}: no transaction ran in the last minute.")
     limit, advice = _Analysis(busy, topology).verdict()
+    unused = [each.name for each in topology.slaves if each.name not in topology.holders]
+    if unused and limit in (Limit.SLAVES, Limit.LENDER):
+        limit, advice = Limit.PLACEMENT, f"{_WONT} yet: {unused[0]} leads no shard"
     return LoadReport(limit, f"{advice}.", whole.rows(), whole.payments, busy.span_ms)
 
 

@@ -26,7 +26,7 @@ class Scene:
         self.topology = first_topology(places, shards or slaves)
         self.balancer = Balancer(min_epoch_ms)
         self.minute = self.balancer.minute
-        self.now_ms = 1_000_000
+        self.now_ms, self.away = 1_000_000, ()
         self.use_cores(0, idle)
 
     def use_cores(self, own, idle):
@@ -43,4 +43,4 @@ class Scene:
         return self
 
     def report(self):
-        return report_load(self.minute, self.now_ms, self.topology)
+        return report_load(self.minute, self.now_ms, self.topology, self.away)

@@ -221,3 +221,14 @@ def test_a_slave_that_measures_nothing_is_named():
 def test_slots_have_names():
     assert slot_name(TREASURY, b"") == f"the balance of 0x{TREASURY.hex()}"
     assert slot_name(ENTRY, b"") == f"slot 0xeeeeeeee… of 0x{COIN.hex()}"
+
+
+def test_nothing_is_advised_while_a_shard_is_down():
+    scene = Scene().run(30, even(0.5))
+    scene.away = (2,)
+    says(scene, Limit.UNKNOWN, "This node can't say", "slave-2")
+
+
+def test_no_further_slave_is_advised_while_one_leads_no_shard():
+    scene = Scene(slaves=5, shards=4).run(30, even(0.5))
+    says(scene, Limit.PLACEMENT, f"{WONT} yet", "slave-4 leads no shard")

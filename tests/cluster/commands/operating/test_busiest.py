@@ -27,3 +27,8 @@ def test_the_rows_and_the_advice_fit_80_columns():
 @pytest.mark.parametrize("load", [None, load_view(LoadReport(Limit.NOTHING, "No.", payments=9))])
 def test_without_calls_there_are_no_lines(load):
     assert busiest(load) == []
+
+
+def test_a_long_list_of_shards_becomes_their_number():
+    report = Scene(32).run(10, {shard: [calls(0.02)] for shard in range(0, 32, 2)}).report()
+    assert busiest(load_view(report))[1].plain.endswith("  16 shards")
