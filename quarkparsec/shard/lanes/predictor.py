@@ -54,6 +54,9 @@ GROUPS_MAX: Final = 8_192
 PLACES_MAX: Final = 32_768
 """The contracts of other shards whose keys a shard remembers. Each takes about 150 bytes."""
 
+STREAK_MIN: Final = 64
+"""After so many predictions without needs, a function gets none until one of its calls misses."""
+
 COMPUTED_MAX: Final = 2_048
 """The calls whose values a shard keeps, at most 3 KB each. A call of a backlog is routed anew in each epoch."""
 
@@ -84,6 +87,10 @@ class Prediction(NamedTuple):
 
 
 NO_PREDICTION: Final = Prediction()
+"""For a call without a pattern."""
+
+NO_NEEDS: Final = Prediction(needs=())
+"""For a call that is taken to need nothing."""
 
 
 class Predictor:
@@ -94,6 +101,8 @@ class Predictor:
         self._patterns: Final = Patterns()
         self._places: Final[Cache[Recipient, ShardKey]] = Cache(PLACES_MAX)
         self._computed: Final[Cache[Hash32, tuple[Formulas, Values]]] = Cache(COMPUTED_MAX)
+        self._streaks: Final[Cache[bytes, int]] = Cache(GROUPS_MAX)
+        """By function, the predictions in a row that have named nothing of other shards."""
         self._backoffs: Final[Cache[bytes, tuple[int, int]]] = Cache(GROUPS_MAX)
         """For calls with the same contracts: how often their pattern was learned, and when to record again."""
         self._taught: Final[Cache[tuple[ShardId, bytes], bool]] = Cache(GROUPS_MAX)
@@ -138,16 +147,25 @@ class Predictor:
             if lock_type is not None or not (known or slots):
                 needs.append(Need(recipient, key, lock_type or LockType.READ))
                 lacks_reference |= lock_type is None
+        self._note_streak(call, borrows=bool(needs))
         guesses = words.take_guesses() if words else ()
         if guesses and (unseen := [key for key, word in guesses if word is None]):
             needs = [need for need in needs if need.key in unseen]
         return Prediction(tuple(needs), lacks_reference, guesses)
 
+    def is_at_home(self, call: Transaction) -> bool:
+        """Whether the last calls of this function needed nothing of other shards, so that predicting doesn't pay."""
+        return (self._streaks.get(_function_of(call)) or 0) >= STREAK_MIN
+
+    def _note_streak(self, call: Transaction, *, borrows: bool) -> None:
+        function = _function_of(call)
+        self._streaks.put(function, 0 if borrows else (self._streaks.get(function) or 0) + 1)
+
     def borrows(
         self, call: Transaction, shard: ShardReader, is_other: Callable[[ShardId], bool]
     ) -> bool:
         """Whether `predict` would name a key of a shard that `is_other`. This stops at the first."""
-        match = self._match(call, shard)
+        match = None if not self._patterns or self.is_at_home(call) else self._match(call, shard)
         if match is None:
             return False
         values, _ = self._values(call, match.pattern.formulas, shard)

@@ -4,7 +4,7 @@ import pytest
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.lanes import patterns
-from quarkparsec.shard.lanes.predictor import Predictor
+from quarkparsec.shard.lanes.predictor import STREAK_MIN, Predictor
 from quarkparsec.state.missing import StaleCopies
 from quarkparsec.types import LockType, home_key
 from quarkparsec.wire.borrowing import Need
@@ -132,3 +132,11 @@ def test_a_large_pattern_pushes_out_as_many_small_ones_as_it_needs_room(shard, m
     assert shard.keys(swap(BOB, TOKEN))
     shard.learn(large, *[TOKEN + words(each) for each in range(120)])
     assert (len(shard.keys(large)), shard.keys(small)) == (120, set())
+
+
+def test_a_function_is_at_home_after_many_calls_without_needs_until_one_has_some(shard):
+    near, answers = swap(BOB, NEAR), []
+    for call in [near] * STREAK_MIN + [swap(BOB, TOKEN)]:
+        shard.keys(call)
+        answers.append(shard.predictor.is_at_home(near))
+    assert answers == [False] * (STREAK_MIN - 1) + [True, False]

@@ -32,7 +32,7 @@ from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import likely_lookups
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.predictor import NO_PREDICTION
+from quarkparsec.shard.lanes.predictor import NO_NEEDS, NO_PREDICTION
 from quarkparsec.shard.lanes.tickets.batch import Batch, Member, Sender, Submission
 from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
 from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
@@ -202,8 +202,11 @@ class Batcher:
         for task, _, _ in members:
             transaction, usual_key = task.transaction, task.submitted.usual_key
             target_key = None if usual_key == transaction.origin_key else usual_key
-            task.prediction = predictor.predict(transaction, shard, words, target_key)
-            wanted.suggest(task.prediction.needs)
+            if not task.misses and predictor.is_at_home(transaction):
+                task.prediction = NO_NEEDS
+            else:
+                task.prediction = predictor.predict(transaction, shard, words, target_key)
+                wanted.suggest(task.prediction.needs)
             if task.misses and any(map(is_code, task.needs)):
                 # or each code would take another run
                 wanted.suggest(task.prediction.codes())
