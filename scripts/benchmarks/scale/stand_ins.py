@@ -12,6 +12,7 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any, Final
 from unittest.mock import patch
 
@@ -44,12 +45,10 @@ def replace_library(world: World) -> None:
 def replace_in_node(world: World) -> Counter[int]:
     """Charge for syncs and signatures instead of making them. Returns a counter of transactions' runs, by block."""
     from cluster.disk.leveldb import LevelDBStore
-    from cluster.runtime.core_meter import CoreMeter
     from cluster.slave.calls import Calls
     from quarkparsec.crypto import signatures
     from quarkparsec.crypto.secp256k1 import recover_public_key
     from quarkparsec.runners import dispatch, validity
-    from quarkparsec.wire.routing import CoreUse
 
     runs = Counter[int]()
     real_write = LevelDBStore.write
@@ -75,7 +74,11 @@ def replace_in_node(world: World) -> Counter[int]:
     patch.object(signatures, "recover_public_key", recover).start()
     patch.object(dispatch, "check", check).start()
     patch.object(Calls, "start", lambda _: None).start()  # sandboxes are real processes
-    patch.object(CoreMeter, "read", lambda _: CoreUse(own=1, idle=0)).start()  # a core for each
+    with suppress(ModuleNotFoundError):  # a baseline may be too old to measure its cores
+        from cluster.runtime.core_meter import CoreMeter
+        from quarkparsec.wire.routing import CoreUse
+
+        patch.object(CoreMeter, "read", lambda _: CoreUse(own=1, idle=0)).start()
     return runs
 
 
