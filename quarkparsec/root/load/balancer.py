@@ -80,7 +80,8 @@ class Balancer:
     def plan(self, now_ms: int, present: Collection[ShardId], topology: Topology) -> Routes:
         """The routes of an epoch that opens now."""
         self._heat.fade(now_ms)
-        slaves = {shard_id: topology.holder(shard_id) for shard_id in present}
+        # Without calls, an epoch costs nothing for each shard.
+        slaves = {it: topology.holder(it) for it in present} if self._heat.flows else {}
         flows = {flow: it for flow, it in self._heat.flows.items() if flow.home in slaves}
         if len(slaves) < 2 or not flows:
             self.routes, self._bottlenecks, self._movable = NO_ROUTES, set(), set()

@@ -243,7 +243,8 @@ class Taker:
         is_next = transaction.sender not in self._work.deferred
         if not is_next or candidate.needs or not self._is_here(candidate):
             return False
-        if self.router.leaves(transaction, candidate.lasting_key):
+        leaves = self.router.leaves(transaction, candidate.lasting_key)
+        if leaves and can_route(transaction, self._draft.context):
             return True
         if self._lacked and self._lacked[_function_of(transaction)] >= SCOUTS_MAX:
             return True

@@ -276,6 +276,13 @@ def test_calls_that_change_a_hot_slot_meet_while_the_others_leave(place):
     assert pay(shards, routes) == [0, 1, 2, 3]
 
 
+def test_where_calls_take_no_routes_those_of_a_busy_contract_keep_to_lane_1():
+    shards = Ledgers()
+    shards.any_key = False
+    assert shards.shards_of(shards.call(PEOPLE[0][0], COIN, SHOP)) == [0]
+    assert not shards.last.calls
+
+
 def test_a_call_that_has_waited_takes_the_route_of_the_present_epoch():
     shards = Ledgers().teach(COIN, SHOP)
     call = shards.call(ALICE, COIN, SHOP)

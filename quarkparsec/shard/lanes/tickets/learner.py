@@ -110,19 +110,13 @@ class Learner:
         if task.prediction is not NO_PREDICTION or not task.may_teach or not self._is_free(task):
             return False
         call = task.transaction
-        shard, hot = (
-            self._draft.state.shard,
-            self._meetings.keys() & changes_of(self._draft.journal, call),
-        )
-        # A variable that meets here needs no route. For an entry of a mapping, the formula also names the holder.
-        matters = any(
-            not (
-                shard.owns(ShardKey(self._meetings[key]))
-                and is_variable(Slot(key[RECIPIENT_BYTES:]))
-            )
-            for key in hot
-        )
-        return matters or self._router.leaves(call, task.usual_key)
+        hot = self._meetings.keys() & changes_of(self._draft.journal, call)
+        return any(map(self._needs_formula, hot)) or self._router.leaves(call, task.usual_key)
+
+    def _needs_formula(self, key: bytes) -> bool:
+        """Whether a hot slot meets in another shard, or is an entry of a mapping, whose holder a formula names."""
+        meets_here = self._draft.state.shard.owns(ShardKey(self._meetings[key]))
+        return not (meets_here and is_variable(Slot(key[RECIPIENT_BYTES:])))
 
     def _is_misplaced(self, task: Task) -> bool:
         """Whether this shard would have sent the call that has just run to another shard."""
