@@ -145,8 +145,8 @@ def test_pools_divide_until_each_has_a_slave():
 @pytest.mark.parametrize(
     ("slaves", "beginning"),
     [
-        (2, "More slaves would help, up to about 1.6 times one shard's rate on 4 slaves"),
-        (4, "More slaves would help, up to about 3 times one shard's rate near 16"),
+        (2, "More slaves would help, up to about 1.5 times one shard's rate on 4 slaves"),
+        (4, "More slaves would help, up to 2 to 3 times one shard's rate near 16"),
         (16, "More slaves would hardly help"),
     ],
 )
