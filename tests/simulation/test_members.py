@@ -173,7 +173,7 @@ PLANTED = {
     ),
     "a restored member signs at once": (
         Attester,
-        "obstacle",
+        "_obstacle_to_all",
         _takes_any_key,
         a_member_is_restored,
         TWO_SIGNED,
