@@ -18,6 +18,7 @@ from quarkparsec.codec.quantities import parse_data
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.types import Hash32, Recipient
+from quarkparsec.wire.autopilot import check_max_shards
 
 
 class UserPath(click.Path):
@@ -189,3 +190,22 @@ def together(*options: Callable[..., Any]) -> Callable[[Callable[..., Any]], Cal
         return command
 
     return add
+
+
+def _checked_max_shards(_: click.Context, __: click.Parameter, count: int | None) -> int | None:
+    try:
+        check_max_shards(count or 0)
+    except InvalidInput as error:
+        raise click.BadParameter(str(error)) from error
+    return count
+
+
+max_shards_option = click.option(
+    "--max-shards",
+    type=int,
+    callback=_checked_max_shards,
+    metavar="N",
+    help="Let the autopilot double the shards up to this power of two, while slaves stay idle under a lasting "
+    "backlog that would divide. A split can't be undone. With 0, it never splits.",
+    show_default="as before, or 0",
+)

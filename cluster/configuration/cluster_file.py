@@ -40,6 +40,7 @@ from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.versions import FIRST_FORMAT, check_format
+from quarkparsec.wire.autopilot import check_max_shards
 from quarkparsec.wire.session import SECRET_BYTES
 
 CONFIG_FILE: Final = "cluster.json"
@@ -272,6 +273,17 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """If it is there, even as `{}`, every gateway [asks for tokens](../how-to/users.md)."""
     tls: Tls | msgspec.UnsetType = msgspec.UNSET
     """If it is there, every gateway [speaks TLS](../how-to/users.md#tls) at both its ports."""
+    zones: dict[str, str] | msgspec.UnsetType = msgspec.UNSET
+    """The zones of hosts that can fail together, such as `{"10.0.0.1": "rack-a"}`. A slave reads its own when it
+    starts."""
+    autopilot: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether the master places and replaces replicas by itself, until `quarkparsec autopilot` changes a setting."""
+    max_shards: int | msgspec.UnsetType = msgspec.UNSET
+    """Up to how many shards the autopilot may split, until `quarkparsec autopilot` changes a setting."""
+
+    def zone_of(self, host: str) -> str:
+        """The zone of a host; "" if it has none."""
+        return (self.zones or {}).get(host, "")
 
     @property
     def scheme(self) -> str:
@@ -337,7 +349,9 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def places(self) -> tuple[SlavePlace, ...]:
         """The slaves that a new chain begins with."""
-        return tuple(SlavePlace(slave.name, slave.host, slave.port) for slave in self.slaves)
+        return tuple(
+            SlavePlace(it.name, it.host, it.port, self.zone_of(it.host)) for it in self.slaves
+        )
 
 
 Process = TypeVar("Process", bound=ProcessConfig)
@@ -399,6 +413,7 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
         parse_proxies(gateway.trusted_proxies or ())
     if config.keep_blocks is not msgspec.UNSET:
         parse_retention(str(config.keep_blocks))
+    check_max_shards(config.max_shards or 0)
     _check_following(config)
     read_limits(config.limits or {})
     _check_ports(config)

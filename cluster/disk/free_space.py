@@ -22,12 +22,17 @@ LevelDB's compactions: the pools of two shards, or the tables that four database
 _MEGABYTE: Final = 2**20
 
 
+def free_bytes(folder: Path) -> int:
+    """The free space on the disk of a folder. It is in whole megabytes, so that not every write changes it."""
+    return shutil.disk_usage(folder).free // _MEGABYTE * _MEGABYTE
+
+
 def shortage(folder: Path) -> str:
     """An error message if the disk has too little room for new work, otherwise "".
 
     Clients see this message, too, so it has no paths.
     """
-    if shutil.disk_usage(folder).free >= DISK_RESERVE_BYTES:
+    if free_bytes(folder) >= DISK_RESERVE_BYTES:
         return ""
     needed = DISK_RESERVE_BYTES // _MEGABYTE
     return f"the disk of {folder.name} is nearly full: new work needs {needed} MB of free space"

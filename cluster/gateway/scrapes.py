@@ -139,6 +139,10 @@ def _of_member_status(
     member_status: MemberStatus, is_up: Mapping[str, bool]
 ) -> Iterator[Measurement]:
     """What the leading master has said about the others."""
+    if (survival := member_status.survival) is not None:
+        yield Metric.SURVIVABLE_HOSTS.at(survival.hosts)
+        if survival.zones is not None:
+            yield Metric.SURVIVABLE_ZONES.at(survival.zones)
     for each in member_status.processes:
         is_there = each.away_since_s is None
         yield Metric.PROCESS_UP.at(is_there, each.name, each.kind)

@@ -1,4 +1,4 @@
-"""Slaves whose address was changed in cluster.json.
+"""Slaves whose address or zone was changed in cluster.json.
 
 The topology has the address at which the others reach a slave, and each slave reports where it listens. They may
 differ for a good reason, such as a forwarded port. So the master records the reported address only if the slave
@@ -35,12 +35,13 @@ class SlaveAddresses:
         self._checks: Final[dict[str, asyncio.Task[None]]] = {}
         """A check that has ended stays until its slave leaves, so that it isn't repeated."""
 
-    def hear(self, name: str, host: str, port: int) -> None:
-        """A member has reported where it listens."""
+    def hear(self, name: str, host: str, port: int, zone: str | None = None) -> None:
+        """A slave has reported where it listens, and perhaps its zone."""
         recorded = self._machine.topology.slave(name)
         if recorded is None or name in self._checks:
             return
-        reported = SlavePlace(name, recorded.host if _is_wildcard(host) else host, port)
+        zone = recorded.zone if zone is None else zone
+        reported = SlavePlace(name, recorded.host if _is_wildcard(host) else host, port, zone)
         if reported != recorded:
             self._checks[name] = asyncio.create_task(self._check(recorded, reported))
 
@@ -73,6 +74,11 @@ class SlaveAddresses:
                     _shown(new),
                 )
             await asyncio.sleep(REPORT_MS / 1000)
+        if new.zone != old.zone:
+            with contextlib.suppress(Rejected, Unavailable):
+                place = SlavePlace(old.name, old.host, old.port, new.zone)
+                self._driver.run(lambda: self._machine.readdress(now_ms(), place))
+                log.info("%s is in the zone %r now", new.name, new.zone)
 
     async def _answers(self, place: SlavePlace) -> bool:
         try:

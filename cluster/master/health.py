@@ -26,10 +26,11 @@ from cluster.metrics.measuring import measure_peer
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.leader_transfer import hosts_to_avoid
-from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId
+from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId, Site
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch
 from quarkparsec.versions import RELEASE
+from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import (
     Measurement,
@@ -60,11 +61,7 @@ class HealthMonitor:
         self._tracker: Final = HealthTracker(now_ms(), before)
         self._master: Final = ProcessId("master", master)
         etcd = [] if config.etcd is None else config.etcd.names
-        self._others: Final = (
-            *(ProcessId("master", each.name) for each in config.masters),
-            *(ProcessId("etcd", name) for name in etcd),
-            *(ProcessId("gateway", name) for name in config.gateway_names),
-        )
+        self._others: Final = _sites(config)
         self._reporters: Final[dict[Connection, ProcessId]] = {}
         """Who has reported over each connection. A replaced host that returns has the names of its successor."""
         self.hear_of_links: Final = self._tracker.hear_of_links
@@ -103,6 +100,7 @@ class HealthMonitor:
         if isinstance(message, SlaveReport) and role is Role.SLAVE:
             process = ProcessId("slave", name)
             self._tracker.hear_of_replicas(name, head, message.replicas, connection.release)
+            self._tracker.hear_of_disk(process, message.free_bytes)
         elif isinstance(message, StandbyReport) and role is Role.MASTER:
             process = ProcessId("master", name)
             self._tracker.hear(
@@ -132,13 +130,14 @@ class HealthMonitor:
         self._watch.topology = topology
         self._avoided = hosts_to_avoid(topology, self._watch.lossy() | lossy)
 
-    def tick(self, topology: Topology) -> bool:
+    def tick(self, topology: Topology, autopilot: AutopilotView | None = None) -> bool:
         """See who is there now. Returns whether anything has changed since the last look."""
         before = self.latest
+        self._tracker.latest = replace(before, autopilot=autopilot)
         self._tracker.hear(self._master, leads=True, release=RELEASE)
-        slaves = [ProcessId("slave", each.name) for each in topology.slaves]
+        slaves = {ProcessId("slave", it.name): Site(it.host, it.zone) for it in topology.slaves}
         now = self._tracker.tick(
-            now_ms(), int(time.time()), (*self._others, *slaves), topology.groups
+            now_ms(), int(time.time()), self._others | slaves, topology.groups
         )
         _log_absences(before, now)
         return now != before
@@ -173,6 +172,16 @@ class HealthMonitor:
         finally:
             thread.submit(etcd.close)
             thread.shutdown(wait=False)
+
+
+def _sites(config: ClusterConfig) -> dict[ProcessId, Site]:
+    """Where the masters, the members of etcd and the gateways run."""
+    hosts = {ProcessId("master", each.name): each.host for each in config.masters}
+    if config.etcd is not None:
+        members = zip(config.etcd.names, config.etcd.endpoints, strict=True)
+        hosts |= {ProcessId("etcd", name): each.host for name, each in members}
+    hosts |= {ProcessId("gateway", it): config.gateway(it).host for it in config.gateway_names}
+    return {process: Site(host, config.zone_of(host)) for process, host in hosts.items()}
 
 
 def _move_leader(etcd: Etcd, member: str) -> None:

@@ -366,7 +366,7 @@ class Master:
         self._health.hear(connection, report, self.machine.head.number)
         self._health.hear_of_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
         if report.address is not None:
-            self._addresses.hear(name, *report.address)
+            self._addresses.hear(name, *report.address, report.zone)
         if report.cores is not None:
             self.machine.balancer.cores.hear(name, report.cores, self._topology)
 

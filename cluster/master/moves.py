@@ -84,7 +84,7 @@ class MasterMoves:
                 await self._add(SlavePlace(operation.name, operation.host, operation.port))
             case RemoveSlave():
                 await self.settle()
-                self.dismiss(operation.name)
+                self.dismiss(operation.name, operation.host_leaves)
         return self.mover.view()
 
     async def settle(self) -> None:
@@ -109,9 +109,9 @@ class MasterMoves:
         self._carry_out(self.mover.begin(now_ms(), move))
         log.info("moving shard %d to %s", move.shard_id, move.slave)
 
-    def dismiss(self, name: str) -> None:
+    def dismiss(self, name: str, host_leaves: bool = False) -> None:
         """Move all shards away from a slave, then remove it. Raises Rejected."""
-        self._carry_out(self.mover.dismiss(now_ms(), name))
+        self._carry_out(self.mover.dismiss(now_ms(), name, host_leaves))
         log.info("%s is being removed", name)
 
     def fill_up(self, replicas: int) -> bool:

@@ -153,13 +153,15 @@ class LeaderShard(OpenShard):
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
         starving = self.starvation.look(now_ms(), head.base_fee, next_block_ms)
         epoch = max(self.complete_until, self.machine.coming_head.epoch)
-        held_bytes = 0
-        if head.rules is not None and head.rules.members:
-            with contextlib.suppress(
-                Corrupt, Unavailable
-            ):  # the shard's machine reports a bad disk
+        held_bytes = size_bytes = 0
+        with contextlib.suppress(Corrupt, Unavailable):  # the shard's machine reports a bad disk
+            size_bytes = self.store.size_bytes()
+            if head.rules is not None and head.rules.members:
                 held_bytes = unfinalized_bytes(self.store.snapshot(), self.store.size_bytes)
-        return ReplicaReport(self.shard_id, ReplicaStage.LEADING, epoch, "", starving, held_bytes)
+        load = size_bytes, self.machine.pool.runnable_by_half(head.base_fee, self.shard_count)
+        return ReplicaReport(
+            self.shard_id, ReplicaStage.LEADING, epoch, "", starving, held_bytes, *load
+        )
 
     def close(self) -> None:
         if isinstance(state := self.machine.state, Crossing):

@@ -23,7 +23,7 @@ from typing import Any, Final
 from cluster.bus.connection import Connection, listen
 from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
-from cluster.disk.free_space import check_room, shortage
+from cluster.disk.free_space import check_room, free_bytes, shortage
 from cluster.limits import REPORT_MS
 from cluster.runtime.core_meter import CoreMeter
 from cluster.runtime.driver import clock_ahead_ms, now_ms
@@ -87,6 +87,7 @@ class Slave:
         self._name: Final = name
         config = identity.config.slave(name)
         self._address: Final = config.host, config.port
+        self._zone: Final = identity.config.zone_of(config.host)
         self._chain_id: Final = identity.genesis.chain_id
         self._master: Connection | None = None
         self._loss: Final = PacketLoss()
@@ -253,8 +254,9 @@ class Slave:
         if condition.shortage and not self._shortage:
             log.warning("%s; make room, and it accepts transactions again", condition.shortage)
         self._shortage = condition.shortage
-        cores = self._core_meter.read()
-        self.tell_master(SlaveReport(self.registry.report(), condition, self._address, cores))
+        replicas, cores = self.registry.report(), self._core_meter.read()
+        free = free_bytes(self.registry.folders.path)
+        self.tell_master(SlaveReport(replicas, condition, self._address, cores, self._zone, free))
 
     def _check_belongs(self, peer: Peer) -> None:
         """Raise Rejected for a slave that isn't in the known topology."""

@@ -133,7 +133,7 @@ class Mover:
 
     def view(self) -> Moves:
         """What operators see."""
-        drain = None if self._drain is None else DrainView(*self._drain)
+        drain = None if self._drain is None else DrainView(*self._drain[:3])
         return Moves([status.view() for status in self.statuses], drain)
 
     @property
@@ -155,12 +155,12 @@ class Mover:
         self._state = self._fetch(move)
         return self._take_effects()
 
-    def dismiss(self, now_ms: int, name: str) -> list[Effect]:
+    def dismiss(self, now_ms: int, name: str, host_leaves: bool = False) -> list[Effect]:
         """Move all shards of a slave elsewhere, then remove it. Raises Rejected."""
         self._check_rest()
-        check_drain(self.fleet, name)
+        check_drain(self.fleet, name, host_leaves)
         self._now_ms = now_ms
-        self._drain = Drain(name, False, "")
+        self._drain = Drain(name, False, "", host_leaves)
         self._state = self._go_on_draining(self._drain)
         return self._take_effects()
 
@@ -360,7 +360,7 @@ class Mover:
 
     def _go_on_draining(self, drain: Drain) -> State:
         try:
-            move = next_of_drain(self.fleet, drain.name)
+            move = next_of_drain(self.fleet, drain.name, drain.host_leaves)
         except Rejected as refusal:
             self._drain = Drain(drain.name, True, str(refusal))
             return Resting()

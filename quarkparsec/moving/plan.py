@@ -56,16 +56,16 @@ def check_move(fleet: Fleet, move: Move) -> None:
         raise Rejected(f"{target} is full: it holds {fleet.load(target)} shards")
 
 
-def check_drain(fleet: Fleet, name: str) -> None:
+def check_drain(fleet: Fleet, name: str, host_leaves: bool = False) -> None:
     """Raise Rejected unless the slave can be drained: its first replica can move, or it has none."""
     if fleet.topology.slave(name) is None:
         raise Rejected(f"there is no slave {name}")
     if len(fleet.topology.slaves) == 1:
         raise Rejected(f"{name} is the only slave")
-    next_of_drain(fleet, name)
+    next_of_drain(fleet, name, host_leaves)
 
 
-def next_of_drain(fleet: Fleet, name: str) -> Move | None:
+def next_of_drain(fleet: Fleet, name: str, host_leaves: bool = False) -> Move | None:
     """The next move of a slave that is being drained; None once it has no replicas.
 
     Raises Rejected if the shard can't go anywhere.
@@ -73,7 +73,8 @@ def next_of_drain(fleet: Fleet, name: str) -> Move | None:
     shards = fleet.topology.held_by(name)
     if not shards:
         return None
-    target = best_target(fleet, shards[0], leaving=name)
+    own = next(each for each in fleet.topology.hosts() if name in each) if host_leaves else ()
+    target = best_target(fleet._replace(connected=fleet.connected - {*own}), shards[0], name)
     if target is None or target not in fleet.connected:
         advice = f"; start {target}, or add a slave on another host" if target else ""
         raise Rejected(f"no other slave is connected that could take the shards of {name}{advice}")

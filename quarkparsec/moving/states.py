@@ -107,6 +107,7 @@ class Drain(NamedTuple):
     is_over: bool
     reason: str
     """Why the slave stays, if it does."""
+    host_leaves: bool = False
 
 
 # --- events

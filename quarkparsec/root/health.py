@@ -8,11 +8,14 @@ with the change of masters.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from quarkparsec.limits import RESPONSE_TIMEOUT_MS
+from quarkparsec.root.survival import present_survival
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.member_status import (
@@ -34,6 +37,13 @@ class ProcessId(NamedTuple):
     name: str
 
 
+class Site(NamedTuple):
+    """Where a process runs."""
+
+    host: str = ""
+    zone: str = ""
+
+
 @dataclass(slots=True)
 class _Present:
     """What was heard last from a process that is there."""
@@ -44,6 +54,7 @@ class _Present:
     replicas: dict[ShardId, ReplicaView] = field(default_factory=dict)
     unreachable: tuple[str, ...] = ()
     lossy: tuple[str, ...] = ()
+    free_bytes: int | None = None
 
 
 class HealthTracker:
@@ -99,6 +110,10 @@ class HealthTracker:
         present = self._present[ProcessId("slave", slave)]
         present.unreachable, present.lossy = unreachable, lossy
 
+    def hear_of_disk(self, process: ProcessId, free_bytes: int | None) -> None:
+        """A process that has just reported has this much free space."""
+        self._present[process].free_bytes = free_bytes
+
     def lose(self, process: ProcessId) -> None:
         """The connection to a process was lost."""
         self._present.pop(process, None)
@@ -107,7 +122,7 @@ class HealthTracker:
         self,
         now_ms: int,
         now_s: int,
-        processes: Sequence[ProcessId],
+        processes: Mapping[ProcessId, Site],
         groups: Sequence[ShardGroup],
     ) -> MemberStatus:
         """Who is there of those who should be, and what the replicas in `groups` do. `now_s` is the wall clock."""
@@ -115,7 +130,10 @@ class HealthTracker:
             while self._awaited:
                 self.lose(self._awaited.pop())
         before = {(each.kind, each.name): each for each in self.latest.processes}
-        views = [self._process(now_s, each, before.get(each)) for each in processes]
+        views = [
+            replace(self._process(now_s, each, before.get(each)), host=host, zone=zone)
+            for each, (host, zone) in processes.items()
+        ]
         slaves = {each.name: each for each in views if each.kind == "slave"}
         replicas = []
         for number, group in enumerate(groups):
@@ -128,14 +146,23 @@ class HealthTracker:
                     for name in group.replicas
                 ]
             )
-        self.latest = MemberStatus(views, replicas)
+        status = replace(self.latest, processes=views, replicas=replicas, time_ms=0)
+        self.latest = replace(status, survival=present_survival(status, now_s))
         return self.latest
 
     def _process(self, now_s: int, process: ProcessId, before: ProcessView | None) -> ProcessView:
         present = self._present.get(process)
         if present is not None:
             links = present.unreachable, present.lossy
-            return ProcessView(*process, present.leads, present.lag, None, present.release, *links)
+            return ProcessView(
+                *process,
+                present.leads,
+                present.lag,
+                None,
+                present.release,
+                *links,
+                free_bytes=present.free_bytes,
+            )
         since_s = None if before is None else before.away_since_s
         return ProcessView(
             *process, leads=False, lag=0, away_since_s=now_s if since_s is None else since_s

@@ -81,6 +81,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Move, SlavePlace, Topology
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import epoch as wire
+from quarkparsec.wire.autopilot import AutopilotSettings
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
 from quarkparsec.wire.replication import ReplicaState
 from quarkparsec.wire.root_queries import Hurry
@@ -105,19 +106,20 @@ class RootMachine:
         self._now_ms = 0
         self._wake_ms = 0
         chain = RootStore(store)
-        self._term = chain.term() + 1
-        self._tickets: Final = TicketSupply(self._term, chain.tickets_bound(), self._effects)
+        self.term: Final = chain.term() + 1
+        """How often a master has been started on this root chain."""
+        self._tickets: Final = TicketSupply(self.term, chain.tickets_bound(), self._effects)
         self.importer: Final = Importer(genesis, self._effects)
         self.role: Final = Role(genesis, store, network, self.importer, self._effects)
         self.clock: Final = ChainClock(genesis, store, self.importer, self._effects)
         self._rule_changes: Final = RuleChanges(genesis, store, self.role, self._effects)
         self._head = chain.head()
-        self._members: Final = Membership(self._head.shard_count, self._term, self._effects)
-        self._orders: Final = Orders(chain, self._term, self._members, self._effects)
+        self._members: Final = Membership(self._head.shard_count, self.term, self._effects)
+        self._orders: Final = Orders(chain, self.term, self._members, self._effects)
         self._rearrangement: Final = Rearrangement(chain.topology(), self._members, self._effects)
         self._schedule: Final = Schedule(
             genesis,
-            self._term,
+            self.term,
             self._tickets,
             self._members,
             self._rearrangement,
@@ -169,11 +171,6 @@ class RootMachine:
         return self._state
 
     @property
-    def term(self) -> int:
-        """How often a master has been started on this root chain."""
-        return self._term
-
-    @property
     def members(self) -> Membership:
         """What the master knows about each shard, in shard order."""
         return self._members
@@ -184,8 +181,8 @@ class RootMachine:
         self._window.begin(now_ms)
         self._tickets.reserve(len(self._members))
         self.role.certifier.look_for_missed()
-        is_new = self._term == 1 and not self._head.number
-        token = self._rule_changes.begin_term(rows.term_batch(self._term), is_new_chain=is_new)
+        is_new = self.term == 1 and not self._head.number
+        token = self._rule_changes.begin_term(rows.term_batch(self.term), is_new_chain=is_new)
         self._state = Starting(token)
         return self._end_step()
 
@@ -267,6 +264,10 @@ class RootMachine:
     def remove_slave(self, now_ms: int, name: str) -> list[Effect]:
         """Remove a slave that holds no shards. Raises Rejected."""
         return self.request(now_ms, self._rearrangement.remove_slave, name)
+
+    def set_autopilot(self, now_ms: int, settings: AutopilotSettings) -> list[Effect]:
+        """Record the autopilot's settings in the topology."""
+        return self.request(now_ms, self._rearrangement.set_autopilot, settings)
 
     def hold(self, now_ms: int, shard_id: ShardId) -> list[Effect]:
         """Keep a shard out of new epochs; `Held` reports when it has left. Raises Rejected."""
@@ -368,7 +369,7 @@ class RootMachine:
         if event.genesis_hash != self._genesis.hash:
             return self._exclude(now, member, "it has a different genesis file")
         is_past = event.join_attempt < member.join_attempt or (
-            sealed and sealed.round.term > self._term
+            sealed and sealed.round.term > self.term
         )
         if is_past or member.is_held:
             return now

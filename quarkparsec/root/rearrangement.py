@@ -29,6 +29,7 @@ from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.store import topology_batch
 from quarkparsec.root.topology import Move, SlavePlace, Topology
 from quarkparsec.types import ShardId
+from quarkparsec.wire.autopilot import AutopilotSettings
 
 
 class Rearrangement:
@@ -74,6 +75,10 @@ class Rearrangement:
     def remove_slave(self, name: str) -> None:
         """Remove a slave that holds no shards. Raises Rejected."""
         self._write(self._latest.left(name))
+
+    def set_autopilot(self, settings: AutopilotSettings) -> None:
+        """Record the autopilot's settings."""
+        self._write(self._latest.with_autopilot(settings))
 
     # --- a move
 

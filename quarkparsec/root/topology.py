@@ -12,7 +12,8 @@ step, one shard at a time.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -20,14 +21,39 @@ from msgspec import Struct
 
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, malformed_as
 from quarkparsec.types import ShardId
+from quarkparsec.wire.autopilot import AutopilotSettings
 
 
-class SlavePlace(Struct, frozen=True, array_like=True):
+class SlavePlace(Struct, frozen=True, array_like=True, omit_defaults=True):
     """A slave, and the address on which it listens."""
 
     name: str
     host: str
     port: int
+    zone: str = ""
+    """Hosts with the same zone can fail together. A host without one is a zone of its own."""
+
+
+class Sharing(NamedTuple):
+    """How many of a shard's replicas each host and each zone has, the most first. Of two, the smaller is safer."""
+
+    hosts: list[int]
+    zones: list[int]
+
+    def is_as_safe_as(self, other: Sharing) -> bool:
+        """Whether the loss of any number of hosts, or of zones, takes no more replicas than with `other`."""
+        return all(
+            sum(own[:lost]) <= sum(others[:lost])
+            for own, others in zip(self, other, strict=True)
+            for lost in range(1, len(own) + 1)
+        )
+
+
+def sharing(slaves: Sequence[SlavePlace]) -> Sharing:
+    """How replicas on these slaves share hosts and zones."""
+    hosts = Counter([each.host for each in slaves])
+    zones = Counter([each.zone or (each.host,) for each in slaves])
+    return Sharing(sorted(hosts.values(), reverse=True), sorted(zones.values(), reverse=True))
 
 
 class Move(NamedTuple):
@@ -78,13 +104,15 @@ class ShardGroup(Struct, frozen=True, array_like=True):
         return ShardGroup(self.term, self.leader, (self.leader,))
 
 
-class Topology(Struct, frozen=True, array_like=True):
+class Topology(Struct, frozen=True, array_like=True, omit_defaults=True):
     """One version of the topology."""
 
     version: int
     slaves: tuple[SlavePlace, ...]
     groups: tuple[ShardGroup, ...]
     """The replicas of each shard, in shard order."""
+    autopilot: AutopilotSettings | None = None
+    """None until an operator changes what cluster.json says."""
 
     @property
     def shard_count(self) -> int:
@@ -127,6 +155,14 @@ class Topology(Struct, frozen=True, array_like=True):
         for slave in self.slaves:
             found.setdefault(slave.host, []).append(slave.name)
         return tuple(map(tuple, found.values()))
+
+    def sharing(self, names: Collection[str]) -> Sharing:
+        """How replicas on these slaves share hosts and zones."""
+        return sharing([slave for slave in self.slaves if slave.name in names])
+
+    def with_autopilot(self, settings: AutopilotSettings) -> Topology:
+        """This topology with other settings of the autopilot."""
+        return Topology(self.version + 1, self.slaves, self.groups, settings)
 
     def divided(self) -> Topology:
         """This topology after a split: both halves of each shard are in its old places."""
@@ -176,7 +212,7 @@ class Topology(Struct, frozen=True, array_like=True):
         return self._next(slaves=(*self.slaves, slave))
 
     def readdressed(self, slave: SlavePlace) -> Topology:
-        """This topology with another address of a slave. Raises Rejected.
+        """This topology with another address or zone of a slave. Raises Rejected.
 
         Another slave may still be recorded there, because two that swap their addresses report one after the other.
         """
@@ -225,7 +261,7 @@ class Topology(Struct, frozen=True, array_like=True):
     ) -> Topology:
         slaves = self.slaves if slaves is None else slaves
         groups = self.groups if groups is None else groups
-        return Topology(self.version + 1, slaves, groups)
+        return Topology(self.version + 1, slaves, groups, self.autopilot)
 
 
 def first_topology(
@@ -246,11 +282,10 @@ def alone(holders: Iterable[str]) -> tuple[ShardGroup, ...]:
 
 
 def _spread(slaves: Sequence[SlavePlace], first: int, count: int) -> tuple[str, ...]:
-    """The next `count` slaves from `first` on, spread evenly over the hosts."""
+    """The next `count` slaves from `first` on, spread evenly over hosts and zones."""
     in_turn = [*slaves[first:], *slaves[:first]]
     chosen: list[SlavePlace] = []
     while len(chosen) < count:
-        hosts = [slave.host for slave in chosen]
         left = [slave for slave in in_turn if slave not in chosen]
-        chosen.append(min(left, key=lambda slave: hosts.count(slave.host)))
+        chosen.append(min(left, key=lambda slave: sharing([*chosen, slave])))
     return tuple(slave.name for slave in chosen)

@@ -14,6 +14,7 @@ from typing import Literal
 from msgspec import Struct
 
 from quarkparsec.types import ShardId
+from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.epoch import CountField
 from quarkparsec.wire.queries import BusMessage
 from quarkparsec.wire.routing import CoreUse
@@ -62,6 +63,10 @@ class ReplicaReport(Struct, frozen=True, array_like=True, rename={"reason": "wor
     """If it leads: the transaction of its pool that has starved longest."""
     unfinalized_bytes: CountField = 0
     """If it leads: the disk space that it can't free until the members certify more blocks."""
+    size_bytes: CountField = 0
+    """If it leads: the approximate size of its database."""
+    waiting: tuple[CountField, CountField] = (0, 0)
+    """If it leads: the transactions that could run, by the half that would have their senders after a split."""
 
 
 class Condition(Struct, frozen=True, array_like=True):
@@ -83,6 +88,10 @@ class SlaveReport(Struct, frozen=True, tag=True):
     address: tuple[str, int] | None = None
     """The host and the port on which it listens."""
     cores: CoreUse | None = None
+    zone: str | None = None
+    """The zone of its host, or "". A slave of release 0.9.0 tells none."""
+    free_bytes: CountField | None = None
+    """The free space on its disk."""
 
 
 class StandbyReport(Struct, frozen=True, tag=True):
@@ -122,6 +131,20 @@ class ProcessView(Struct, frozen=True, array_like=True):
     """For a slave: the others that it can't reach, although the master does."""
     lossy: tuple[str, ...] = ()
     """For a slave: the processes whose link with it loses packets."""
+    host: str = ""
+    zone: str = ""
+    free_bytes: int | None = None
+    """For a slave: the free space on its disk."""
+
+
+class Survival(Struct, frozen=True, array_like=True):
+    """How many hosts may be lost, whichever they are (root/survival.py)."""
+
+    hosts: int
+    zones: int | None
+    """How many whole zones may be lost instead; None if no host has a zone."""
+    limit: str
+    """The processes that allow no further loss of a host."""
 
 
 class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
@@ -131,6 +154,9 @@ class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
     replicas: list[list[ReplicaView]]
     time_ms: int = 0
     """For a standby: the leading master's time, in milliseconds since 1970; 0 if it isn't sure of it."""
+    survival: Survival | None = None
+    autopilot: AutopilotView | None = None
+    """A master of release 0.9.0 tells neither."""
 
     @property
     def unfinalized_bytes(self) -> int:

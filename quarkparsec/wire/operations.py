@@ -91,6 +91,8 @@ class RemoveSlave(BusMessage, frozen=True):
     """Move all shards of a slave to others, then remove it from the cluster: Moves."""
 
     name: str
+    host_leaves: bool = False
+    """Whether the other slaves of its host will leave, too, and so get nothing."""
 
 
 class ReadMoves(BusMessage, frozen=True):

@@ -24,6 +24,7 @@ from quarkparsec.moving.states import (
     AwaitingCopy,
     AwaitingHold,
     Dismiss,
+    Drain,
     HoldShard,
     Rearrange,
     RejectedByRoot,
@@ -293,7 +294,7 @@ def test_a_drained_slaves_shards_go_to_the_slaves_with_the_fewest() -> None:
         effects = scene.write(topology)
     assert effects == [Dismiss(A)]
     scene.write(topology.left(A))
-    assert scene.mover.drain == (A, True, "")
+    assert scene.mover.drain == Drain(A, True, "")
     assert scene.mover.under_way == ""
 
 
@@ -301,7 +302,7 @@ def test_a_drain_ends_with_its_first_failure() -> None:
     scene = Scene()
     scene.mover.dismiss(0, A)
     scene.mover.step(0, SlaveDown(C))
-    assert scene.mover.drain == (A, True, "the connection to slave-2 was lost")
+    assert scene.mover.drain == Drain(A, True, "the connection to slave-2 was lost")
     assert scene.mover.under_way == ""
 
 
@@ -309,7 +310,7 @@ def test_an_empty_slave_leaves_at_once() -> None:
     scene = Scene()
     assert scene.mover.dismiss(0, C) == [Dismiss(C)]
     scene.mover.step(0, RejectedByRoot("a shard has just been moved there"))
-    assert scene.mover.drain == (C, True, "a shard has just been moved there")
+    assert scene.mover.drain == Drain(C, True, "a shard has just been moved there")
 
 
 def test_the_only_slave_or_an_unknown_one_cannot_be_drained() -> None:

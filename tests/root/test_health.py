@@ -7,7 +7,7 @@ from typing import Final
 import pytest
 
 from quarkparsec.limits import RESPONSE_TIMEOUT_MS
-from quarkparsec.root.health import HealthTracker, ProcessId
+from quarkparsec.root.health import HealthTracker, ProcessId, Site
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.member_status import (
@@ -42,7 +42,9 @@ class Scene:
         self.now_ms += after_ms
         self.calls.hear(MASTER, leads=True)
         now_s = START_S + self.now_ms // 1000
-        return self.calls.tick(self.now_ms, now_s, (MASTER, ONE, TWO), GROUPS)
+        return self.calls.tick(
+            self.now_ms, now_s, dict.fromkeys((MASTER, ONE, TWO), Site()), GROUPS
+        )
 
     def process(self, wanted: ProcessId) -> ProcessView:
         (found,) = [each for each in self.calls.latest.processes if each.name == wanted.name]

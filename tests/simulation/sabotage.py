@@ -56,7 +56,7 @@ class CommitsBeforePersisting(Root):
         if isinstance(after, root_states.WritingRootBlock):
             before, self._head = self._head, after.block
             for member in self._members:
-                order = commit_order(self._head, self._term, member.shard_id)
+                order = commit_order(self._head, self.term, member.shard_id)
                 self._effects.send(order)
             self._head = before
         return after

@@ -8,9 +8,17 @@ from pathlib import Path
 from typing import Any
 
 import click
+from msgspec import UNSET
+from msgspec.structs import replace
 
 from cluster.command_line.command import Command
-from cluster.command_line.options import GenesisPath, UserPath, data_dir_option, follow_options
+from cluster.command_line.options import (
+    GenesisPath,
+    UserPath,
+    data_dir_option,
+    follow_options,
+    max_shards_option,
+)
 from cluster.command_line.private_keys import password_option
 from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import (
@@ -79,6 +87,7 @@ from quarkparsec.errors import InvalidInput
     help="Prune blocks that are older, such as 30d or 100000.",
     show_default="all",
 )
+@max_shards_option
 @password_option
 @follow_options
 @access_options
@@ -98,6 +107,7 @@ def main(
         raise InvalidInput(f"{bundle} already exists; choose another --bundle")
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports)
+    config = replace(config, autopilot=True, max_shards=options["max_shards"] or UNSET)
     config = with_limits(with_retention(config, options["keep_blocks"]), limits_of(options))
     config = with_access(config, access_of(options), directory.path)
     urls, trusted = options["follow"], options["trust"]

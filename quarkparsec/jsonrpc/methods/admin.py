@@ -30,7 +30,7 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 )
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Operator
-from quarkparsec.jsonrpc.views.cluster import clock_view, cluster_view, moves_view
+from quarkparsec.jsonrpc.views.cluster import clock_view, cluster_view, moves_view, places_view
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Epoch, Recipient, ShardId
@@ -52,12 +52,13 @@ LISTED_BLOCKS_MAX: Final = 256
 
 
 async def status(operator: Operator) -> dict[str, Any]:
-    """The answer of qp_getCluster, the version that is running, and the shards that are moving."""
+    """The answer of qp_getCluster, the running version, where each process runs, and the shards that are moving."""
     view = cluster_view(
         operator.chain_id, operator.last_seen_head(), operator.cluster_view(), operator.first_rules
     )
     moves = moves_view(await operator.operate(ReadMoves()))
-    return {"version": operator.client_version, **view, **moves}
+    places = places_view(operator.cluster_view().member_status.processes)
+    return {"version": operator.client_version, **view, "places": places, **moves}
 
 
 async def reshard(operator: Operator, shard_count: int) -> dict[str, str]:
@@ -152,9 +153,9 @@ async def add_slave(operator: Operator, name: str, host: str, port: int) -> dict
     return moves_view(await operator.operate(AddSlave(name, host, port)))
 
 
-async def remove_slave(operator: Operator, name: str) -> dict[str, Any]:
-    """Start moving a slave's shards to the others. After that, the slave is removed."""
-    return moves_view(await operator.operate(RemoveSlave(name)))
+async def remove_slave(operator: Operator, name: str, host_leaves: bool) -> dict[str, Any]:
+    """Start moving a slave's shards to the others, and then remove it. With true, none go to its own host."""
+    return moves_view(await operator.operate(RemoveSlave(name, host_leaves)))
 
 
 async def clear_txpool(operator: Operator, sender: Recipient | None) -> str:
@@ -251,7 +252,12 @@ _METHODS: Final = (
         Cost.MEMORY,
     ),
     Method("admin_getLoad", get_load, (), Cost.MEMORY),
-    Method("admin_removeSlave", remove_slave, (_SLAVE,), Cost.MEMORY),
+    Method(
+        "admin_removeSlave",
+        remove_slave,
+        (_SLAVE, Argument("host leaves", parse_bool, False)),
+        Cost.MEMORY,
+    ),
 )
 
 ADMIN_METHODS: Final[Mapping[str, Method]] = MappingProxyType(

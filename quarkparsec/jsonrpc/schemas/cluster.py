@@ -170,6 +170,18 @@ SIGNED_BLOCKS: Final = record(
     }
 )
 
+_AUTOPILOT: Final = record(
+    {
+        "on": BOOLEAN,
+        "maxShards": QUANTITY,
+        "replaceAfterSeconds": QUANTITY,
+        "waiting": or_null(TEXT),
+        "steps": list_of(
+            record({"time": QUANTITY, "action": TEXT, "reason": TEXT, "error": or_null(TEXT)})
+        ),
+    }
+)
+
 _CLUSTER: Final = record(
     {
         "chainId": QUANTITY,
@@ -183,7 +195,11 @@ _CLUSTER: Final = record(
         "master": TEXT,
         "replicaCount": QUANTITY,
         "hostCount": QUANTITY,
-        "hosts": list_of(record({"slaves": list_of(TEXT)})),
+        "hosts": list_of(record({"slaves": list_of(TEXT), "zone": or_null(TEXT)})),
+        "survives": or_null(
+            record({"hosts": QUANTITY, "zones": or_null(QUANTITY), "limit": TEXT})
+        ),
+        "autopilot": or_null(_AUTOPILOT),
         "shards": list_of(_SHARD),
         "slaves": list_of(record({"name": TEXT, "connected": BOOLEAN})),
         "processes": list_of(_PROCESS),

@@ -15,6 +15,7 @@ from quarkparsec.jsonrpc.node import ClusterView, SlaveStatus
 from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
+from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.member_status import ProcessView, ReplicaView, Starving
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import TenureStatus
@@ -27,6 +28,7 @@ def cluster_view(
     """The shards and slaves, the progress of each shard, the supply, the rules and the network."""
     swept = [shard.swept_percent for shard in cluster.shards]
     seen = dict(enumerate(cluster.member_status.replicas))
+    zones = {it.name: it.zone for it in cluster.member_status.processes if it.kind == "slave"}
     return {
         "chainId": quantity(chain_id),
         "shardCount": quantity(head.shard_count),
@@ -39,7 +41,9 @@ def cluster_view(
         "master": cluster.master,
         "replicaCount": quantity(cluster.replica_count),
         "hostCount": quantity(cluster.host_count),
-        "hosts": [{"slaves": list(names)} for names in cluster.hosts],
+        "hosts": [{"slaves": list(it), "zone": zones.get(it[0]) or None} for it in cluster.hosts],
+        "survives": _survival_view(cluster),
+        "autopilot": _autopilot_view(cluster.member_status.autopilot),
         "shards": [
             {
                 "shardId": quantity(shard.shard_id),
@@ -60,6 +64,50 @@ def cluster_view(
         "processes": processes_view(cluster.member_status.processes),
         "rules": rules_view(head, first_rules),
         "network": network_view(head, cluster, first_rules),
+    }
+
+
+def _survival_view(cluster: ClusterView) -> dict[str, Any] | None:
+    """While the chain has stopped, the master's last word may be old, so there is none."""
+    survival = cluster.member_status.survival
+    if survival is None or cluster.trouble:
+        return None
+    return {
+        "hosts": quantity(survival.hosts),
+        "zones": None if survival.zones is None else quantity(survival.zones),
+        "limit": survival.limit,
+    }
+
+
+def _autopilot_view(autopilot: AutopilotView | None) -> dict[str, Any] | None:
+    if autopilot is None:
+        return None
+    return {
+        "on": autopilot.settings.is_on,
+        "maxShards": quantity(autopilot.settings.max_shards),
+        "replaceAfterSeconds": quantity(autopilot.settings.replace_after_ms // 1_000),
+        "waiting": autopilot.waiting or None,
+        "steps": [
+            {
+                "time": quantity(each.time_s),
+                "action": each.action,
+                "reason": each.reason,
+                "error": each.error or None,
+            }
+            for each in autopilot.steps
+        ],
+    }
+
+
+def places_view(processes: Iterable[ProcessView]) -> dict[str, Any]:
+    """Where each process runs. Only operators are told the hosts' addresses."""
+    return {
+        each.name: {
+            "host": each.host or None,
+            "zone": each.zone or None,
+            "freeBytes": None if each.free_bytes is None else quantity(each.free_bytes),
+        }
+        for each in processes
     }
 
 

@@ -150,6 +150,15 @@ class Pool:
         queues = (each for each in self._accounts.values() if _can_begin(each, base_fee))
         return [queue.pending[0].candidate for queue in queues]
 
+    def runnable_by_half(self, base_fee: Wei, shard_count: int) -> tuple[int, int]:
+        """The pending transactions of the senders that pay the base fee, in each half of the shard after a split."""
+        counts = [0, 0]
+        for queue in self._accounts.values():
+            if _can_begin(queue, base_fee):
+                key = queue.pending[0].transaction.origin_key
+                counts[bool(key & shard_count)] += len(queue.pending)
+        return counts[0], counts[1]
+
     def work(self, base_fee: Wei) -> Work:
         """The most urgent work that waits for a block with this base fee."""
         waiting = Work.NONE

@@ -55,6 +55,7 @@ def test_the_status_is_the_clusters_with_the_version_and_nothing_on_its_way(
     assert status == {
         **Door(cluster).request("qp_getCluster"),
         "version": cluster.client_version,
+        "places": {},
         "moves": [],
         "leaving": None,
     }

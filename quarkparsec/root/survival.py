@@ -1,0 +1,96 @@
+"""Fault tolerance: how many hosts a cluster may lose, whichever they are, and still make blocks in every shard.
+
+That takes one master, a majority of etcd's members, and a majority of each shard's replicas. Each of these is a
+*quorum*, and the cluster survives what its weakest quorum does. A host without a zone counts as a zone of its own.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+from quarkparsec.codec.plurals import counted
+from quarkparsec.wire.member_status import (
+    MemberStatus,
+    ProcessView,
+    ReplicaStage,
+    ReplicaView,
+    Survival,
+)
+
+STANDBY_LAG_MAX: Final = 1_000
+"""A standby that lacks more root blocks is still copying the root chain. Fewer take it about a second."""
+
+REOPENING_S: Final = 3
+"""After a move or a new leader, replicas open their databases again. They have every block, and count for so long."""
+
+
+class Quorum(NamedTuple):
+    """Processes of which some must work."""
+
+    name: str
+    hosts: Sequence[str]
+    """The host of each one that works."""
+    needed: int
+
+
+def majority(count: int) -> int:
+    """How many of so many processes are a majority."""
+    return count // 2 + 1
+
+
+def survival(quorums: Sequence[Quorum], zones: Mapping[str, str]) -> Survival:
+    """What all quorums survive. `zones` has the zones of those hosts that are in one."""
+    weakest = min(quorums, key=lambda each: _losses(each.hosts, each.needed))
+    lost_zones = min(
+        _losses([zones.get(host) or (host,) for host in each.hosts], each.needed)
+        for each in quorums
+    )
+    return Survival(
+        _losses(weakest.hosts, weakest.needed), lost_zones if zones else None, weakest.name
+    )
+
+
+def present_survival(status: MemberStatus, now_s: int) -> Survival:
+    """What a cluster survives with the processes that are there, and the replicas that are attached."""
+    zones = {each.host: each.zone for each in status.processes if each.zone}
+    return survival(list(_quorums(status, now_s)), zones)
+
+
+def survival_text(hosts: int, zones: int | None) -> str:
+    """How many hosts and zones may be lost, as a sentence without its full stop."""
+    if not hosts:
+        return "No host may be lost"
+    text = f"Any {counted(hosts, 'host')} may be lost"
+    if zones is None:
+        return text
+    return f"{text}, or any {counted(zones, 'zone')}" if zones else f"{text}, but not every zone"
+
+
+def _losses(places: Iterable[Hashable], needed: int) -> int:
+    """How many places may be lost, the fullest first, so that `needed` processes remain."""
+    counts = sorted(Counter(places).values(), reverse=True)
+    return sum(sum(counts) - lost >= needed for lost in accumulate(counts))
+
+
+def _quorums(status: MemberStatus, now_s: int) -> Iterator[Quorum]:
+    hosts = {each.name: each.host for each in status.processes if each.kind == "slave"}
+    for shard_id, replicas in enumerate(status.replicas):
+        working = [hosts[each.slave] for each in replicas if _counts(each, now_s)]
+        yield Quorum(f"the replicas of shard {shard_id}", working, majority(len(replicas)))
+    if members := [each for each in status.processes if each.kind == "etcd"]:
+        yield Quorum("the members of etcd", _present_hosts(members), majority(len(members)))
+    masters = [each for each in status.processes if each.kind == "master"]
+    yield Quorum("the masters", _present_hosts(masters), 1)
+
+
+def _present_hosts(processes: Iterable[ProcessView]) -> list[str]:
+    return [it.host for it in processes if it.away_since_s is None and it.lag <= STANDBY_LAG_MAX]
+
+
+def _counts(replica: ReplicaView, now_s: int) -> bool:
+    if replica.stage is ReplicaStage.OPENING:
+        return now_s - (replica.since_s or 0) <= REOPENING_S
+    return replica.stage.is_working
