@@ -15,6 +15,7 @@
     │   └── Elsewhere        the shard has been split or moved: ask again where it is now
     └── Corrupt              the disk or a peer contradicts itself: the shard stops and serves nothing
         ├── InvalidBlock     a block doesn't follow from the state before it
+        ├── Outdated         a replica is sound, but blocks alone can't bring it up to date
         └── Damaged          the disk has other bytes than were written: only a copy from elsewhere helps
 
     InvariantBroken          a bug of ours; none of the errors above may hide it
@@ -101,6 +102,10 @@ class InvalidBlock(Corrupt):
 
 class Damaged(Corrupt):
     """A disk has other bytes than were written to it."""
+
+
+class Outdated(Corrupt):
+    """A shard's database is sound, but blocks alone can't bring it up to date."""
 
 
 class InvariantBroken(AssertionError):

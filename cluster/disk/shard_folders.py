@@ -82,6 +82,13 @@ class ShardFolders:
         """Make a complete copy the shard's database."""
         rename(self._whole(shard_id, move), self.shard(shard_id))
 
+    def replace(self, shard_id: ShardId, move: MoveId) -> None:
+        """Make a durable copy the shard's database. A former one takes the copy's name, to be discarded."""
+        self.complete(shard_id, move)
+        if self.shard(shard_id).exists():
+            rename(self.shard(shard_id), self.copy(shard_id, move))
+        self.adopt(shard_id, move)
+
     def discard(self, shard_id: ShardId) -> None:
         """Delete the database of a shard that has moved away. It must be closed."""
         self._delete(self.shard(shard_id))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -12,6 +11,7 @@ from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.queries.shard import Shard
 from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
+from quarkparsec.replication.lifecycle import HalfMade
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.events import SplitDatabase
 from quarkparsec.types import ShardId
@@ -28,15 +28,13 @@ class BackupShard(OpenShard):
         store: LevelDBStore,
         term: int,
         tell_leader: Callable[[StreamReport], None],
-        half_created: Callable[[ShardId], None],
+        announce: Callable[[FellBehind | HalfMade], None],
     ) -> None:
         """`term`: that of the leader. Raises Corrupt."""
         super().__init__(genesis, shard_id, store)
         open_shard(store, genesis, shard_id)  # a new chain begins with the genesis file
-        self._half_created: Final = half_created
+        self._announce: Final = announce
         self.machine: Final = BackupReplica(shard_id, store, term)
-        self.fell_behind: Final = asyncio.Event()
-        """Set when the leader doesn't keep the writes that this replica lacks."""
         self.driver = Driver(
             f"the backup replica of shard {shard_id}",
             self.machine,
@@ -61,6 +59,6 @@ class BackupShard(OpenShard):
 
     def _announced(self, effect: Any) -> None:
         if isinstance(effect, FellBehind):
-            self.fell_behind.set()
+            self._announce(effect)
         elif isinstance(effect, SplitDatabase):
-            self._make_half(effect, self._half_created)
+            self._make_half(effect, lambda half: self._announce(HalfMade(half)))

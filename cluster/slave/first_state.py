@@ -54,10 +54,12 @@ def open_filled(path: Path, genesis: Genesis, shard_id: ShardId, sharers: int = 
     return store
 
 
-async def open_in_thread(path: Path, genesis: Genesis, shard_id: ShardId) -> LevelDBStore:
+async def open_in_thread(
+    path: Path, genesis: Genesis, shard_id: ShardId, sharers: int = 1
+) -> LevelDBStore:
     """Like `open_filled`. If it is cancelled, it ends only once the database is closed, and free for the next."""
     opening = asyncio.get_running_loop().run_in_executor(
-        None, open_filled, path, genesis, shard_id
+        None, open_filled, path, genesis, shard_id, sharers
     )
     try:
         return await asyncio.shield(opening)

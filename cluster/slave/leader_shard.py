@@ -23,7 +23,7 @@ from quarkparsec.interfaces.effects import Tick
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.queries.shard import Shard
 from quarkparsec.queries.table import decode_query
-from quarkparsec.replication.leader import Regrouped, lead
+from quarkparsec.replication.leader import lead
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -46,8 +46,6 @@ from quarkparsec.shard.states import (
     Idle,
     Joining,
     Replaying,
-    Settling,
-    Splitting,
 )
 from quarkparsec.shard.txpool.starvation import StarvationDetector
 from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, is_new_to, is_superseded
@@ -111,7 +109,6 @@ class LeaderShard(OpenShard):
             genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms(), limits
         )
         self.starvation: Final = StarvationDetector(self.machine.pool)
-        self._term: Final = group.term
         is_alone = len(group.replicas) == 1
         self.leader: Final = None if is_alone else lead(self.machine, store, group)
         """Copies the machine's writes; None if this is the only replica."""
@@ -158,9 +155,10 @@ class LeaderShard(OpenShard):
             size_bytes = self.store.size_bytes()
             if head.rules is not None and head.rules.members:
                 held_bytes = unfinalized_bytes(self.store.snapshot(), self.store.size_bytes)
+        attached = () if self.leader is None else self.leader.attached(now_ms())
         load = size_bytes, self.machine.pool.runnable_by_half(head.base_fee, self.shard_count)
         return ReplicaReport(
-            self.shard_id, ReplicaStage.LEADING, epoch, "", starving, held_bytes, *load
+            self.shard_id, ReplicaStage.LEADING, epoch, "", starving, held_bytes, *load, attached
         )
 
     def close(self) -> None:
@@ -169,15 +167,6 @@ class LeaderShard(OpenShard):
             with contextlib.suppress(RuntimeError):  # it was closed before
                 self._thread.submit(state.run.end_turn).result()
         super().close()
-
-    def regroup(self, group: ShardGroup) -> bool:
-        """Learn which replicas there are. Returns False if the shard can't lead them: it has to be opened again."""
-        is_alone = len(group.replicas) == 1
-        if group.term != self._term or is_alone != (self.leader is None):
-            return False
-        if not is_alone:
-            self.driver.step(Regrouped(frozenset(group.replicas)))
-        return True
 
     def admit(self, candidates: Sequence[Candidate]) -> list[str]:
         """Put transactions into the pool. Returns for each why it is refused, or else "". Raises Unavailable."""
@@ -302,12 +291,6 @@ class LeaderShard(OpenShard):
         return "" if refusal.startswith("nonce too low") else refusal
 
     # --- a split
-
-    @property
-    def coming_half(self) -> ShardId | None:
-        """The new half, from the start of a split until its transactions are handed over."""
-        now = self.machine.state
-        return now.child if isinstance(now, Splitting | Settling) else None
 
     def _announced(self, effect: Any) -> None:
         """Handle announcements. Those of blocks are only counted: gateways hear of them from the master."""

@@ -1,21 +1,56 @@
-"""The replicas of a slave whose leaders are on other slaves."""
+"""Opens, closes, copies and deletes the databases of a slave's replicas.
+
+quarkparsec/replication/lifecycle.py decides what to do. This module does it, and reports the results.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine
+import asyncio
+import contextlib
+import logging
+import secrets
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from functools import partial
-from typing import Any, Final, Protocol
+from pathlib import Path
+from typing import Final, Protocol
 
+from cluster.bus.identity import Identity
+from cluster.disk.free_space import shortage
+from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
+from cluster.limits import DISK_LOOK_MS
+from cluster.runtime.driver import now_ms
 from cluster.slave.backup_shard import BackupShard
-from cluster.slave.replica import Replica
-from cluster.slave.shard_copy import SendRequest
-from quarkparsec.chain.genesis import Genesis
+from cluster.slave.first_state import open_filled, open_in_thread, takes_long
+from cluster.slave.leader_shard import LeaderShard
+from cluster.slave.open_shard import OpenShard
+from cluster.slave.shard_copy import SendRequest, ShardCopy
+from quarkparsec.errors import Unavailable
+from quarkparsec.interfaces.effects import Tick
+from quarkparsec.replication.leader import Regrouped
+from quarkparsec.replication.lifecycle import (
+    CloseReplica,
+    CopyDatabase,
+    DeleteDatabase,
+    Done,
+    Effect,
+    Event,
+    Failed,
+    LeaderStopped,
+    Lifecycle,
+    OpenReplica,
+    Regroup,
+    ReplayBlocks,
+    Setback,
+)
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
+from quarkparsec.wire.moves import MoveId
 from quarkparsec.wire.replication import FromLeader
+
+log = logging.getLogger("replica")
 
 
 class Peers(Protocol):
@@ -31,74 +66,266 @@ class Peers(Protocol):
         """The slaves without a connection."""
 
 
+class Leaders(Protocol):
+    """The part of a slave that serves the shards which it leads."""
+
+    @property
+    def sharers(self) -> int:
+        """How many of them share the caches."""
+
+    def bring_up(self, shard_id: ShardId, store: LevelDBStore, group: ShardGroup) -> LeaderShard:
+        """Start a leader on its open database. Raises Corrupt."""
+
+    def serve(self) -> None:
+        """Give the leaders that were just started their waiting transactions and requests."""
+
+    def take_down(self, shard: LeaderShard, error: BaseException | None) -> Unavailable:
+        """Stop serving a shard. Returns the error for the requests that wait for it."""
+
+    def note_stop(self, shard_id: ShardId, error: BaseException) -> None:
+        """A leader has failed, or couldn't be opened."""
+
+
 class Replicas:
-    """All backup replicas of one slave."""
+    """The driver of a slave's `Lifecycle`, and its `Databases`."""
 
     def __init__(
         self,
-        genesis: Genesis,
+        identity: Identity,
+        name: str,
         folders: ShardFolders,
+        leaders: Leaders,
         peers: Peers,
         request_master: SendRequest,
-        half_created: Callable[[ShardId], None],
-        copied: Callable[[], None],
     ) -> None:
-        """`half_created` is called when a split has made the database of a new half. `copied` is called when a
-        replica was copied. Its shard may have been split before, and then nothing here makes the new half.
-        """
-        self._half_created: Final = half_created
-        self._copied: Final = copied
-        self._genesis: Final = genesis
+        self.lifecycle: Final = Lifecycle(name, self, identity.genesis.shard_count)
+        self._identity: Final = identity
+        self._genesis: Final = identity.genesis
         self._folders: Final = folders
+        self._leaders: Final = leaders
         self._peers: Final = peers
         self._ask_master: Final = request_master
-        self._replicas: Final[dict[ShardId, Replica]] = {}
+        self._running: Final[dict[ShardId, OpenShard]] = {}
+        self._tasks: Final[dict[ShardId, asyncio.Task[None]]] = {}
+        self._is_closed = False
+        self._timer = asyncio.get_running_loop().call_later(DISK_LOOK_MS / 1000, self._tick)
 
-    def terms(self) -> dict[ShardId, int]:
-        """The shards that are followed here, with the terms of their leaders."""
-        return {shard_id: replica.term for shard_id, replica in self._replicas.items()}
-
-    def report(self, shard_id: ShardId) -> ReplicaReport:
-        """What a replica does."""
-        replica = self._replicas.get(shard_id)
-        opening = ReplicaReport(shard_id, ReplicaStage.OPENING, 0)
-        return opening if replica is None else replica.report()
+    def step(self, event: Event, *, may_block: bool = False) -> None:
+        """Feed the machine an event. `may_block`: no quorum needs the event loop, so leaders open on it."""
+        if not self._is_closed:
+            for effect in self.lifecycle.step(now_ms(), event):
+                self._carry_out(effect, may_block=may_block)
 
     def shard(self, shard_id: ShardId) -> BackupShard | None:
-        """The open database of a replica. None if there is none, or it is catching up."""
-        replica = self._replicas.get(shard_id)
-        return None if replica is None else replica.shard
+        """A backup replica, if its database is open."""
+        shard = self._running.get(shard_id)
+        return shard if isinstance(shard, BackupShard) else None
 
     def open(self) -> list[BackupShard]:
-        """The open databases."""
-        return [each.shard for each in self._replicas.values() if each.shard is not None]
-
-    def keep(self, shard_id: ShardId, group: ShardGroup) -> None:
-        """Follow the leader of a group, unless that is under way."""
-        if shard_id not in self._replicas:
-            self._replicas[shard_id] = Replica(
-                self._genesis,
-                shard_id,
-                group.term,
-                self._folders,
-                partial(self._peers.request, group.leader),
-                self._ask_master,
-                partial(self._peers.tell, group.leader),
-                self._half_created,
-                self._copied,
-            )
+        """The backup replicas whose databases are open."""
+        return [each for each in self._running.values() if isinstance(each, BackupShard)]
 
     def hear(self, message: FromLeader) -> None:
         """Take a leader's message."""
-        shard = self.shard(message.shard_id)
-        if shard is not None:
+        if (shard := self.shard(message.shard_id)) is not None:
             shard.driver.step(message)
 
-    def end(self, shard_id: ShardId) -> Coroutine[Any, Any, None]:
-        """Close a replica. Its database stays on the disk."""
-        return self._replicas.pop(shard_id).end()
+    def report(self, shard_id: ShardId) -> ReplicaReport:
+        """What a replica does."""
+        shard = self._running.get(shard_id)
+        if isinstance(shard, LeaderShard):
+            return shard.report()
+        if isinstance(shard, BackupShard) and shard.machine.is_attached:
+            return ReplicaReport(shard_id, ReplicaStage.FOLLOWING, shard.epoch)
+        stage, _ = self.lifecycle.status(shard_id)
+        return ReplicaReport(shard_id, stage, 0, self.reason(shard_id))
+
+    def reason(self, shard_id: ShardId) -> str:
+        """Why a replica doesn't work. Clients see that, too, so it lacks the path of the data directory."""
+        _, reason = self.lifecycle.status(shard_id)
+        return reason.replace(f"{self._folders.path.parent}/", "")
+
+    async def settled(self, shard_id: ShardId) -> None:
+        """Wait until no task is using a shard's folder."""
+        while (task := self._tasks.get(shard_id)) is not None and not task.done():
+            await asyncio.wait((task,))
 
     def close(self) -> None:
-        """Close all replicas."""
-        for replica in self._replicas.values():
-            replica.stop()
+        """End all tasks, and close all databases."""
+        self._is_closed = True
+        self._timer.cancel()
+        for task in self._tasks.values():
+            task.cancel()
+        for shard in list(self._running.values()):
+            if isinstance(shard, LeaderShard):
+                shard.close()
+            else:
+                self._close(CloseReplica(shard.shard_id, None))
+
+    # --- what the machine reads
+
+    def stored(self) -> Iterable[ShardId]:
+        return self._folders.shards()
+
+    def identity(self, shard_id: ShardId) -> int | None:
+        return self._folders.inode(shard_id)
+
+    def location(self, shard_id: ShardId) -> str:
+        return str(self._folders.shard(shard_id))
+
+    def shard_count(self, shard_id: ShardId) -> int:
+        return self._running[shard_id].shard_count
+
+    def has_room(self) -> bool:
+        return not shortage(self._folders.path)
+
+    # --- effects
+
+    def _tick(self) -> None:
+        self._timer = asyncio.get_running_loop().call_later(DISK_LOOK_MS / 1000, self._tick)
+        self.step(Tick())
+
+    def _carry_out(self, effect: Effect, *, may_block: bool) -> None:
+        shard_id = effect.shard_id
+        folder = self._folders.shard(shard_id)
+        match effect:
+            case OpenReplica(leads=True) if may_block and not takes_long(folder, self._identity):
+                with self._answering(shard_id):
+                    sharers = self._leaders.sharers
+                    self._run(effect, open_filled(folder, self._genesis, shard_id, sharers))
+            case OpenReplica():
+                self._start(shard_id, partial(self._open, effect, folder))
+            case CloseReplica():
+                self._close(effect)
+            case ReplayBlocks():
+                self._start(shard_id, partial(self._replay, effect, folder))
+            case CopyDatabase():
+                self._start(shard_id, partial(self._copy, effect))
+            case DeleteDatabase():
+                log.info("shard %d has moved away; deleting its database", shard_id)
+                self._start(shard_id, partial(asyncio.to_thread, self._folders.discard, shard_id))
+            case Regroup():
+                self._running[shard_id].driver.step(Regrouped(effect.replicas))
+            case LeaderStopped():
+                self._leaders.note_stop(shard_id, effect.error)
+            case Setback():
+                _log_setback(effect, self.lifecycle.status(shard_id)[1])
+
+    def _start(self, shard_id: ShardId, work: Callable[[], Awaitable[object]]) -> None:
+        async def run() -> None:
+            with self._answering(shard_id, task):
+                await work()
+
+        task = self._tasks[shard_id] = asyncio.create_task(run())
+
+    @contextlib.contextmanager
+    def _answering(
+        self, shard_id: ShardId, task: asyncio.Task[None] | None = None
+    ) -> Iterator[None]:
+        """Tell the machine how a task has ended, unless it has cancelled that."""
+        outcome: Done | Failed = Done(shard_id)
+        try:
+            yield
+        except Exception as error:  # noqa: BLE001 - the other shards must continue
+            outcome = Failed(shard_id, error)
+        if task is None or not task.cancelling():
+            self.step(outcome)
+
+    async def _open(self, order: OpenReplica, folder: Path) -> None:
+        sharers = self._leaders.sharers if order.leads else 1
+        self._run(order, await open_in_thread(folder, self._genesis, order.shard_id, sharers))
+        if order.leads:
+            self._leaders.serve()
+
+    def _run(self, order: OpenReplica, store: LevelDBStore) -> None:
+        """Start a replica's machine. If that fails, close the database, so that it can be reopened."""
+        shard_id, group, leads = order
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(store.close)
+            if leads:
+                shard: OpenShard = self._leaders.bring_up(shard_id, store, group)
+            else:
+                tell = partial(self._peers.tell, group.leader)
+                shard = BackupShard(self._genesis, shard_id, store, group.term, tell, self.step)
+                shard.driver.start()
+            on_failure.pop_all()
+        self._running[shard_id] = shard
+        shard.driver.failed.add_done_callback(partial(self._note_failure, shard))
+
+    def _note_failure(self, shard: OpenShard, failed: asyncio.Future[None]) -> None:
+        error = None if failed.cancelled() else failed.exception()
+        if error is not None and self._running.get(shard.shard_id) is shard:
+            self.step(Failed(shard.shard_id, error))
+
+    def _close(self, order: CloseReplica) -> None:
+        shard_id = order.shard_id
+        shard = self._running.pop(shard_id, None)
+        if shard is None:
+            (task := self._tasks[shard_id]).cancel()
+            self._start(shard_id, partial(asyncio.wait, (task,)))
+            return
+        shard.driver.stop()
+        reason = Unavailable(f"shard {shard_id} is being closed")
+        if isinstance(shard, LeaderShard):
+            reason = self._leaders.take_down(shard, order.error)
+        closing = asyncio.create_task(shard.retire(reason))
+        self._start(shard_id, partial(asyncio.shield, closing))
+
+    async def _replay(self, order: ReplayBlocks, folder: Path) -> None:
+        log.info("shard %d catches up", order.shard_id)
+        async with self._fetching(order, _new_id(order.group), folder) as copy:
+            await copy.catch_up()
+
+    async def _copy(self, order: CopyDatabase) -> None:
+        shard_id, copy_id, folders = order.shard_id, _new_id(order.group), self._folders
+        log.info("copying shard %d from its leader", shard_id)
+        try:
+            async with self._fetching(order, copy_id, folders.copy(shard_id, copy_id)) as copy:
+                await copy.make()
+                await copy.catch_up()
+            if folders.inode(shard_id) in (None, order.replaces):
+                folders.replace(shard_id, copy_id)
+        finally:
+            await _to_the_end(asyncio.to_thread(folders.discard_copy, shard_id, copy_id))
+
+    @contextlib.asynccontextmanager
+    async def _fetching(
+        self, order: ReplayBlocks | CopyDatabase, copy_id: MoveId, folder: Path
+    ) -> AsyncIterator[ShardCopy]:
+        ask = partial(self._peers.request, order.group.leader)
+        copy = ShardCopy(self._genesis, order.shard_id, copy_id, folder, ask, self._ask_master)
+        try:
+            yield copy
+        finally:
+            await _to_the_end(copy.close())
+
+
+def _new_id(group: ShardGroup) -> MoveId:
+    return MoveId(group.term, secrets.randbits(32))
+
+
+async def _to_the_end(work: Awaitable[None]) -> None:
+    """Wait for work even if the caller is cancelled, so that the next task finds the folder free."""
+    done = asyncio.ensure_future(work)
+    try:
+        await asyncio.shield(done)
+    finally:
+        await asyncio.wait((done,))
+
+
+def _log_setback(setback: Setback, reason: str) -> None:
+    shard_id, stage, is_damaged = setback
+    if stage is ReplicaStage.STOPPED:
+        log.error("the replica of shard %d has stopped: %s", shard_id, reason)
+    elif stage is not ReplicaStage.COPYING:
+        log.warning(
+            "the replica of shard %d has to wait: %s; if that lasts, run quarkparsec status",
+            shard_id,
+            reason,
+        )
+    elif is_damaged:
+        log.warning(
+            "shard %d is copied anew: %s; if this repeats, check the disk", shard_id, reason
+        )
+    else:
+        log.info("shard %d is copied anew: %s", shard_id, reason)

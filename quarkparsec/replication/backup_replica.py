@@ -4,12 +4,12 @@ It applies the leader's writes in their order. So its database is always one tha
 lead at any time. It reports what it has after each write and twice a second. The leader answers with whatever comes
 next.
 
-A backup replica only attaches where it stands. It ignores the streams of earlier terms, because their leaders may not
-know yet that another one was appointed.
+A backup replica attaches in one way, also after a restart: at its applied position. It ignores the streams of earlier
+terms, because their leaders may not know yet that another one was appointed.
 
 There is one exception to applying every write. A sealed record that isn't applied yet may be a committed block, so
-only a record of a later round replaces it. An earlier one comes from a leader that has lost data, or in a delayed
-message of a leader's former start. Its round is over, so the master never commits it.
+only a record of a later round replaces it. An earlier one comes from a leader that has lost data, in a delayed
+message, or again after attaching. Its round is over, so the master never commits it.
 """
 
 from __future__ import annotations
@@ -35,8 +35,6 @@ from quarkparsec.wire.replication import (
     SplitWrite,
     StreamReport,
     Write,
-    decode_reached,
-    encode_reached,
     unpack_batch,
 )
 
@@ -45,10 +43,9 @@ FOLLOW_REPORT_MS: Final = 500
 
 
 class FellBehind(NamedTuple):
-    """The leader doesn't keep the writes since this applied position: catch up by blocks or by a copy, and start
-    again."""
+    """The leader doesn't keep the writes that this replica lacks."""
 
-    applied_position: AppliedPosition
+    shard_id: ShardId
 
 
 class BackupReplica:
@@ -64,9 +61,9 @@ class BackupReplica:
         """The applied position of what this disk has."""
         self._sealed = _round_in(reader.get(SEALED))
         """The round of the sealed record, once all writes are done."""
-        self._written = read_reached(reader)
+        self._written = Reached(None, 0)
         """What this disk has."""
-        self._next = self._written.number
+        self._next = 0
         """The number of the write that comes next."""
         self._writing: Final[dict[int, tuple[int, AppliedPosition]]] = {}
         """The writes that aren't finished, by token: their numbers, and the applied position after each."""
@@ -75,6 +72,11 @@ class BackupReplica:
         self._split_write: int | None = None
         """The number of a split that isn't finished. Writes that come after it wait for it on the disk."""
         self._effects: Final = Effects[SplitDatabase | FellBehind]()
+
+    @property
+    def is_attached(self) -> bool:
+        """Whether a leader has given it a place in a stream."""
+        return self._written.stream is not None
 
     def start(self, now_ms: int) -> list[Any]:
         """The first step."""
@@ -111,15 +113,15 @@ class BackupReplica:
         self._report()
 
     def _hear_where_to_go_on(self, event: Attached | Behind) -> None:
-        """The leader doesn't find this backup replica's place in its stream."""
+        """The leader has looked for an applied position in its stream."""
         is_current = (
             event.stream.term >= self._term and event.applied_position == self._applied_position
         )
         if not is_current or self._writing or self._split_write is not None:
             return
         if isinstance(event, Behind):
-            self._effects.announce(FellBehind(self._applied_position))
-        elif event.stream != self._written.stream:
+            self._effects.announce(FellBehind(self._shard_id))
+        elif event.stream != self._written.stream or event.number > self._next:
             self._written, self._next = Reached(event.stream, event.number), event.number
             self._parts.clear()
 
@@ -139,10 +141,6 @@ class BackupReplica:
             self._write(batch, sync=event.sync)
 
     def _write(self, batch: WriteBatch, *, sync: bool) -> None:
-        """Apply a write batch, and with it the place in the stream.
-
-        After a restart, the backup replica continues there, so that it never goes back to older rows.
-        """
         number, self._next = self._next, self._next + 1
         self._applied_position = applied_position_after(self._applied_position, batch)
         if SEALED in batch:
@@ -154,7 +152,7 @@ class BackupReplica:
         # A leader that has replayed blocks didn't know what was finalized, and may have kept more states.
         if (oldest := batch.get(OLDEST_KEY)) is not None:
             batch[OLDEST_KEY] = max(oldest, self._reader.get(OLDEST_KEY) or b"")
-        batch[FOLLOWED] = encode_reached(Reached(self._written.stream, self._next))
+        batch[FOLLOWED] = None  # after a rollback, an earlier release would continue there
         self._writing[self._effects.persist(batch, sync=sync)] = number, self._applied_position
 
     def _must_keep_record(self, offered: Round) -> bool:
@@ -164,9 +162,3 @@ class BackupReplica:
 def _round_in(record: bytes | None) -> Round:
     """The round of a sealed record. Without one, a round that is earlier than any other."""
     return Round(Epoch(0), 0, 0) if record is None else round_of(record)
-
-
-def read_reached(reader: Reader) -> Reached:
-    """A backup replica's place in the stream of its leader. Raises Corrupt."""
-    row = reader.get(FOLLOWED)
-    return Reached(None, 0) if row is None else decode_reached(row)

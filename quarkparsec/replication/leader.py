@@ -102,6 +102,10 @@ class Leader:
         """The number of the next write."""
         return self._stream.next
 
+    def attached(self, now_ms: int) -> tuple[str, ...]:
+        """The slaves whose replicas count for the next quorum."""
+        return self._stream.attached(now_ms)
+
     def start(self, now_ms: int) -> list[Any]:
         """Start the machine. Its first write waits until a majority is attached (rule 1)."""
         first, *others = self._machine.start(now_ms)

@@ -1,8 +1,8 @@
 """The leader's writes in order, and how many of them each backup replica has.
 
-Each write has a number. The last ones are kept, so a backup replica that was away for a moment continues where it
-stopped. A backup replica that has been away for longer is told that it is *behind*: it catches up by blocks or by a
-copy, and then attaches at its new applied position.
+Each write has a number, and the last ones are kept. A backup replica attaches at the first write after its applied
+position. If that one is gone, the replica is *behind*: it catches up by blocks or by a copy, and tries again. At the
+leader's own applied position it always attaches, because it can't get further by itself.
 
 Writes are sent as soon as they are made. A backup replica that doesn't keep up gets no more than it has room for.
 Whatever was lost on the way is sent again when the backup replica's report shows that it got nowhere.
@@ -105,11 +105,9 @@ class WriteStream:
     def write(self, now_ms: int, batch: WriteBatch, *, sync: bool) -> int:
         """Add a write batch. Returns its number."""
         number = self.next
+        self._applied_position = applied_position_after(self._applied_position, batch)
+        self._applied_positions.setdefault(self._applied_position, number + 1)
         self._keep(now_ms, tuple(self._parts(number, pack_batch(batch), sync=sync)))
-        applied_position = applied_position_after(self._applied_position, batch)
-        if applied_position != self._applied_position:
-            self._applied_position = applied_position
-            self._applied_positions[applied_position] = self.next
         return number
 
     def divide(self, now_ms: int, child: ShardId, born: Epoch) -> int:
@@ -120,21 +118,21 @@ class WriteStream:
 
     def hear(self, now_ms: int, slave: str, report: StreamReport) -> None:
         """A backup replica reports what it has."""
-        progress = self.backups.get(slave)
-        if report.reached.stream != self._id:
+        is_in_stream = report.reached.stream == self._id
+        if not (is_in_stream and slave in self.backups):
             self._attach(now_ms, slave, report.applied_position)
-        elif progress is None:  # it was silent for long, and is still attached
-            if self._first <= report.reached.number <= self.next:
-                self._follow(now_ms, slave, report.reached.number)
-            else:
-                self._turn_away(slave, report.applied_position)
-        else:
+        if is_in_stream and (progress := self.backups.get(slave)) is not None:
             self._hear_of_progress(now_ms, progress, report.reached.number)
             self._push(now_ms, slave, progress)
 
     def confirmed(self, number: int) -> int:
         """How many backup replicas have written this."""
         return sum(progress.confirmed > number for progress in self.backups.values())
+
+    def attached(self, now_ms: int) -> tuple[str, ...]:
+        """The slaves whose replicas would get the next write."""
+        heard = self.backups.items()
+        return tuple(name for name, it in heard if now_ms - it.heard_ms <= REPLICA_SILENCE_MS)
 
     def forget(self, slaves: frozenset[str]) -> None:
         """Forget the replicas on all slaves but these."""
@@ -149,7 +147,7 @@ class WriteStream:
     # --- backup replicas
 
     def _attach(self, now_ms: int, slave: str, applied_position: AppliedPosition) -> None:
-        """A backup replica comes from another stream, or from a restart."""
+        """A backup replica comes from another stream, from a restart, or from a long silence."""
         self.backups.pop(slave, None)
         number = self._applied_positions.get(applied_position)
         if number is not None:
@@ -161,15 +159,14 @@ class WriteStream:
             applied_position.epoch <= self._applied_position.epoch
             and applied_position.shard_count <= self._applied_position.shard_count
         ):
-            self._turn_away(slave, applied_position)
+            self._outbox.append(
+                ToReplica(slave, Behind(self._shard_id, self._id, applied_position))
+            )
         # Otherwise the backup is ahead: a power cut has cost the leader its last writes. It will make them again.
 
     def _follow(self, now_ms: int, slave: str, number: int) -> None:
         progress = self.backups[slave] = Progress(number, number, now_ms, now_ms)
         self._push(now_ms, slave, progress)
-
-    def _turn_away(self, slave: str, applied_position: AppliedPosition) -> None:
-        self._outbox.append(ToReplica(slave, Behind(self._shard_id, self._id, applied_position)))
 
     def _hear_of_progress(self, now_ms: int, progress: Progress, number: int) -> None:
         progress.heard_ms = now_ms
@@ -208,18 +205,20 @@ class WriteStream:
         size_bytes = sum(len(each.packed) for each in messages if isinstance(each, Write))
         self._kept.append(_Kept(messages, size_bytes))
         self._kept_bytes += size_bytes
-        while self._kept_bytes > KEPT_WRITES_BYTES_MAX or len(self._kept) > KEPT_WRITES_MAX:
+        while len(self._kept) > (
+            1 if self._kept_bytes > KEPT_WRITES_BYTES_MAX else KEPT_WRITES_MAX
+        ):
             self._kept_bytes -= self._kept.popleft().size_bytes
             self._first += 1
         for applied_position, number in list(self._applied_positions.items()):
             if number >= self._first:
                 break
             del self._applied_positions[applied_position]
+        # Without a commit since, a replica at this position has missed only the records of rounds that are over.
+        self._applied_positions.setdefault(self._applied_position, self._first)
+        self.forget(frozenset(self.attached(now_ms)))
         for slave, progress in list(self.backups.items()):
-            if now_ms - progress.heard_ms > REPLICA_SILENCE_MS:
-                del self.backups[slave]
-            else:
-                self._push(now_ms, slave, progress)
+            self._push(now_ms, slave, progress)
 
     def _parts(self, number: int, packed: bytes, *, sync: bool) -> Iterator[Write]:
         for part, start in enumerate(range(0, len(packed), WRITE_PART_BYTES)):

@@ -8,7 +8,7 @@ with the change of masters.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -52,6 +52,7 @@ class _Present:
     lag: int = 0
     release: str = ""
     replicas: dict[ShardId, ReplicaView] = field(default_factory=dict)
+    attached: dict[ShardId, tuple[str, ...] | None] = field(default_factory=dict)
     unreachable: tuple[str, ...] = ()
     lossy: tuple[str, ...] = ()
     free_bytes: int | None = None
@@ -86,11 +87,13 @@ class HealthTracker:
         self._present[process] = _Present(leads, lag, release)
 
     def hear_of_replicas(
-        self, slave: str, head: Epoch, replicas: Iterable[ReplicaReport], release: str = ""
+        self, slave: str, head: Epoch, replicas: Sequence[ReplicaReport], release: str = ""
     ) -> None:
         """A slave reports, while the root chain's last block is `head`."""
         self.hear(ProcessId("slave", slave), release=release)
-        self._present[ProcessId("slave", slave)].replicas = {
+        present = self._present[ProcessId("slave", slave)]
+        present.attached = {each.shard_id: each.attached for each in replicas}
+        present.replicas = {
             each.shard_id: ReplicaView(
                 slave,
                 each.stage,
@@ -142,7 +145,7 @@ class HealthTracker:
             last = {each.slave: each for one in known for each in one}
             replicas.append(
                 [
-                    self._replica(now_s, shard_id, slaves[name], last.get(name))
+                    self._replica(now_s, shard_id, group.leader, slaves[name], last.get(name))
                     for name in group.replicas
                 ]
             )
@@ -169,12 +172,22 @@ class HealthTracker:
         )
 
     def _replica(
-        self, now_s: int, shard_id: ShardId, slave: ProcessView, before: ReplicaView | None
+        self,
+        now_s: int,
+        shard_id: ShardId,
+        leader: str,
+        slave: ProcessView,
+        before: ReplicaView | None,
     ) -> ReplicaView:
         if slave.away_since_s is not None:
             return ReplicaView(slave.name, ReplicaStage.AWAY, 0, slave.away_since_s, "")
         view = self._present[ProcessId("slave", slave.name)].replicas.get(shard_id)
         if view is None:
+            view = ReplicaView(slave.name, ReplicaStage.OPENING, 0, None, "")
+        attached = self._present.get(ProcessId("slave", leader), _Present()).attached.get(shard_id)
+        if view.stage is ReplicaStage.FOLLOWING and not (
+            attached is None or slave.name in attached
+        ):
             view = ReplicaView(slave.name, ReplicaStage.OPENING, 0, None, "")
         if view.stage.is_working:
             return view

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
-from quarkparsec.errors import Corrupt, invariant
+from quarkparsec.errors import Corrupt, Outdated, invariant
 from quarkparsec.interfaces.store import Store, WriteBatch
 from quarkparsec.limits import HISTORY_WINDOW
 from quarkparsec.shard.blocks.genesis import open_shard
@@ -110,9 +110,9 @@ class BlockReplayer:
             self.follow(block, hashes(self.first_missing(number), number))
 
     def check_place(self, shard_count: int) -> None:
-        """Raise Corrupt if the shard has been split since it was copied: blocks don't say which half this is."""
+        """Raise Outdated if the shard has been split since it was copied: blocks don't say which half this is."""
         if read_place(self._store).shard_count != shard_count:
-            raise Corrupt("the shard was split meanwhile")
+            raise Outdated("the shard was split meanwhile")
 
     def reach(self, epoch: Epoch, root_hashes: Sequence[Hash32]) -> None:
         """Note the root blocks up to `epoch`, which have no block of this shard. `root_hashes` are the last ones."""
@@ -124,16 +124,12 @@ class BlockReplayer:
         self._write(incarnation_batch(self._blocks.incarnation()), sync=True)
 
     def _write(self, batch: WriteBatch, *, sync: bool = False) -> None:
-        # The database leaves its place in the leader's stream. Without one, it attaches by its applied position.
+        # An earlier release would continue at the place in the stream that it has stored.
         self._store.write(batch | {FOLLOWED: None}, sync=sync)
-
-
-class OnlyGenesis(Corrupt):
-    """A database has never taken part in its chain. That is usual on a host that joins late."""
 
 
 def _last_root(blocks: BlockStore) -> RootPlace:
     last = blocks.last_root()
     if last is None and not blocks.born:
-        raise OnlyGenesis("the shard has never been on the root chain")
+        raise Outdated("the shard has never been on the root chain")
     return BEFORE_ALL if last is None else RootPlace(*last)

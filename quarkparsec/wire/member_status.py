@@ -27,6 +27,7 @@ class ReplicaStage(Enum):
 
     LEADING = "leading"
     FOLLOWING = "following"
+    """The replica is attached to its leader, and counts for the quorum."""
     OPENING = "opening"
     CATCHING_UP = "catching up"
     COPYING = "copying"
@@ -67,6 +68,8 @@ class ReplicaReport(Struct, frozen=True, array_like=True, rename={"reason": "wor
     """If it leads: the approximate size of its database."""
     waiting: tuple[CountField, CountField] = (0, 0)
     """If it leads: the transactions that could run, by the half that would have their senders after a split."""
+    attached: tuple[str, ...] | None = None
+    """If it leads: the slaves whose replicas count for its quorum. Earlier releases don't say."""
 
 
 class Condition(Struct, frozen=True, array_like=True):

@@ -19,7 +19,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from quarkparsec.errors import Corrupt, InvalidInput, malformed_as
+from quarkparsec.errors import InvalidInput, malformed_as
 from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import PooledTransaction
@@ -40,7 +40,7 @@ class Reached(Struct, frozen=True, array_like=True):
     """A backup replica's place in a stream."""
 
     stream: StreamId | None
-    """The stream that the replica follows; None before it is attached for the first time."""
+    """The stream that the replica follows; None until it is attached."""
     number: CountField
     """The replica has written everything in the stream below this number."""
 
@@ -144,7 +144,6 @@ ReplicationMessage = (
 
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(WriteBatch)
-_reached_decoder: Final = msgspec.msgpack.Decoder(Reached)
 
 
 def pack_batch(batch: WriteBatch) -> bytes:
@@ -156,14 +155,3 @@ def unpack_batch(packed: bytes) -> WriteBatch:
     """Decode a write batch. Raises InvalidInput."""
     with malformed_as(InvalidInput, "malformed batch"):
         return _decoder.decode(packed)
-
-
-def encode_reached(reached: Reached) -> bytes:
-    """The form in which a backup replica stores its place in a stream."""
-    return _encoder.encode(reached)
-
-
-def decode_reached(encoded: bytes) -> Reached:
-    """The inverse of `encode_reached`. Raises Corrupt."""
-    with malformed_as(Corrupt, "a backup replica's place is malformed"):
-        return _reached_decoder.decode(encoded)

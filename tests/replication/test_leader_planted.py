@@ -59,9 +59,14 @@ def a_backup_replica_takes_any_sealed_record(monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.setattr(BackupReplica, "_must_keep_record", lambda *_: False)
 
 
-def a_backup_replica_begins_the_stream_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    a_backup_replica_takes_any_sealed_record(monkeypatch)  # that check would hide this mistake
-    monkeypatch.setattr(backup_replica, "read_reached", lambda _: Reached(None, 0))
+def a_restarted_backup_replica_forgets_its_sealed_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    plain = BackupReplica.__init__
+
+    def forgetful(self: BackupReplica, *arguments: Any) -> None:
+        plain(self, *arguments)
+        self._sealed = backup_replica._round_in(None)
+
+    monkeypatch.setattr(BackupReplica, "__init__", forgetful)
 
 
 def anybody_leads(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -149,7 +154,7 @@ FOUND_IN = {
     a_backup_replica_confirms_what_it_has_not_written: both_backups_are_slow_to_write,
     a_new_leader_keeps_its_sealed_record_to_itself: the_leader_restarts_with_a_record_that_only_it_has,
     a_backup_replica_attaches_anywhere: the_leader_restarts_with_a_record_that_only_it_has,
-    a_backup_replica_begins_the_stream_again: a_backup_restarts_after_two_attempts_at_an_epoch,
+    a_restarted_backup_replica_forgets_its_sealed_record: a_backup_restarts_after_two_attempts_at_an_epoch,
     anybody_leads: only_a_replica_without_the_last_block_runs,
 }
 

@@ -192,7 +192,6 @@ _BY_SCENARIO: Final = (
         replicas.an_old_topology_comes_after_a_new_one,
         "a backup replica attaches to a leader of an older topology",
     ),
-    (replicas.a_backup_restarts_with_a_sealed_block, "a backup replica forgets its place"),
     (
         replicas.the_leader_of_a_shard_without_blocks_loses_its_disk,
         "a leader that has lost its disk begins its old stream again",

@@ -124,9 +124,6 @@ SYMPTOMS: Final = {
     "a backup replica attaches to a leader of an older topology": Symptom(
         "a replica turns to a former leader again"
     ),
-    "a backup replica forgets its place": Symptom(
-        "a backup replica applies the same writes again"
-    ),
     "a leader that has lost its disk begins its old stream again": Symptom(
         "a committed block is on a minority of disks"
     ),

@@ -32,7 +32,7 @@ BROAD_EXCEPT_FILES: Final = {
     "quarkparsec/shard/blocks/replay.py",  # a bug of ours must never make a block look invalid
     "quarkparsec/shard/lanes/faults.py",  # a round that fails is dropped, and the shard goes on
     "cluster/runtime/driver.py",  # a broken machine stops alone
-    "cluster/slave/shard_registry.py",  # a shard that can't be opened doesn't stop the others
+    "cluster/slave/replicas.py",  # a shard that can't be opened doesn't stop the others
     "cluster/development/service.py",  # a chain whose memory and disk may disagree stops
     "cluster/testing/thread.py",  # the error of a start is raised in the thread that waits for it
 }

@@ -11,7 +11,7 @@
     SEALED                  → the sealed record
     INCARNATION             → a number that is greater after each start of the shard
     BORN                    → the epoch after which this shard's own blocks begin
-    FOLLOWED                → in a backup replica: its place in the leader's stream (replication/backup_replica.py)
+    FOLLOWED                → a backup replica's place in the stream, which only earlier releases store
 
 Each transaction has its own row, so a receipt can be read without decoding the rest of its block. Epochs and
 positions are big-endian, so scans return them in order.

@@ -10,7 +10,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from cluster.runtime import driver
-from cluster.slave import down_shards, journal_file, pool_keeper
+from cluster.slave import journal_file, pool_keeper, replicas
 from cluster.slave.journal_file import CRASHES_MAX, JOURNAL_FILE
 from cluster.slave.process import Slave
 from quarkparsec.crypto.keccak import keccak
@@ -240,7 +240,7 @@ async def test_a_call_that_may_crash_its_process_is_not_loaded_for_ever(scene):
 
 @played()
 async def test_a_failed_shard_keeps_its_pool_unless_a_bug_repeats(scene):
-    scene.patch.setattr(down_shards, "DISK_LOOK_MS", 10)
+    scene.patch.setattr(replicas, "DISK_LOOK_MS", 10)
     scene.patch.setattr(failure, "SHARD_RESTART_DELAY_MS", 1)
     await scene.send(FIRST)
     pools = []
@@ -310,7 +310,7 @@ async def with_backup(scene, waiting=FIRST):
     """The other slave becomes a backup replica of the shard, whose pool has a payment. Returns the next topology."""
     await scene.send(waiting)
     other = await scene.start("slave-1")
-    scene.patch.setattr(other.registry.replicas, "keep", lambda *_: None)
+    scene.patch.setattr(other.registry.replicas, "hear", lambda _: None)
     before, _ = scene.shard(), scene.moved()
     scene.follow(scene.topology.moved(Move(SHARD, "slave-1", is_more=True)))
     await until(lambda: scene.shard() is not before and scene.pool())

@@ -69,7 +69,7 @@ def test_the_first_answer_of_a_new_half_has_its_waiting_transactions(tmp_path, s
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("slow_old_half")
-@pytest.mark.parametrize("step", ["hand_over", "_bring_up"])
+@pytest.mark.parametrize("step", ["hand_over", "bring_up"])
 def test_a_search_that_arrives_together_with_a_step_of_a_split_finds_a_waiting_transaction(
     tmp_path, monkeypatch, step
 ):
@@ -81,7 +81,7 @@ def test_a_search_that_arrives_together_with_a_step_of_a_split_finds_a_waiting_t
             lookup, wanted = TransactionLookup(registry), keccak(TOO_EARLY)
             searches.append(asyncio.create_task(lookup.find(FindTransaction(wanted, 0))))
             searches.append(asyncio.create_task(lookup.find_status(FindStatus(wanted, 0))))
-        original(registry, *arguments)
+        return original(registry, *arguments)
 
     async def scene():
         async with running(make_identity(tmp_path)) as cluster:

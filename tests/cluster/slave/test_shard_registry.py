@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.slave import down_shards
+from cluster.slave import replicas
 from cluster.slave.process import Slave
 from quarkparsec.errors import Corrupt, DiskFull, InvariantBroken, Unavailable
 from quarkparsec.types import ShardId
@@ -45,7 +45,7 @@ class Scene:
 def play(folder: Path, scene: Callable[[Scene], object]) -> None:
     async def run() -> None:
         with pytest.MonkeyPatch.context() as monkeypatch:
-            monkeypatch.setattr(down_shards, "DISK_LOOK_MS", 10)
+            monkeypatch.setattr(replicas, "DISK_LOOK_MS", 10)
             played = Scene(folder, monkeypatch)
             try:
                 await scene(played)  # type: ignore[misc]
@@ -108,7 +108,7 @@ def test_a_shard_that_failed_because_of_a_full_disk_is_reopened_when_there_is_ro
 ) -> None:
     async def scene(one: Scene) -> None:
         words = ["no room"]
-        monkeypatch.setattr(down_shards, "shortage", lambda _: words[0])
+        monkeypatch.setattr(replicas, "shortage", lambda _: words[0])
         write = LevelDBStore.write
 
         def fail(self: LevelDBStore, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:

@@ -6,7 +6,6 @@ from quarkparsec.chain.block import SWEEP_BEGINS
 from quarkparsec.index.log_search import find_logs
 from quarkparsec.index.steps import finish
 from quarkparsec.replication.applied_position import read_applied_position, read_replica
-from quarkparsec.replication.backup_replica import read_reached
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.blocks.splitting import child_batch, half_batch
 from quarkparsec.shard.blocks.store import BlockStore
@@ -14,7 +13,6 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.stored import read_head, read_place
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.queries import ReadLogs
-from quarkparsec.wire.replication import Reached, StreamId, encode_reached
 from tests.reshard.scenery import CONTRACTS, RICH, entries
 from tests.reshard.shards import Shards
 from tests.reshard.signing import Wish
@@ -52,11 +50,9 @@ def test_each_half_has_its_new_place_and_must_be_swept() -> None:
 def test_a_new_half_forgets_its_place_in_the_stream_of_the_old_leader() -> None:
     shards, _ = split()
     replica = shards.stores[PARENT].snapshot()
-    place = Reached(StreamId(1, 1), 7)
-    replica.write({rows.FOLLOWED: encode_reached(place)}, sync=True)
-    assert read_reached(replica) == place
+    replica.write({rows.FOLLOWED: b"as an earlier release stores it"}, sync=True)
     replica.write(child_batch(Place(PARENT, 2), Epoch(3)), sync=True)
-    assert read_reached(replica) == Reached(None, 0)
+    assert replica.get(rows.FOLLOWED) is None
 
 
 def test_a_new_half_has_applied_no_root_block() -> None:

@@ -10,7 +10,7 @@ from cluster.master.etcd import was_created
 from cluster.master.etcd_log import Claim, EtcdLog
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.interfaces.store import Reader, Store, WriteBatch
-from quarkparsec.replication import backup_replica, leader
+from quarkparsec.replication import leader
 from quarkparsec.replication.leader import Leader
 from quarkparsec.root import machine as root_machine
 from quarkparsec.root.failover import leader_change
@@ -22,7 +22,6 @@ from quarkparsec.shard import shard_chain
 from quarkparsec.shard.blocks.pruning import collect
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.types import Hash32, ShardId
-from quarkparsec.wire.replication import Reached
 from tests.simulation.sabotage_lanes import Patch
 
 _follow_log: Final = LogReplayer.__init__
@@ -93,9 +92,6 @@ REPLICA_PATCHES: Final = {
     "a leader counts itself only": [Patch(Leader, "_is_safe", _always), _UNCHECKED],
     "a backup replica attaches to a leader of an older topology": Patch(
         Topology, "is_older", lambda *_: False
-    ),
-    "a backup replica forgets its place": Patch(
-        backup_replica, "read_reached", lambda _: Reached(None, 0)
     ),
     "a leader that has lost its disk begins its old stream again": [
         Patch(ShardMachine, "__init__", _counts_from_one),

@@ -1,4 +1,4 @@
-"""A slave with replicas of several shards. It stands in for `cluster/slave/shard_registry.py`.
+"""A slave with replicas of several shards. The real `Lifecycle` decides what they do.
 
 It remembers the last topology, and all its replicas live and die with it.
 """
@@ -9,14 +9,25 @@ from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster.limits import RECONNECT_DELAY_MS, REPORT_MS
+from cluster.limits import DISK_LOOK_MS, RECONNECT_DELAY_MS, REPORT_MS
+from quarkparsec.interfaces.effects import Tick
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication.applied_position import read_replica
+from quarkparsec.replication.leader import Regrouped
+from quarkparsec.replication.lifecycle import (
+    Event,
+    HalfMade,
+    LeaderStopped,
+    Lifecycle,
+    Regroup,
+    Task,
+)
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.state.stored import read_place
 from quarkparsec.types import ShardId
+from quarkparsec.wire.epoch import Down
 from quarkparsec.wire.member_status import Condition
 from quarkparsec.wire.replication import ReplicaState
 from tests.simulation.disk import Disk
@@ -29,7 +40,7 @@ if TYPE_CHECKING:
 
 
 class Slave(BusyProcess):
-    """One slave. It has no machine of its own."""
+    """One slave, and the `Databases` of its lifecycle."""
 
     _world: ReplicatedWorld
 
@@ -47,6 +58,7 @@ class Slave(BusyProcess):
         self.master: Master | None = None
         """The master whose connection counts."""
         self.is_up = False
+        self.lifecycle = Lifecycle(name, self, world.genesis.shard_count)
         self._is_new = False
         """Whether it has lost its whole disk, and with it the topology."""
         self._term = 0
@@ -59,12 +71,14 @@ class Slave(BusyProcess):
         self.is_up = True
         self.live(self._stay_connected())
         self.live(self._keep_reporting())
+        self.live(self._keep_looking())
         if not self._is_new:
-            self.reconcile()
+            self.hear(self.topology)
 
     def end(self) -> None:
         super().end()
         self.is_up, self._term = False, 0
+        self.lifecycle = Lifecycle(self.name, self, self._world.genesis.shard_count)
         for replica in self.replicas.values():
             replica.end()
         master, self.master = self.master, None
@@ -137,7 +151,7 @@ class Slave(BusyProcess):
         if self._is_new:
             self._is_new = False
             self._make_first_databases()
-        self.reconcile()
+        self.hear(self.topology)
 
     def lose_disk(self) -> None:
         """Everything is gone. The slave is down."""
@@ -157,21 +171,39 @@ class Slave(BusyProcess):
             self.replicas[shard_id] = Replica(self._world, self, shard_id, None)
         return self.replicas[shard_id]
 
-    def reconcile(self) -> None:
-        """Let each replica do what the topology says."""
-        for shard_id in self.topology.held_by(self.name):
-            replica = self.replica(shard_id)
-            if replica.has_database or not self._is_being_created(shard_id):
-                replica.play(self.topology.groups[shard_id])
+    # --- the replicas
 
-    def _is_being_created(self, shard_id: ShardId) -> bool:
-        """Whether the shard is the new half of one that hasn't divided here yet."""
-        if shard_id < self._world.genesis.shard_count:
-            return False
-        whole = self.replica(ShardId(shard_id % (self.topology.shard_count // 2)))
-        if whole.runner is None:
-            return self.topology.holder(shard_id) == self.name
-        return read_place(whole.disk).shard_count <= shard_id
+    def hear(self, event: Event) -> None:
+        """Feed the lifecycle an event, and carry out its effects."""
+        for effect in self.lifecycle.step(self._world.now_ms, event):
+            replica = self.replica(effect.shard_id)
+            if isinstance(effect, Task):
+                replica.begin(effect)
+            elif isinstance(effect, Regroup):
+                replica.step(Regrouped(effect.replicas))
+            elif isinstance(effect, LeaderStopped):
+                _, reason = self.lifecycle.status(effect.shard_id)
+                self._world.network.send(replica, Down(effect.shard_id, reason))
+
+    def _keep_looking(self) -> Activity:
+        while True:
+            yield DISK_LOOK_MS
+            self.hear(Tick())
+
+    def stored(self) -> list[ShardId]:
+        return [shard_id for shard_id, each in self.replicas.items() if each.has_database]
+
+    def identity(self, shard_id: ShardId) -> int | None:
+        return self.replica(shard_id).database
+
+    def location(self, shard_id: ShardId) -> str:
+        return self.replica(shard_id).name
+
+    def shard_count(self, shard_id: ShardId) -> int:
+        return read_place(self.replica(shard_id).disk).shard_count
+
+    def has_room(self) -> bool:
+        return True
 
     def replica_state(self, shard_id: ShardId) -> ReplicaState | None:
         """What a replica has, if it is open."""
@@ -196,8 +228,6 @@ class Slave(BusyProcess):
         if not child.has_database:
             contents = whole.disk.snapshot()
             contents.write(half_batch(contents, effect.born), sync=True)
-            child.lose_disk()
-            child.disk, child.has_database = Disk(contents), True
-            if self.topology.shard_count > effect.shard_id:
-                child.play(self.topology.groups[effect.shard_id])
+            child.install(Disk(contents))
+            self.hear(HalfMade(effect.shard_id))
         return DatabaseSplit(effect.shard_id)

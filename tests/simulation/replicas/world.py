@@ -54,7 +54,7 @@ TRANSACTIONS_PER_WALLET: Final = 4
 SAFETY_EVENTS: Final = 3_000
 """The length of the phase with faults, in events."""
 
-OWN_ROWS: Final = (rows.INCARNATION, rows.SEALED, rows.FOLLOWED, rows.BORN, rows.RULES)
+OWN_ROWS: Final = (rows.INCARNATION, rows.SEALED, rows.BORN, rows.RULES)
 """What may differ between replicas. Any epoch between a split and the first block afterwards will do for BORN."""
 
 
@@ -151,6 +151,10 @@ class ReplicatedWorld(World):
         """Whether etcd answers a master."""
         return not self.is_etcd_down
 
+    def task_ms(self, replica: Replica) -> int:
+        """How long it takes to open or close a database, or to ask the leader for blocks."""
+        return self.random.randint(0, 25)
+
     # --- processes
 
     @property
@@ -212,7 +216,7 @@ class ReplicatedWorld(World):
                 self.network.to_replica(process, effect)
             case FellBehind():
                 assert isinstance(process, Replica)
-                process.fall_behind()
+                process.slave.hear(effect)
             case shard_events.SplitDatabase():
                 assert isinstance(process, Replica)
                 process.slave.divide(process, effect)
