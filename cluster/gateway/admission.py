@@ -28,7 +28,8 @@ from typing import Final, NamedTuple
 from cluster.following.forwarding import Forwarder
 from cluster.gateway.pointer_post import PointerPost
 from cluster.gateway.resubmitter import Resubmitter, Verdict, is_temporary
-from cluster.gateway.router import Router
+from cluster.gateway.router import Arrangement, Router
+from cluster.gateway.transaction_search import TransactionSearch
 from cluster.limits import (
     ADMISSION_BATCH_MAX,
     ADMISSION_INLINE_BYTES_MAX,
@@ -47,7 +48,7 @@ from quarkparsec.jsonrpc.limits import BLOCK_WAITS_MAX
 from quarkparsec.jsonrpc.node import Acknowledged
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.structures.cache import Cache
-from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId
+from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardId, Stage
 from quarkparsec.wire.development import refusal_of
 from quarkparsec.wire.queries import Admit, Admitted, Submission, TransactionAck
 
@@ -77,6 +78,8 @@ class _AdmissionBatch:
     def __init__(self, gather: Callable[[_AdmissionBatch], None]) -> None:
         self.raws: Final[list[bytes]] = []
         self.size_bytes = self.accepted_count = 0
+        self.in_doubt: Final[dict[int, str]] = {}
+        """The positions of transactions that a pool may have taken without saying so, and the reasons."""
         self._gather: Final = gather
         self._requests: Final[list[_Request]] = []
         self._verdicts: Final[dict[int, Verdict]] = {}
@@ -288,11 +291,17 @@ class Admission:
                 known = self._router.arrangement
                 waiting = await self._send_all(batch, waiting, known.shard_count)
                 if waiting:
-                    await self._router.rearranged(known)
+                    await self._until_rearranged(known, batch.in_doubt.get(min(waiting)))
         except QuarkparsecError as error:
             batch.fail(error)
         finally:
             batch.fail(Unavailable("the transaction could not be admitted"))
+
+    async def _until_rearranged(self, known: Arrangement, doubt: str | None) -> None:
+        try:
+            await self._router.rearranged(known)
+        except Unavailable as error:
+            raise (Unavailable(doubt) if doubt else error) from None
 
     async def _decode(self, raws: Sequence[bytes], positions: range) -> _Decoded:
         """Decode the transactions at some positions. The threads share many."""
@@ -375,13 +384,22 @@ class Admission:
         except QuarkparsecError as error:
             shards = {each.shard_id for each in message.submissions}
             if isinstance(error, Unavailable) and all(map(slaves.is_replicated, shards)):
+                batch.in_doubt.update(dict.fromkeys(submissions, str(error)))
                 return list(submissions)  # another leader is on its way
             batch.decide(dict.fromkeys(submissions, error))
             return []
         acknowledged = _by_hash(answer.acks)
+        refusals = dict(zip(submissions, answer.verdicts, strict=True))
+        if doubtful := [each for each in batch.in_doubt if refusals.get(each)]:
+            found = await asyncio.gather(
+                *(self._taken_before(waiting[each].hash, submissions[each]) for each in doubtful)
+            )
+            for position, ack in zip(doubtful, found, strict=True):
+                if ack is not None:
+                    refusals[position], acknowledged[ack.transaction_hash] = "", ack
         verdicts: dict[int, Verdict] = {}
         accepted, returned = [], []
-        for position, refusal in zip(submissions, answer.verdicts, strict=True):
+        for position, refusal in refusals.items():
             transaction = waiting[position]
             if refusal is None:
                 returned.append(position)
@@ -390,10 +408,26 @@ class Admission:
             else:
                 verdicts[position] = acknowledged[transaction.hash]
                 accepted.append((transaction, submissions[position]))
+        if answer.hindrance:
+            batch.in_doubt.update(
+                dict.fromkeys(returned, f"{answer.hindrance}, try again in a moment")
+            )
         self._remember(accepted, shard_count)
         batch.accepted_count += len(accepted)
         batch.decide(verdicts)
         return returned
+
+    async def _taken_before(
+        self, transaction_hash: Hash32, sent: Submission
+    ) -> Acknowledged | None:
+        """If an earlier attempt has worked, its client mustn't hear "already known" or "nonce too low"."""
+        found = await TransactionSearch(self._router).find_status(transaction_hash)
+        if found is None or found.stage is Stage.REFUSED:
+            return None
+        began_s = self._router.root.head().header.timestamp
+        return Acknowledged(
+            transaction_hash, Epoch(found.epoch), began_s, sent.shard_id, Stage.ADMITTED
+        )
 
     def _remember(
         self, accepted: Sequence[tuple[Transaction, Submission]], shard_count: int

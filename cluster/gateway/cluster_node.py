@@ -353,7 +353,8 @@ class ClusterNode:
                 f"{away[0]} can't be reached, and would bring its transactions back; start it or remove it"
             )
         count = (await self._order(order, Cleared)).count
-        for name in slaves.names:
+        # In the second turn, journals drop the copies that leaders have withdrawn in the first.
+        for name in 2 * slaves.names:
             count += (await slaves.request(name, order, Cleared)).count
         # Gateways still remember what they have admitted in between.
         return count + (await self._order(order, Cleared)).count

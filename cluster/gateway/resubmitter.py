@@ -1,6 +1,6 @@
 """Offers accepted transactions again when their pool may be gone.
 
-A shard that was away, or has a new leader, is offered the gateway's latest transactions
+A shard that was away is offered the gateway's latest transactions
 (quarkparsec/gateway/resubmission.py). After a handover, the new producer is offered those, and all that the pools
 have, until it has accepted or refused them.
 """

@@ -72,7 +72,7 @@ class PoolListener(Protocol):
     """Is told what has happened to waiting transactions, so that it can offer them again, or forget them."""
 
     def on_new_pools(self, shards: Sequence[ShardId]) -> None:
-        """The pools of these shards may be empty: they were away, or another replica leads them now."""
+        """The pools of these shards may be empty: they were away."""
 
     def on_new_role(self) -> None:
         """The cluster has become the producer, or a follower."""
@@ -320,10 +320,8 @@ class Router:
         self._signal_change()
 
     def _rearrange(self, topology: Topology) -> None:
-        changed = self.slaves.follow(topology)
+        self.slaves.follow(topology)
         self._signal_change()
-        if changed:
-            self._tell(lambda it: it.on_new_pools(changed))
 
     def _return(self, shards: Sequence[ShardId]) -> None:
         self._returns += 1

@@ -10,7 +10,6 @@ from typing import Final, Protocol, TypeVar
 from cluster.bus.lease_tracker import RECOVERY_MS
 from cluster.gateway.start import Start
 from quarkparsec.errors import Unavailable, answer_of
-from quarkparsec.gateway.resubmission import with_new_leaders
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Message
@@ -51,12 +50,10 @@ class Slaves:
         self._links: Final = links
         self._topology: Topology | None = None
 
-    def follow(self, topology: Topology) -> list[ShardId]:
-        """Switch to a new topology. Returns the shards whose leader has changed."""
-        changed = with_new_leaders(self._topology, topology)
+    def follow(self, topology: Topology) -> None:
+        """Switch to a new topology."""
         self._topology = topology
         self._links.follow(topology)
-        return changed
 
     def close(self) -> None:
         """Close all connections."""

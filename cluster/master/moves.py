@@ -8,6 +8,7 @@ chain or release, it is refused with the error of the handshake, and nothing cha
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
 from collections.abc import Callable
 from typing import Any, Final
@@ -44,6 +45,7 @@ from quarkparsec.wire.operations import (
     Operation,
     RemoveSlave,
 )
+from quarkparsec.wire.pools import AwaitCollected
 from quarkparsec.wire.session import Role
 
 SETTLE_MS: Final = 6_000
@@ -71,6 +73,7 @@ class MasterMoves:
         self._driver: Final = driver
         self._tell: Final = tell
         self._timer: asyncio.TimerHandle | None = None
+        self._removal: asyncio.Task[None] | None = None
 
     # --- operators
 
@@ -153,6 +156,22 @@ class MasterMoves:
         self._driver.run(lambda: self._machine.add_slave(now_ms(), place))
         log.info("%s is being added", place.name)
 
+    async def _remove(self, name: str) -> None:
+        """Remove a slave once its waiting transactions are elsewhere, or if it can't say."""
+        place = self._machine.topology.slave(name)
+        try:
+            if place is not None and name in self.mover.fleet.connected:
+                with contextlib.suppress(InvalidInput, Unavailable):
+                    slave = await connect(
+                        place.host, place.port, self._credentials, PeerLink(name)
+                    )
+                    with contextlib.closing(slave):
+                        await slave.request(AwaitCollected())
+        except Rejected as refusal:
+            self._step(RejectedByRoot(str(refusal)))
+        else:
+            self._ask(self._machine.remove_slave, name)
+
     # --- events
 
     def slave_up(self, name: str) -> None:
@@ -168,7 +187,9 @@ class MasterMoves:
         self._step(event)
 
     def close(self) -> None:
-        """Stop the timer."""
+        """Stop the timer, and a removal."""
+        if self._removal is not None:
+            self._removal.cancel()
         if self._timer is not None:
             self._timer.cancel()
 
@@ -189,7 +210,7 @@ class MasterMoves:
                 case Rearrange():
                     self._ask(self._machine.move, effect.move)
                 case Dismiss():
-                    self._ask(self._machine.remove_slave, effect.name)
+                    self._removal = asyncio.create_task(self._remove(effect.name))
                 case WakeAt():
                     self._wake_at(effect.at_ms)
 

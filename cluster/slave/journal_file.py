@@ -19,6 +19,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.shard.candidate import Kind, kind_of
 from quarkparsec.shard.txpool.journal import Journal, JournalWrite, Waiting
 from quarkparsec.shard.txpool.stranded import Stranded
+from quarkparsec.types import Hash32
 
 JOURNAL_FILE: Final = "txpool.journal"
 
@@ -54,6 +55,8 @@ class JournalFile:
         self._began_ms: Final = now_ms()
         self._crashes = 0
         """The crashes in a row before this process."""
+        self.suspects: set[Hash32] = set()
+        """What `load` has dropped because of crashes."""
         self._has_failed = False
         self._last_write: Future[None] | None = None
         self._saving: asyncio.Task[None] | None = None
@@ -89,9 +92,12 @@ class JournalFile:
             "in case one is the cause; send them again",
             found.crashes,
         )
-        return [
-            each for each in found.stranded if kind_of(each.candidate.transaction) is Kind.PAYMENT
-        ]
+        self.suspects = {
+            each.hash
+            for each in found.stranded
+            if kind_of(each.candidate.transaction) is not Kind.PAYMENT
+        }
+        return [each for each in found.stranded if each.hash not in self.suspects]
 
     def start(self) -> None:
         """Keep the file up to date from now on. What was loaded must be waiting again, and none of it have run."""

@@ -53,6 +53,10 @@ class LaneLinks:
         """The other slaves without a connection."""
         return self._links.unreachable()
 
+    def protocols(self) -> dict[str, int]:
+        """The connected slaves, with the version of the protocol that each speaks."""
+        return self._links.protocols()
+
     def look_for_losses(self) -> tuple[str, ...]:
         """The other slaves behind lossy links. Call it about once a second."""
         return self._links.look_for_losses()

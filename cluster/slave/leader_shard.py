@@ -22,13 +22,12 @@ from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.interfaces.effects import Tick
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.queries.shard import Shard
-from quarkparsec.queries.table import decode_query
 from quarkparsec.replication.leader import lead
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.unfinalized import unfinalized_bytes
-from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import (
     BlockCommitted,
     DatabaseSplit,
@@ -44,11 +43,11 @@ from quarkparsec.shard.states import (
     Committing,
     Crossing,
     Idle,
+    InRound,
     Joining,
     Replaying,
 )
 from quarkparsec.shard.txpool.starvation import StarvationDetector
-from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, is_new_to, is_superseded
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.lanes import LaneMessages
@@ -69,8 +68,8 @@ class Siblings(Protocol):
     def is_elsewhere(self, shard_id: ShardId) -> bool:
         """Whether only other slaves hold a shard."""
 
-    def expects_pool(self, shard_id: ShardId) -> bool:
-        """Whether the former leader is still passing on its pool. Then the shard's `serve_waiting` is called."""
+    def note_joined(self) -> None:
+        """A shard's `has_joined` has become true, in a step of its machine."""
 
     def note_activity(self, shard_id: ShardId) -> None:
         """A shard has admitted or committed transactions."""
@@ -109,6 +108,10 @@ class LeaderShard(OpenShard):
             genesis, shard_id, self.store, self.state, now_ms() + clock_ahead_ms(), limits
         )
         self.starvation: Final = StarvationDetector(self.machine.pool)
+        self.pool: Final = self.machine.pool
+        self.term: Final = group.term
+        self.has_joined = False
+        """Whether it has applied every block that an earlier leader has committed."""
         is_alone = len(group.replicas) == 1
         self.leader: Final = None if is_alone else lead(self.machine, store, group)
         """Copies the machine's writes; None if this is the only replica."""
@@ -210,7 +213,7 @@ class LeaderShard(OpenShard):
             self.driver.step(self._siblings.head_log.commit_for(self.machine))
 
     def answer_at_once(self, asked: QueryRequest) -> Response | None:
-        is_behind = self.complete_until > self.epoch or self.expects_pool
+        is_behind = self.complete_until > self.epoch
         return None if is_behind else super().answer_at_once(asked)
 
     async def reached(self, epoch: int) -> None:
@@ -222,6 +225,9 @@ class LeaderShard(OpenShard):
 
     def serve_waiting(self) -> None:
         """Continue the requests that wait for this shard, and catch up for the others."""
+        if not self.has_joined and isinstance(self.machine.state, Idle | InRound):
+            self.has_joined = True
+            self._siblings.note_joined()
         self._wake()
         if self._waiting:
             self.catch_up()
@@ -244,51 +250,6 @@ class LeaderShard(OpenShard):
     async def takes_transactions(self) -> None:
         """Wait until the pool is open. Raises Elsewhere if the shard has moved, Unavailable."""
         await self._until(lambda: not self.is_shut)
-
-    # --- transactions of an earlier pool
-
-    @property
-    def expects_pool(self) -> bool:
-        """Whether waiting transactions may still be on their way from the former leader."""
-        return self._siblings.expects_pool(self.shard_id)
-
-    async def pool_arrived(self) -> None:
-        """Wait until they have arrived, or the wait is given up. Raises Unavailable."""
-        await self._until(lambda: not self.expects_pool)
-
-    async def handle(self, asked: QueryRequest) -> Response:
-        if self.expects_pool and decode_query(asked.query).reads_pool:
-            await self.pool_arrived()
-        return await super().handle(asked)
-
-    def take_over(self, stranded: Sequence[Stranded]) -> bool:
-        """Offer transactions to the pool. Returns whether its verdicts are final.
-
-        Until the shard has joined, it may lack its last block, and refuse what that block has paid for. It takes the
-        others even then, so that pending nonces are right from the start.
-        """
-        if self.is_shut:
-            return False
-        is_final = not isinstance(self.machine.state, Absent | Joining | Replaying | Committing)
-        pool = self.machine.pool
-        try:
-            for each in in_nonce_order(one for one in stranded if is_new_to(pool, one)):
-                if (refusal := self._readmit(each)) and is_final:
-                    refused = Invalid(each.hash, refusal)
-                    pool.refusals.note_invalid(self.machine.root_head.next_epoch, [refused])
-        except Unavailable:
-            return False
-        return is_final
-
-    def _readmit(self, stranded: Stranded) -> str:
-        """Why the pool refuses a transaction; "" if it doesn't, or a block may have it. Raises Unavailable."""
-        pool = self.machine.pool
-        if is_superseded(stranded, pool):
-            return "replaced by another transaction with the same nonce"
-        (refusal,) = self.admit([stranded.candidate])
-        if not refusal:
-            pool.note_past(stranded.hash, stranded.arrived_ms, stranded.replaced)
-        return "" if refusal.startswith("nonce too low") else refusal
 
     # --- a split
 

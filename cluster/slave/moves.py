@@ -165,7 +165,6 @@ class SlaveMoves:
         self._work.pop(move, None)
         copy = self._copies.pop(move, None)
         if copy is not None:
-            self._registry.pools.take(copy.pool)
             self._end(copy.close())
         log.info("shard %d has moved here", shard_id)
 

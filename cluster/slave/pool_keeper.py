@@ -1,55 +1,37 @@
-"""Keeps a slave's accepted transactions when their pool ends, and brings them to the pool that follows it.
-
-A pool ends with its process, when its shard fails, moves or gets another leader, and by half in a split. Its
-transactions are *stranded* then (quarkparsec/shard/txpool/stranded.py). They stay here until their shard is open on
-this slave and has checked them, or until the slave that leads it has saved them. The journal has both the pools and
-what is stranded.
-
-A slave that stops also gives a copy to another replica, so that the next leader needn't wait for its return.
-A new leader whose predecessor still runs waits a moment for that one's pool before it shows its own.
-"""
+"""Drives a slave's `WaitingMachine`: its messages, its journal, and who waits for it."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import logging
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import chain
+import math
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from cluster.runtime.driver import now_ms
+from cluster.runtime.driver import clock_ahead_ms, is_fault, now_ms
+from cluster.slave.earlier_pools import EarlierPools, PoolPeers
 from cluster.slave.journal_file import JournalFile
 from cluster.slave.leader_shard import LeaderShard
-from cluster.slave.pooled import to_pooled, to_stranded
-from cluster.slave.replicas import Peers
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Corrupt, ExecutionFault, QuarkparsecError, Unavailable
+from quarkparsec.errors import Elsewhere, QuarkparsecError, Rejected, Unavailable, answer_of
+from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.operator_limits import Limits
+from quarkparsec.queries.table import decode_query
 from quarkparsec.root.topology import Topology
-from quarkparsec.shard.txpool.journal import Waiting
-from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, stranded_of
-from quarkparsec.types import ShardId, shard_of
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.shard.txpool.stranded import copy_of
+from quarkparsec.types import ShardId
+from quarkparsec.waiting.machine import PoolVersion, SyncRequest, WaitingMachine
 from quarkparsec.wire.operations import Cleared, ClearPools
-from quarkparsec.wire.queries import Nothing
-from quarkparsec.wire.replication import AwaitPool, PoolPassedOn
+from quarkparsec.wire.pools import OpenSync, Synced, SyncPools, SyncWanted
+from quarkparsec.wire.queries import Nothing, QueryRequest, Response
+from quarkparsec.wire.replication import PoolPassedOn
 
-POOL_PART_TRANSACTIONS: Final = 200
-"""Transactions in one message to another slave: at most 25 MB, usually 30 kB."""
-
-DELIVERY_RETRY_MS: Final = 500
-"""How often stranded transactions are offered again."""
-
-HAND_ON_MS: Final = 2_000
-"""How long a slave that stops tries to reach other replicas. Its journal has the transactions in any case."""
-
-POOL_WAIT_MS: Final = 2_000
-"""How long a new leader waits for the former one's pool. Only reads of the pool wait, and blocks don't."""
-
-TOPOLOGY_POLL_MS: Final = 10
-"""How often a former leader looks whether it has heard of its successor. All slaves do at nearly the same time."""
+SYNC_MS: Final = 250
+"""How often replicas are told what has left the pools, and a failed session is opened again."""
 
 RELAPSE_MS: Final = 600_000
 """A shard that fails by a bug twice within this time loses its pool, which may have the cause."""
@@ -58,7 +40,7 @@ log = logging.getLogger("txpool")
 
 
 class PoolKeeper:
-    """The stranded transactions of one slave, and its journal."""
+    """The waiting transactions of one slave."""
 
     def __init__(
         self,
@@ -66,233 +48,202 @@ class PoolKeeper:
         name: str,
         folder: Path,
         led: Mapping[ShardId, LeaderShard],
-        topology: Callable[[], Topology | None],
-        peers: Peers,
+        peers: PoolPeers,
         limits: Limits,
     ) -> None:
         """`led` are the open shards that the slave leads."""
-        self._chain_id: Final = genesis.chain_id
         self._name: Final = name
         self._led: Final = led
-        self._topology: Final = topology
         self._peers: Final = peers
-        self._limits: Final = limits
-        self._journal: Final = JournalFile(folder, genesis, self._waiting)
-        self._stranded: Final = {each.hash: each for each in self._journal.load()}
-        self._started_ms: Final = now_ms()
-        self._saved: Final = frozenset(self._stranded)
-        """The transactions from the journal."""
-        self._passing: Final[dict[ShardId, asyncio.Task[None]]] = {}
-        self.expected: Final[dict[ShardId, asyncio.Task[None]]] = {}
-        """The shards whose former leader is still passing on its pool, and the tasks that wait for that."""
-        self._failed_ms: Final[dict[ShardId, int]] = {}
         self._loop: Final = asyncio.get_running_loop()
-        self._next: asyncio.Handle | None = None
-        """The next delivery."""
+        incarnation = 1_000 * (now_ms() + clock_ahead_ms())
+        self.machine: Final = WaitingMachine(name, led, now_ms(), incarnation)
+        self._journal: Final = JournalFile(folder, genesis, lambda: self.machine.holdings)
+        self.machine.load(list(map(copy_of, self._journal.load())))
+        self.machine.ban(self._journal.suspects)
+        self.earlier: Final = EarlierPools(name, genesis.chain_id, self.machine, peers, limits)
+        self._failed_ms: Final[dict[ShardId, int]] = {}
+        self._unconfirmed: Final = Counter[PoolVersion]()
+        """The admissions that wait for their second copy."""
+        self._stepped = asyncio.Event()
         self._is_closed = False
+        self._tasks: Final = {self._loop.create_task(self._keep_ticking())}
         self._journal.start()
 
-    def take(self, stranded: Iterable[Stranded]) -> None:
-        """Keep transactions until a pool has them."""
-        self._keep(stranded)
-        if self._stranded and not self._is_closed:  # later, because their shard may be in a step
-            self._plan(self._loop.call_soon(self._deliver))
+    # --- events
+
+    def take(self, waiting: Iterable[Pooled]) -> None:
+        """Keep transactions that have lost their pool."""
+        self.machine.keep(map(copy_of, waiting))
+        self._loop.call_soon(self.deliver)  # later, because their shard may be in a step
 
     def take_pool(self, shard: LeaderShard, error: BaseException | None = None) -> None:
         """Keep the transactions of a shard that is being closed, perhaps because of an `error`."""
-        is_bug = isinstance(error, ExecutionFault) or not (
-            error is None or isinstance(error, Unavailable | Corrupt | OSError)
-        )
-        if is_bug and self._relapses(shard.shard_id):
+        self.take(shard.pool.waiting())
+        if error is not None and is_fault(error) and self._relapses(shard.shard_id):
             log.warning(
                 "shard %d has failed again, so its %d waiting transactions are dropped, in case one is the cause; "
                 "send them again",
                 shard.shard_id,
-                len(shard.machine.pool),
+                len(shard.pool),
             )
-            self._forget(self._by_shard().get(shard.shard_id, ()))
-        else:
-            self.take(stranded_of(shard.machine.pool.waiting()))
+            self.machine.ban(set(self.machine.holdings.copies[shard.shard_id]))
 
-    def hear(self, message: PoolPassedOn) -> None:
-        """Take transactions from another slave. Nothing is sent back at once: it may know a newer topology."""
-        self._keep(to_stranded(message.transactions, self._chain_id))
-        self._deliver(may_pass_on=False)
+    def follow(self, topology: Topology) -> None:
+        """Adopt a topology."""
+        self.machine.follow(topology)
+        self._loop.call_soon(self.deliver)
 
-    async def answer(self, message: PoolPassedOn) -> Nothing:
-        """Take transactions from another slave, which forgets them at the answer. Raises Unavailable."""
-        topology = self._topology()
-        if (
-            topology is None
-            or len(self._stranded) >= self._limits.pool_transactions * topology.shard_count
-        ):
-            raise Unavailable(f"{self._name} can't take waiting transactions now")
-        self.hear(message)
+    def deliver(self) -> None:
+        """Fill the pools, and bring other slaves up to date. Call this when a shard has opened or joined."""
+        if not self._is_closed:
+            self.machine.tick(now_ms(), self._peers.protocols())
+            self.earlier.pass_on()
+            self._go_on()
+
+    def serve(self, leader: str, request: OpenSync | SyncPools) -> Synced:
+        """Answer a leader. Raises Elsewhere."""
+        return self.machine.serve(now_ms(), leader, request)
+
+    def sync_wanted(self, slave: str) -> None:
+        """A slave asks for a request."""
+        self.machine.sync_wanted(slave)
+        self._go_on()
+
+    async def inherit(self, message: PoolPassedOn) -> Nothing:
+        """Take transactions from an earlier release, which forgets them at the answer. Raises Unavailable."""
+        self.earlier.hear(message)
+        self.deliver()
         if not await self._journal.save():
             raise Unavailable(f"{self._name} can't save waiting transactions")
         return Nothing()
 
-    def expect(self, former: str, request: AwaitPool) -> None:
-        """This slave leads a shard now. Note that its pool is incomplete, unless the former leader is away."""
-        if former not in self._peers.unreachable() and request.shard_id not in self.expected:
-            self.expected[request.shard_id] = self._loop.create_task(self._await(former, request))
-
-    async def passed_on(self, request: AwaitPool) -> Nothing:
-        """Answer a new leader once the attempt to give it the pool is over. It withdraws a slow request."""
-        while (known := self._topology()) is None or known.version < request.topology:  # noqa: ASYNC110 - nobody tells
-            await asyncio.sleep(TOPOLOGY_POLL_MS / 1000)
-        if (passing := self._passing.get(request.shard_id)) is not None:
-            await asyncio.wait((passing,))
-        return Nothing()
-
     async def clear(self, order: ClearPools) -> Cleared:
-        """Drop transactions from the pools, from what is stranded, and from the journal. Raises Unavailable."""
-        if self._passing or any(shard.is_shut for shard in self._led.values()):
-            raise Unavailable(
-                f"{self._name} is passing transactions on to another slave, try again in a moment"
-            )
-        stranded = [
-            each
-            for each in self._stranded.values()
-            if order.sender in (None, each.candidate.transaction.sender)
-        ]
-        pools = [shard.machine.pool for shard in self._led.values()]
-        # Until its shard has joined, a transaction can be both stranded and in the pool.
-        count = sum(not any(pool.find(each.hash) for pool in pools) for each in stranded)
-        self._forget(stranded)
-        count += sum(pool.clear(order.sender) for pool in pools)
-        if not await self._journal.save():
+        """Drop transactions from this slave's pools, and the other slaves' copies of them. Raises Unavailable."""
+        busy = f"{self._name} is exchanging waiting transactions with another slave"
+        await self._until(lambda: self.machine.is_settled and not self.earlier.is_passing, busy)
+        if any(shard.is_shut for shard in self._led.values()):
+            raise Unavailable(f"{busy}, try again in a moment")
+        count = self.machine.clear(order.sender)
+        self._go_on()
+        await self._until(lambda: self.machine.is_settled, busy)
+        if not await self._journal.save(-math.inf):
             raise Unavailable(
                 f"{self._name} can't write its journal, so a restart may bring the transactions back"
             )
         return Cleared(count)
 
-    def deliver(self) -> None:
-        """Offer what is stranded. Call this in the step that opens a shard, so that no request sees an empty pool."""
-        if self._stranded and not self._is_closed:
-            self._deliver()
-
-    async def hand_on(self) -> None:
-        """Give other slaves a copy of everything, because this one is about to stop."""
-        topology = self._topology()
-        if topology is None:
-            return
-        groups = topology.groups
-        led = [
-            shard
-            for each, shard in self._led.items()
-            if len(groups[each % len(groups)].replicas) > 1
-        ]
-        pools = (stranded_of(shard.machine.pool.waiting()) for shard in led)
-        copies = []
-        for shard_id, some in self._by_shard(chain(self._stranded.values(), *pools)).items():
-            group = groups[shard_id % len(groups)]
-            others = [each for each in group.replicas if each != self._name]
-            copies += [self._pass_on(each, shard_id, some, forgets=False) for each in others]
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(HAND_ON_MS / 1000):
-                await asyncio.gather(*copies)
-
     def close(self) -> None:
-        """Save the pools, and what is stranded."""
+        """Save all waiting transactions."""
         self._is_closed = True
-        self._plan(None)
-        for task in (*self._passing.values(), *self.expected.values()):
+        for task in self._tasks:
             task.cancel()
+        self.earlier.close()
         self._journal.close()
+
+    # --- waiting
+
+    async def complete(self, shard: LeaderShard) -> None:
+        """Wait until a shard's pool has all that was accepted. Raises Elsewhere, Unavailable."""
+        shard_id = shard.shard_id
+        await self._until(
+            lambda: self.machine.is_complete(shard_id) or self._led.get(shard_id) is not shard,
+            f"shard {shard_id} is waiting for its other replicas, or for the master",
+        )
+        if self._led.get(shard_id) is not shard:
+            raise Elsewhere(f"shard {shard_id} has moved")
+
+    async def confirm(self, admitted: Sequence[PoolVersion]) -> list[bool]:
+        """Wait for the second copies of transactions. Returns for each pool whether they exist."""
+        if not all(map(self._outcome, admitted)):
+            self._go_on()
+            self._unconfirmed.update(admitted)
+            try:
+                with contextlib.suppress(Unavailable):
+                    await self._until(lambda: None not in map(self._outcome, admitted), "")
+            finally:
+                self._unconfirmed.subtract(admitted)
+                for each in admitted:
+                    if not self._unconfirmed[each]:
+                        del self._unconfirmed[each]
+        return [bool(self._outcome(each)) for each in admitted]
+
+    def delays(self, asked: QueryRequest) -> bool:
+        """Whether a query to a leading shard has to go through `read`."""
+        is_plain = not self._unconfirmed and self.machine.is_complete(ShardId(asked.shard_id))
+        return not is_plain and decode_query(asked.query).reads_pool
+
+    async def read(self, shard: LeaderShard, asked: QueryRequest) -> Response:
+        """Answer a query. A pool shows nothing that the loss of this host would take back. Raises Unavailable."""
+        if not decode_query(asked.query).reads_pool:
+            return await shard.handle(asked)
+        await self.complete(shard)
+        answer = await shard.handle(asked)
+        await shard.split_into(asked.shard_count)
+        shown = [each for each in self._unconfirmed if each.shard_id == shard.shard_id]
+        await self._until(
+            lambda: all(map(self.machine.is_safe, shown)),
+            f"shard {shard.shard_id} is waiting for its other replicas",
+        )
+        return answer
+
+    async def collected(self) -> Nothing:
+        """Wait until the leaders have taken all that is here. Raises Rejected."""
+        try:
+            await self._until(
+                lambda: not any(self.machine.holdings),
+                f"{self._name} has waiting transactions that their shards' leaders haven't taken yet",
+            )
+        except Unavailable as error:
+            raise Rejected(str(error)) from error
+        return Nothing()
 
     # --- within
 
-    def _waiting(self) -> Iterator[Waiting]:
-        pools = (shard.machine.pool for shard in self._led.values())
-        return chain(*pools, self._stranded.values())
+    def _outcome(self, admitted: PoolVersion) -> bool | None:
+        """None while it is open whether transactions get their second copy."""
+        try:
+            return self.machine.is_safe(admitted) or None
+        except Elsewhere:
+            return False
 
-    def _keep(self, stranded: Iterable[Stranded]) -> None:
-        for each in stranded:
-            known = self._stranded.get(each.hash, each)
-            self._stranded[each.hash] = each._replace(
-                arrived_ms=min(each.arrived_ms, known.arrived_ms),
-                replaced=each.replaced or known.replaced,
-            )
+    async def _until(self, holds: Callable[[], bool], otherwise: str) -> None:
+        if holds():
+            return
+        try:
+            async with asyncio.timeout(CATCH_UP_TIMEOUT_MS / 1000):
+                while not holds():
+                    await self._stepped.wait()
+        except TimeoutError as error:
+            raise Unavailable(f"{otherwise}, try again in a moment") from error
 
-    def _forget(self, stranded: Iterable[Stranded]) -> None:
-        """One that has come again meanwhile stays, or two slaves that send it to each other would both forget it."""
-        for each in stranded:
-            if self._stranded.get(each.hash) is each:
-                del self._stranded[each.hash]
+    def _go_on(self) -> None:
+        for request in () if self._is_closed else self.machine.requests(now_ms()):
+            task = self._loop.create_task(self._ask(request))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+        self._stepped.set()
+        self._stepped = asyncio.Event()
+
+    async def _ask(self, request: SyncRequest) -> None:
+        slave, message, saves_first = request
+        answer = None
+        with contextlib.suppress(QuarkparsecError):
+            if self.earlier.runs(slave):
+                answer = await self.earlier.collect(slave, message)
+            elif not saves_first or await self._journal.save():
+                answer = answer_of(slave, await self._peers.request(slave, message), Synced)
+        self.machine.answered(now_ms(), request, answer)
+        self._go_on()
+
+    async def _keep_ticking(self) -> None:
+        while True:
+            await asyncio.sleep(SYNC_MS / 1000)
+            self.deliver()
+            for leader in self.machine.leaders_to_remind():
+                if not self.earlier.runs(leader):
+                    self._peers.tell(leader, SyncWanted())
 
     def _relapses(self, shard_id: ShardId) -> bool:
         before_ms, self._failed_ms[shard_id] = self._failed_ms.get(shard_id), now_ms()
         return before_ms is not None and now_ms() - before_ms < RELAPSE_MS
-
-    def _plan(self, delivery: asyncio.Handle | None) -> None:
-        if self._next is not None:
-            self._next.cancel()
-        self._next = delivery
-
-    def _by_shard(
-        self, stranded: Iterable[Stranded] | None = None
-    ) -> dict[ShardId, list[Stranded]]:
-        """A shard may know of a split before the topology does."""
-        topology = self._topology()
-        if topology is None:
-            return {}
-        count = max([topology.shard_count, *(each.shard_count for each in self._led.values())])
-        found = defaultdict[ShardId, list[Stranded]](list)
-        for each in self._stranded.values() if stranded is None else stranded:
-            found[shard_of(each.candidate.transaction.origin_key, count)].append(each)
-        return found
-
-    def _deliver(self, *, may_pass_on: bool = True) -> None:
-        topology = self._topology()
-        holders = () if topology is None else topology.holders
-        for shard_id, some in self._by_shard().items():
-            if shard_id in self._led:
-                if self._led[shard_id].take_over(list(map(self._renewed, some))):
-                    self._forget(some)
-            elif may_pass_on and shard_id < len(holders) and holders[shard_id] != self._name:
-                self._begin_passing(holders[shard_id], shard_id, some)
-        is_over = self._is_closed or not self._stranded
-        self._plan(
-            None if is_over else self._loop.call_later(DELIVERY_RETRY_MS / 1000, self._deliver)
-        )
-
-    def _renewed(self, stranded: Stranded) -> Stranded:
-        """A saved transaction whose shard has stood still gets a new lifetime, as in geth: no block could take it."""
-        is_saved = stranded.hash in self._saved
-        return stranded._replace(arrived_ms=self._started_ms) if is_saved else stranded
-
-    async def _await(self, former: str, request: AwaitPool) -> None:
-        with contextlib.suppress(QuarkparsecError, TimeoutError):
-            async with asyncio.timeout(POOL_WAIT_MS / 1000):
-                await self._peers.request(former, request)
-        del self.expected[request.shard_id]
-        if (shard := self._led.get(request.shard_id)) is not None:
-            shard.serve_waiting()
-
-    def _begin_passing(self, leader: str, shard_id: ShardId, stranded: Sequence[Stranded]) -> None:
-        if shard_id not in self._passing:
-            task = self._loop.create_task(self._pass_on(leader, shard_id, stranded, forgets=True))
-            self._passing[shard_id] = task
-            task.add_done_callback(lambda _: self._passing.pop(shard_id))
-
-    async def _pass_on(
-        self, slave: str, shard_id: ShardId, stranded: Sequence[Stranded], *, forgets: bool
-    ) -> None:
-        """Send transactions until the slave fails to take some.
-
-        The shard has gone on elsewhere. Its pool would have dropped those that are too old, and so does this.
-        """
-        deadline_ms = now_ms() - self._limits.pool_lifetime_ms
-        if forgets:
-            self._forget(each for each in stranded if each.arrived_ms <= deadline_ms)
-        fresh = in_nonce_order(each for each in stranded if each.arrived_ms > deadline_ms)
-        for start in range(0, len(fresh), POOL_PART_TRANSACTIONS):
-            part = fresh[start : start + POOL_PART_TRANSACTIONS]
-            message = PoolPassedOn(shard_id, [to_pooled(each) for each in part])
-            try:
-                await self._peers.request(slave, message)
-            except QuarkparsecError:
-                return
-            if forgets:
-                self._forget(part)

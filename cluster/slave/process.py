@@ -65,6 +65,7 @@ from quarkparsec.wire.member_status import (
 )
 from quarkparsec.wire.moves import MoveOrder
 from quarkparsec.wire.operations import ClearPools, MakeReady
+from quarkparsec.wire.pools import AwaitCollected, OpenSync, SyncPools, SyncWanted
 from quarkparsec.wire.replication import (
     AwaitPool,
     FromLeader,
@@ -187,8 +188,8 @@ class Slave:
             self.lanes.take(peer, message)
         elif isinstance(message, StreamReport) and peer.role is Role.SLAVE:
             self.registry.hear_replica(peer.name, message)
-        elif isinstance(message, PoolPassedOn) and peer.role is Role.SLAVE:
-            self.registry.pools.hear(message)
+        elif isinstance(message, SyncWanted) and peer.role is Role.SLAVE:
+            self.registry.pools.sync_wanted(peer.name)
         elif isinstance(message, FromLeader) and peer.role is Role.SLAVE:
             self.registry.replicas.hear(message)
         elif isinstance(message, TopologyChanged) and peer.role is Role.MASTER:
@@ -207,6 +208,8 @@ class Slave:
         if (handler := self._handlers.get(type(message))) is not None:
             response = handler(message)
             return await response if isawaitable(response) else response
+        if isinstance(message, OpenSync | SyncPools) and connection.peer.role is Role.SLAVE:
+            return self.registry.pools.serve(connection.peer.name, message)
         if isinstance(message, queries.AtShard):
             return await self._handle_for_shard(message)
         raise InvalidInput(f"a slave doesn't answer {type(message).__name__}")
@@ -217,7 +220,9 @@ class Slave:
             return None
         self._check_belongs(connection.peer)
         shard = self.registry.led.get(ShardId(message.shard_id))
-        return None if shard is None else shard.answer_at_once(message)
+        if shard is None or self.registry.pools.delays(message):
+            return None
+        return shard.answer_at_once(message)
 
     def closed(self, connection: Connection) -> None:
         """Slaves and gateways come and go."""
@@ -264,10 +269,11 @@ class Slave:
             raise Rejected(f"{peer.name} is not a member of this cluster")
 
     def _check_may_ask(self, peer: Peer, message: Message) -> None:
-        """Raise Rejected for a slave whose request isn't about a copy of a shard, a call, or a pool that moves."""
+        """Raise Rejected for a slave whose request isn't about a copy of a shard, a call, or waiting transactions."""
         self._check_belongs(peer)
         is_allowed = isinstance(
-            message, CopyQuery | queries.QueryRequest | PoolPassedOn | AwaitPool
+            message,
+            CopyQuery | queries.QueryRequest | OpenSync | SyncPools | PoolPassedOn | AwaitPool,
         )
         if peer.role is Role.SLAVE and not is_allowed:
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
@@ -299,8 +305,9 @@ class Slave:
             ),
             MakeReady: self._make_ready,
             ClearPools: self.registry.pools.clear,
-            PoolPassedOn: self.registry.pools.answer,
-            AwaitPool: self.registry.pools.passed_on,
+            AwaitCollected: lambda _: self.registry.pools.collected(),
+            PoolPassedOn: self.registry.pools.inherit,
+            AwaitPool: self.registry.pools.earlier.passed_on,
         }
 
     def _keep_pointers(self, message: queries.KeepPointers) -> queries.Nothing:
@@ -314,6 +321,8 @@ class Slave:
     async def _handle_for_shard(self, message: queries.AtShard) -> Message:
         shard = await self._shard_for(message)
         with shard.in_use():
+            if isinstance(message, queries.QueryRequest) and isinstance(shard, LeaderShard):
+                return await self.registry.pools.read(shard, message)
             if isinstance(message, queries.QueryRequest):
                 return await shard.handle(message)
             if isinstance(message, queries.SearchQuery):
@@ -342,7 +351,10 @@ class Slave:
         return await self._handle_for_shard(query)
 
     async def _admit(self, message: queries.Admit) -> queries.Admitted:
-        """Put transactions into the pools, provided that all their shards are open and the disk has room."""
+        """Put transactions into the pools, provided that all their shards are open and the disk has room.
+
+        A refusal waits for the second copy, too: a client takes "already known" for an acceptance.
+        """
         check_room(self.registry.folders.path)
         if message.pointers:
             self._pointers.keep(message.pointers)
@@ -351,9 +363,9 @@ class Slave:
             by_shard[submission.shard_id].append(position)
         shards = [await self._shard_for_some(each, message.shard_count) for each in by_shard]
         verdicts: list[str | None] = [None] * len(submissions)
-        acks, ahead_ms = [], clock_ahead_ms()
+        pools, acks, admitted, ahead_ms = self.registry.pools, [], [], clock_ahead_ms()
         for shard, positions in zip(shards, by_shard.values(), strict=True):
-            if shard is None or not self._is_here(shard):
+            if shard is None or not self._is_here(shard, message.shard_count):
                 continue
             candidates = candidates_of([submissions[each] for each in positions], self._chain_id)
             refusals, hashes = shard.admit(candidates), []
@@ -361,11 +373,19 @@ class Slave:
                 verdicts[position] = refusal
                 if not refusal:
                     hashes.append(candidate.transaction.hash)
+            admitted.append(pools.machine.admitted(shard.shard_id, hashes))
             if hashes:
                 acks.append(acknowledge(shard.machine, tuple(hashes), ahead_ms))
         pairs = zip(submissions, verdicts, strict=True)
         self._arrivals.note(_wall_clock_ms(), [each for each, verdict in pairs if verdict == ""])
-        return queries.Admitted(verdicts, acks)
+        hindrance = ""
+        for each, is_safe in zip(admitted, await pools.confirm(admitted), strict=True):
+            for position in () if is_safe else by_shard[each.shard_id]:
+                verdicts[position] = None
+                hindrance = (
+                    f"no other replica of shard {each.shard_id} has confirmed the transaction"
+                )
+        return queries.Admitted(verdicts, acks, hindrance)
 
     async def _shard_for_some(self, shard_id: ShardId, shard_count: int) -> LeaderShard | None:
         """The shard, if there are still `shard_count` shards and it is still here. Otherwise None."""
@@ -373,11 +393,17 @@ class Slave:
             shard = await self.registry.led_shard(shard_id)
             await shard.split_into(shard_count)
             await shard.takes_transactions()
+            await self.registry.pools.complete(shard)
             return shard
         return None
 
-    def _is_here(self, shard: LeaderShard) -> bool:
-        return self.registry.led.get(shard.shard_id) is shard and not shard.is_shut
+    def _is_here(self, shard: LeaderShard, shard_count: int) -> bool:
+        return (
+            self.registry.led.get(shard.shard_id) is shard
+            and self.registry.pools.machine.is_complete(shard.shard_id)
+            and shard.shard_count == shard_count
+            and not shard.is_shut
+        )
 
     def _step(self, message: FromMaster | LaneMessages) -> None:
         shard = self.registry.led.get(message.shard_id)
@@ -420,4 +446,4 @@ async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
         leaving.cancel()
         link.cancel()
         with contextlib.closing(slave):
-            await slave.registry.pools.hand_on()
+            await slave.registry.pools.earlier.stop()

@@ -62,8 +62,8 @@ class Peers(Protocol):
     def tell(self, name: str, message: Message) -> None:
         """Send another slave a notice. It is dropped while the slave is away."""
 
-    def unreachable(self) -> tuple[str, ...]:
-        """The slaves without a connection."""
+    def protocols(self) -> dict[str, int]:
+        """The connected slaves, with the version of the protocol that each speaks."""
 
 
 class Leaders(Protocol):

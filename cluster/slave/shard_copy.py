@@ -1,9 +1,9 @@
-"""State sync: copies a shard from another slave, from the first row to the last transaction of its pool.
+"""State sync: copies a shard from another slave, from the first row to the last block.
 
     fetch       copy the rows of a snapshot, while the shard keeps working
     verify      compare the copied state with the state root on the root chain
     follow      replay the blocks that the shard has made since, until the copy is close behind, and then keep up
-    complete    while the shard pauses, fetch the last blocks and the pool, and make everything durable
+    complete    while the shard pauses, fetch the last blocks, and make everything durable
 
 Each copy has its own thread and database, and takes one of these steps at a time.
 """
@@ -19,20 +19,16 @@ from typing import Any, Final, TypeVar
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import FOLLOW_INTERVAL_MS
-from cluster.slave.pooled import to_stranded
 from cluster.slave.verification import verify
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Unavailable, answer_of
-from quarkparsec.shard.txpool.stranded import Stranded
 from quarkparsec.sync.block_replayer import BEFORE_ALL, BlockReplayer
 from quarkparsec.sync.snapshot import SnapshotClient
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.copies import (
     BlocksAfter,
-    PoolPart,
     ReadBlocksAfter,
-    ReadPool,
     ReadRootHashes,
     RootHashes,
     Rows,
@@ -77,8 +73,6 @@ class ShardCopy:
         self._replayer: BlockReplayer | None = None
         self._stage = MoveStage.COPYING
         self._snapshot: Final = SnapshotClient(shard_id, move)
-        self.pool: list[Stranded] = []
-        """The transactions in the shard's pool, once the copy is complete."""
 
     @property
     def progress(self) -> CopyProgress:
@@ -115,13 +109,12 @@ class ShardCopy:
                 await self._follow()
 
     async def complete(self, block_hash: Hash32) -> None:
-        """Replay up to the last block, fetch the pool, make everything durable. Raises Unavailable, Corrupt."""
+        """Replay up to the last block, and make everything durable. Raises Unavailable, Corrupt."""
         async with self._lock:
             replayer = self._opened_replayer()
             while replayer.header.hash != block_hash:
                 if not await self._follow_some():
                     raise Corrupt("the copy's last block isn't the one on the root chain")
-            await self._fetch_pool()
             await self._in_thread(replayer.settle)
             await self._close_store()
 
@@ -198,17 +191,6 @@ class ShardCopy:
                 raise Corrupt(f"root block {epoch} isn't on the root chain")
             hashes += map(Hash32, answer.hashes)
         return hashes
-
-    async def _fetch_pool(self) -> None:
-        self.pool = []
-        is_over = False
-        while not is_over:
-            query = ReadPool(self._shard_id, self._move, len(self.pool))
-            part = await self._ask(query, PoolPart)
-            self.pool += await self._in_thread(
-                to_stranded, part.transactions, self._genesis.chain_id
-            )
-            is_over = part.are_all
 
     # --- within
 

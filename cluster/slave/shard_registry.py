@@ -33,7 +33,6 @@ from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.shard.events import HandOver
 from quarkparsec.shard.head_log import HeadLog
-from quarkparsec.shard.txpool.stranded import Stranded
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Down, FromShard, HeadAdvanced
 from quarkparsec.wire.lanes import LaneMessages
@@ -41,7 +40,7 @@ from quarkparsec.wire.member_status import (
     Measurements,
     ReplicaReport,
 )
-from quarkparsec.wire.replication import AwaitPool, StreamReport
+from quarkparsec.wire.replication import StreamReport
 
 log = logging.getLogger("slave")
 
@@ -79,7 +78,6 @@ class ShardRegistry:
             name,
             self.folders.path,
             self.led,
-            lambda: self._topology,
             peers,
             self._limits,
         )
@@ -132,16 +130,10 @@ class ShardRegistry:
         if topology != (known or self.remembered()):
             save_topology(self._topology_path, topology)
         self._topology = topology
-        if known is not None:
-            self._expect_pools(known, topology)
+        self.pools.follow(topology)
 
-    def _expect_pools(self, before: Topology, now: Topology) -> None:
-        """A backup replica that begins to lead lacks the pool. A shard that moves here brings its own."""
-        for shard_id in set(before.followed_by(self._name)) & set(now.shards_of(self._name)):
-            self.pools.expect(before.holder(shard_id), AwaitPool(shard_id, now.version))
-
-    def expects_pool(self, shard_id: ShardId) -> bool:
-        return shard_id in self.pools.expected
+    def note_joined(self) -> None:
+        asyncio.get_running_loop().call_soon(self.pools.deliver)
 
     def reconcile(self) -> None:
         """Open the shards that this slave leads or follows now. Close all others, and delete what it doesn't hold."""
@@ -261,7 +253,7 @@ class ShardRegistry:
             shard.driver.step(ReplicaSaid(slave, report))
 
     def hand_over(self, effect: HandOver) -> None:
-        self.pools.take(map(Stranded, effect.candidates, effect.arrived_ms))
+        self.pools.take(effect.waiting)
         self.half_created(effect.shard_id)
 
     # --- leaders come and go

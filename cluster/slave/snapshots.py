@@ -14,15 +14,14 @@ from typing import Final, NamedTuple, TypeVar
 
 from cluster.disk.leveldb import LevelDBReader
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX, COPIED_ROWS_BYTES, SNAPSHOTS_MAX
+from cluster.slave.earlier_pools import pool_part
 from cluster.slave.leader_shard import LeaderShard
-from cluster.slave.pooled import to_pooled
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.copies import (
     BlocksAfter,
     CopyQuery,
-    PooledTransaction,
     PoolPart,
     ReadBlocksAfter,
     ReadPool,
@@ -140,12 +139,4 @@ def _blocks_after(blocks: BlockStore, epoch: Epoch, shard_count: int) -> BlocksA
 def _pool_part(shard: LeaderShard, query: ReadPool) -> PoolPart:
     if not shard.is_shut:
         raise Unavailable(f"the pool of shard {shard.shard_id} isn't closed")
-    transactions: list[PooledTransaction] = []
-    size_bytes = 0
-    waiting = shard.machine.pool.waiting()[query.position :]
-    for pooled in waiting:
-        if size_bytes >= COPIED_BLOCKS_BYTES_MAX:
-            return PoolPart(transactions, are_all=False)
-        transactions.append(to_pooled(pooled))
-        size_bytes += len(transactions[-1].raw)
-    return PoolPart(transactions, are_all=True)
+    return pool_part(shard.pool, query)

@@ -50,6 +50,7 @@ class TransactionLookup:
         """The best result, the lowest and the highest head of the shards that were searched, and their version."""
         epoch, version, heads = Epoch(request.epoch), self._registry.version, list[Epoch]()
         found: Sought | None = None
+        pools = self._registry.pools
         likely = request.likely if isinstance(request, FindTransaction) else ()
         led = [each for each in dict.fromkeys(likely) if each in self._registry.led]
         order = led if likely else self._in_order()
@@ -57,8 +58,8 @@ class TransactionLookup:
             async for shard in shards:
                 with shard.in_use():
                     here = look(shard.machine, shard.blocks(), Hash32(request.hash))
-                    if here is None and shard.expects_pool:
-                        await shard.pool_arrived()
+                    if here is None and not pools.machine.is_complete(shard.shard_id):
+                        await pools.complete(shard)
                         here = look(shard.machine, shard.blocks(), Hash32(request.hash))
                 heads.append(shard.complete_until)
                 found = kind.best((found, here))

@@ -1,6 +1,7 @@
 """Resubmission of local transactions: a gateway keeps them, because a slave saves its pools only after a moment.
 
-When a shard takes part in the epochs again, or has a new leader, the gateway offers it the latest transactions again.
+That matters after a crash of a shard's only replica, or of all its replicas: `quarkparsec.waiting` covers the rest.
+When a shard takes part in the epochs again, the gateway offers it the latest transactions again.
 Those that are in a block by then are refused, which does no harm. What an operator has cleared isn't offered.
 """
 
@@ -13,7 +14,6 @@ from typing import Final
 from msgspec import Struct
 
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
-from quarkparsec.root.topology import Topology
 from quarkparsec.types import Hash32, Recipient, ShardId
 from quarkparsec.wire.operations import PoolsCleared
 from quarkparsec.wire.queries import Submission
@@ -107,14 +107,6 @@ class Clearings:
         """The notices for a gateway that connects."""
         notices = (PoolsCleared(sender, now_ms - then_ms) for sender, then_ms in self._done)
         return [each for each in notices if each.age_ms <= RESUBMISSION_MS]
-
-
-def with_new_leaders(before: Topology | None, now: Topology) -> list[ShardId]:
-    """The shards whose leader has changed."""
-    if before is None:
-        return []
-    pairs = zip(before.groups, now.groups, strict=False)
-    return [ShardId(shard_id) for shard_id, (old, new) in enumerate(pairs) if old.term != new.term]
 
 
 def that_returned(

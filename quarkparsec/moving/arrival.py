@@ -119,7 +119,7 @@ class Copy(NamedTuple):
 
 
 class Complete(NamedTuple):
-    """Follow the shard to this block, make the copy durable and fetch the pool. Answer with `IsWhole`."""
+    """Follow the shard to this block, and make the copy durable. Answer with `IsWhole`."""
 
     shard_id: ShardId
     move: MoveId

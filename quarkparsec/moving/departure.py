@@ -9,7 +9,7 @@ its pool is closed. From then on nothing in it changes, so the target can copy a
 the shard moves, and the topology or an EndMove brings its decision. Until then the pool stays closed, even if the
 connection breaks.
 
-If this process restarts, the pool is open again. That does no harm, because a pool promises nothing.
+If this process restarts, the pool is open again. That does no harm, because the next leader collects it.
 """
 
 from __future__ import annotations

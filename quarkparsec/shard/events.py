@@ -9,7 +9,8 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.interfaces import effects as effect
 from quarkparsec.interfaces.effects import JobDone, Persisted, Tick
-from quarkparsec.shard.candidate import Candidate, Invalid
+from quarkparsec.shard.candidate import Invalid
+from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.journal import Fault
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire import epoch as wire
@@ -63,13 +64,11 @@ class DatabaseSplit(NamedTuple):
 
 
 class HandOver(NamedTuple):
-    """An order to admit transactions to the new half of a split, in this order, because they belong there now."""
+    """A split is over, and the pool has given up the transactions of the new half."""
 
     shard_id: ShardId
     """The id of the new half."""
-    candidates: tuple[Candidate, ...]
-    arrived_ms: tuple[int, ...]
-    """When each of them has arrived, because a split doesn't renew its lifetime."""
+    waiting: tuple[Pooled, ...]
 
 
 Event = Union[

@@ -525,10 +525,8 @@ class ShardMachine:
         if event.token != settling.token:
             return settling
         self._chain.divide()
-        arrivals = {item.hash: item.arrived_ms for item in self.pool}
-        candidates = self.pool.take_other_half(self.shard_id, self.shard_state.shard_count)
-        arrived_ms = tuple([arrivals[each.transaction.hash] for each in candidates])
-        self._effects.announce(HandOver(settling.child, candidates, arrived_ms))
+        waiting = self.pool.take_other_half(self.shard_id, self.shard_state.shard_count)
+        self._effects.announce(HandOver(settling.child, waiting))
         return self._be_at_the_head()
 
     def _repeat_work(self, idle: Idle, _: Tick) -> State:

@@ -60,7 +60,7 @@ class BlocksAfter(BusMessage, frozen=True):
 
 
 class ReadPool(AtShard, frozen=True):
-    """Read some transactions of the shard's closed pool, from a position on: PoolPart."""
+    """From a release before 0.10.0: read some of the shard's closed pool, from a position on: PoolPart."""
 
     move: MoveId
     position: int

@@ -38,6 +38,7 @@ from quarkparsec.wire.member_status import MemberStatusMessage
 from quarkparsec.wire.moves import MoveOrder, MoveReport
 from quarkparsec.wire.network import NetworkMessage
 from quarkparsec.wire.operations import OperationMessage
+from quarkparsec.wire.pools import PoolMessage
 from quarkparsec.wire.queries import QueryMessage
 from quarkparsec.wire.replication import ReplicationMessage
 from quarkparsec.wire.root_queries import RootQueryMessage
@@ -77,6 +78,7 @@ Message = (
     | QueryMessage
     | CopyMessage
     | OperationMessage
+    | PoolMessage
     | ReplicationMessage
     | RootQueryMessage
     | SimulationMessage

@@ -8,10 +8,10 @@
       │   the shard is held: it takes part in no epoch
       │ ─── ClosePool ───────────────────────────────────────▶ │   it accepts no more transactions
       │ ◀── PoolClosed ──────────────────────────────────────── │
-      │ ─── CompleteCopy ──▶ │ ─ ReadBlocksAfter, ReadPool ───▶ │
+      │ ─── CompleteCopy ──▶ │ ─ ReadBlocksAfter ─────────────▶ │
       │ ◀── Arrived ──────── │                                  │
       │   the topology is written: this write is the move
-      │ ─── TopologyChanged ▶│                                  │   the target opens its copy
+      │ ─── TopologyChanged ▶│                                  │   the target opens its copy, and collects the pool
       │ ─── TopologyChanged ─────────────────────────────────▶ │   the source deletes its own
 
 Before it writes the topology, the master can send EndMove at any time, and the shard stays where it is.

@@ -142,6 +142,8 @@ class Admitted(BusMessage, frozen=True):
     verdicts: list[str | None]
     acks: list[TransactionAck]
     """One acknowledgement for each shard that has admitted any."""
+    hindrance: str = ""
+    """Why some have no verdict although their shard was here. They are in its pool, and may get into a block."""
 
 
 class ReadArrivals(BusMessage, frozen=True):

@@ -107,7 +107,7 @@ class SplitWrite(Struct, frozen=True, tag="Division"):
 class PoolPassedOn(Struct, frozen=True, tag=True):
     """From a former leader to the new one: some of the transactions that were waiting in its pool: Nothing.
 
-    The answer says that they are saved.
+    The answer says that they are saved. This and AwaitPool are only for releases before 0.10.0.
     """
 
     shard_id: ShardId

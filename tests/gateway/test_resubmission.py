@@ -6,16 +6,10 @@ from quarkparsec.gateway.resubmission import (
     Clearings,
     LocalTransactions,
     that_returned,
-    with_new_leaders,
 )
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
-from quarkparsec.root.topology import SlavePlace, first_topology
 from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
 from quarkparsec.wire.queries import Submission
-
-SLAVES = tuple(
-    SlavePlace(name, "127.0.0.1", port) for port, name in enumerate(("ann", "bob", "cat"))
-)
 
 
 def accepted(number: int, raw: bytes, shard_id: int) -> dict[Hash32, Submission]:
@@ -44,13 +38,6 @@ def test_only_the_latest_are_remembered_and_not_for_ever() -> None:
     assert len(local.of([ShardId(0)])) == RESUBMISSIONS_MAX
     local.note(RESUBMISSION_MS + 1, accepted(0, b"new", 0), 1)
     assert local.of([ShardId(0)]) == [b"new"]
-
-
-def test_a_changed_leader_is_noticed_and_a_split_is_not_one() -> None:
-    before = first_topology(SLAVES, 2, 3)
-    assert with_new_leaders(None, before) == []
-    assert with_new_leaders(before, before.divided()) == []
-    assert with_new_leaders(before, before.led(ShardId(1), "ann")) == [1]
 
 
 def test_any_shard_may_have_been_away_while_the_gateway_heard_nothing() -> None:

@@ -16,7 +16,9 @@ from cluster.configuration.cluster_file import load_config
 from cluster.disk.checkpoint import is_database
 from cluster.runtime.exit_status import INCOMPATIBLE
 from quarkparsec.chain.rules import LATEST_REVISION
+from quarkparsec.codec.quantities import data
 from quarkparsec.versions import DATA_FORMAT, RELEASE
+from tests.cluster.one_loop import BOB, KEYS, transfer
 from tests.conformance.blocks import readers
 from tests.conformance.blocks.load import Load
 from tests.conformance.blocks.shown import Shown
@@ -74,6 +76,8 @@ class Upgrade:
         self.releases = dict.fromkeys(NAMES, old)
         self.load = Load(cluster.urls[0], seed)
         self.receipts = self.load.set_up()
+        gapped = [data(transfer(key, BOB, nonce=10**6)) for key in KEYS]
+        self._waiting = [ask(self.load.rpc, "eth_sendRawTransaction", each) for each in gapped]
         self.blocks = []
         self.mixtures = set()
         """Each has the release of the leading master, and the kind and release of another process."""
@@ -86,6 +90,8 @@ class Upgrade:
         self._cluster.start(name, code)
         self.releases[name] = release
         self.work_until(lambda: self._cluster.is_running(self.releases))
+        for each in self._waiting:
+            assert ask(self.load.rpc, "eth_getTransactionByHash", each), f"lost with {name}"
 
     def replace_all_but_one(self, seed):
         """Both releases work together meanwhile. Returns the name of the last old process."""

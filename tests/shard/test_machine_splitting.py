@@ -102,9 +102,9 @@ def test_the_shard_reports_the_commit_once_it_is_durably_one_half() -> None:
 def test_waiting_transactions_of_the_new_half_are_handed_over() -> None:
     driven = divided()
     (hand_over,) = driven.handed_over
-    assert (hand_over.shard_id, hand_over.arrived_ms) == (CHILD, (7,))
-    (candidate,) = hand_over.candidates
-    assert candidate.transaction.sender == GOES.recipient
+    (given,) = hand_over.waiting
+    assert (hand_over.shard_id, given.arrived_ms) == (CHILD, 7)
+    assert given.transaction.sender == GOES.recipient
     assert [item.transaction.sender for item in driven.machine.pool] == [STAYS.recipient]
 
 

@@ -48,10 +48,11 @@ class Halves:
         machine = process.machine
         assert machine is not None
         kept = {hash_ for hash_ in process.pooled if machine.pool.find(hash_) is not None}
-        given = {candidate.transaction.hash for candidate in effect.candidates}
+        given = {each.hash for each in effect.waiting}
         require(kept | given == process.pooled, "a split loses what waits in the pool")
         require(not kept & given, "both halves have a transaction in their pools")
-        self._world.shards[effect.shard_id].do(partial(self._admit, effect.candidates))
+        candidates = [each.candidate for each in effect.waiting]
+        self._world.shards[effect.shard_id].do(partial(self._admit, candidates))
 
     def _admit(self, candidates: Sequence[Candidate], machine: ShardMachine) -> list[Any]:
         return machine.admit(self._world.now_ms, candidates)[1]

@@ -54,7 +54,7 @@ def crashes_of(seed: int, asked: str) -> list[Crash]:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_without_a_crash_a_shard_moves_with_its_pool(seed: int) -> None:
+def test_without_a_crash_a_shard_moves(seed: int) -> None:
     world = run(seed, "move")
     assert world.master.disk.topology.holder(ShardId(2)) == "slave-1"
     assert [status.stage for status in world.master.mover.statuses] == [MoveStage.DONE]

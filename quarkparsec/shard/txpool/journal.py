@@ -24,8 +24,9 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.errors import MALFORMED, InvalidInput, Rejected
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.pooled import Pooled
-from quarkparsec.shard.txpool.stranded import Stranded
+from quarkparsec.shard.txpool.stranded import Stranded, copy_of
 from quarkparsec.types import Hash32, Recipient, ShardKey
+from quarkparsec.wire.pools import TransactionCopy
 
 FRAME_TRANSACTIONS_MAX: Final = 8
 """Transactions that share a checksum, and are lost together if it fails."""
@@ -38,7 +39,7 @@ _FRAME: Final = Layout(">II")
 _OVERHEAD_BYTES: Final = 80
 """What a transaction takes besides itself: its other fields, and its hash once it leaves."""
 
-Waiting = Pooled | Stranded
+Waiting = Pooled | Stranded | TransactionCopy
 
 
 class _Saved(Struct, frozen=True, array_like=True, gc=False):
@@ -164,7 +165,7 @@ class Journal:
 
     def _note(self, come: Sequence[Waiting], left: Sequence[Hash32]) -> int:
         """Count the differences. Returns the size of what has come."""
-        sizes = {each.hash: len(each.candidate.transaction.raw) + _OVERHEAD_BYTES for each in come}
+        sizes = {each.hash: len(_raw(each)) + _OVERHEAD_BYTES for each in come}
         come_bytes = sum(sizes.values())
         self._waiting_bytes += come_bytes - sum(map(self._saved.pop, left))
         self._saved |= sizes
@@ -187,16 +188,20 @@ def _frames(
         yield _FRAME.pack(len(encoded), crc32(encoded)) + encoded
 
 
+def _raw(waiting: Waiting) -> bytes:
+    return (waiting if isinstance(waiting, TransactionCopy) else waiting.candidate.transaction).raw
+
+
 def _saved(waiting: Waiting, clock_ahead_ms: int) -> _Saved:
-    candidate = waiting.candidate
+    copy = waiting if isinstance(waiting, TransactionCopy) else copy_of(waiting)
     return _Saved(
-        waiting.hash,
-        candidate.transaction.raw,
-        candidate.transaction.sender,
-        candidate.lasting_key,
-        candidate.runs_code,
-        waiting.arrived_ms + clock_ahead_ms,
-        waiting.replaced,
+        copy.hash,
+        copy.raw,
+        copy.sender,
+        copy.frame_key,
+        copy.runs_code,
+        copy.arrived_ms + clock_ahead_ms,
+        copy.replaced,
     )
 
 

@@ -372,7 +372,7 @@ class Pool:
             self._remove(oldest)
             self.expired_count += before - len(self)
 
-    def take_other_half(self, shard_id: ShardId, shard_count: int) -> tuple[Candidate, ...]:
+    def take_other_half(self, shard_id: ShardId, shard_count: int) -> tuple[Pooled, ...]:
         """Remove and return the transactions of the other half after a split. Each sender's are in nonce order."""
         other_half = [
             item for item in self if shard_of(item.transaction.origin_key, shard_count) != shard_id
@@ -380,7 +380,7 @@ class Pool:
         other_half.sort(key=lambda item: item.transaction.nonce)
         for item in reversed(other_half):  # highest nonces first, so none is moved to queued
             self._remove(item)
-        return tuple(item.candidate for item in other_half)
+        return tuple(other_half)
 
     # --- bookkeeping
 

@@ -10,15 +10,17 @@ from collections import defaultdict
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.rules import is_raised
 from quarkparsec.types import Hash32, Recipient
+from quarkparsec.wire.pools import TransactionCopy
 
 
 class Stranded(NamedTuple):
-    """An accepted transaction outside a pool."""
+    """An accepted transaction on its way back into a pool."""
 
     candidate: Candidate
     arrived_ms: int
@@ -30,9 +32,27 @@ class Stranded(NamedTuple):
         return self.candidate.transaction.hash
 
 
-def stranded_of(waiting: Iterable[Pooled]) -> list[Stranded]:
-    """What remains of waiting transactions without their pool."""
-    return [Stranded(item.candidate, item.arrived_ms, item.replaced) for item in waiting]
+def copy_of(waiting: Pooled | Stranded) -> TransactionCopy:
+    """The form in which a transaction is kept outside a pool, and sent."""
+    candidate = waiting.candidate
+    transaction = candidate.transaction
+    return TransactionCopy(
+        transaction.hash,
+        transaction.raw,
+        transaction.sender,
+        transaction.origin_key,
+        candidate.lasting_key,
+        candidate.runs_code,
+        waiting.arrived_ms,
+        waiting.replaced,
+    )
+
+
+def stranded_of(copy: TransactionCopy, chain_id: int) -> Stranded:
+    """Decode a copy."""
+    transaction = decode_transaction(copy.raw, copy.sender, cluster=chain_id)
+    candidate = Candidate(transaction, copy.frame_key, copy.runs_code)
+    return Stranded(candidate, copy.arrived_ms, copy.replaced)
 
 
 def in_nonce_order(stranded: Iterable[Stranded]) -> list[Stranded]:
@@ -50,9 +70,9 @@ def in_nonce_order(stranded: Iterable[Stranded]) -> list[Stranded]:
     return [by_sender[sender].pop() for sender in senders]
 
 
-def is_new_to(pool: Pool, stranded: Stranded) -> bool:
+def is_new_to(pool: Pool, copy: TransactionCopy) -> bool:
     """Whether a pool neither has a transaction, nor has dropped it. Several slaves may bring copies."""
-    return pool.find(stranded.hash) is None and pool.refusals.find(stranded.hash) is None
+    return pool.find(copy.hash) is None and pool.refusals.find(copy.hash) is None
 
 
 def is_superseded(stranded: Stranded, pool: Pool) -> bool:

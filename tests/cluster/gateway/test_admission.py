@@ -6,6 +6,7 @@ import asyncio
 from contextlib import closing
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -16,6 +17,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.types import Stage, home_key, shard_of
 from quarkparsec.wire.network import NetworkStatus
+from quarkparsec.wire.queries import Admit
 from quarkparsec.wire.session import Role
 from tests.cluster.one_loop import (
     ALICE,
@@ -197,3 +199,30 @@ def test_a_request_is_answered_while_another_of_its_batch_waits_for_a_slave(
             assert not isinstance((await waiting)[0], Exception)
 
     run_steadily(asyncio.wait_for(scene(), PATIENCE_S))
+
+
+def test_a_transaction_whose_first_answer_was_lost_is_not_reported_as_known(tmp_path, monkeypatch):
+    gapped = transfer(ALICE, BOB, 5)
+
+    async def scene():
+        async with running(make_identity(tmp_path)) as (router, admission):
+            request, lost = router.slaves.request, []
+
+            async def lose_an_answer(name, message, kind):
+                answer = await request(name, message, kind)
+                if isinstance(message, Admit) and not lost:
+                    lost.append(answer)
+                    raise Unavailable("the leader has crashed")
+                return answer
+
+            monkeypatch.setattr(router.slaves, "request", lose_an_answer)
+            monkeypatch.setattr(router.slaves, "is_replicated", lambda _: True)
+            monkeypatch.setattr(router, "rearranged", AsyncMock())
+            return await admission.submit([gapped, typed(gas=1)]) + await admission.submit(
+                [gapped]
+            )
+
+    accepted, invalid, repeated = run_steadily(scene())
+    assert accepted.transaction_hash == keccak(gapped)
+    assert "intrinsic gas too low" in str(invalid)
+    assert str(repeated) == "already known"

@@ -33,8 +33,8 @@ class Alone:
     def awaiting(self, shard: LeaderShard) -> nullcontext[None]:
         return nullcontext()
 
-    def expects_pool(self, shard_id: ShardId) -> bool:
-        return False
+    def note_joined(self) -> None:
+        pass
 
     def note_activity(self, shard_id: ShardId) -> None:
         pass

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import errno
 from contextlib import ExitStack, closing
+from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -15,18 +16,19 @@ from cluster.slave.journal_file import CRASHES_MAX, JOURNAL_FILE
 from cluster.slave.process import Slave
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import DiskFull, InvariantBroken, Unavailable
+from quarkparsec.errors import DiskFull, InvariantBroken, Rejected, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
 from quarkparsec.queries.table import encode_query, read_response
 from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.shard import failure
-from quarkparsec.shard.states import Idle
 from quarkparsec.types import ShardId
+from quarkparsec.versions import PROTOCOL
 from quarkparsec.wire.operations import Cleared, ClearPools
-from quarkparsec.wire.queries import Admit, FindTransaction, QueryRequest, Submission
-from quarkparsec.wire.replication import PoolPassedOn
+from quarkparsec.wire.pools import SYNC_PROTOCOL, AwaitCollected, SyncWanted
+from quarkparsec.wire.queries import Admit, FindTransaction, Nothing, QueryRequest, Submission
+from quarkparsec.wire.replication import AwaitPool, PoolPassedOn
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, make_identity
@@ -57,10 +59,15 @@ class Scene:
             return await self.slaves[other].handle(me, message)
 
         def tell(other, message):
-            if isinstance(message, PoolPassedOn):
+            if isinstance(message, SyncWanted) and other in self.slaves:
                 self.slaves[other].notice(me, message)
 
         slave.lanes.request, slave.lanes.tell = request, tell
+        slave.lanes.protocols = lambda: {
+            each: getattr(other, "protocol", PROTOCOL)
+            for each, other in self.slaves.items()
+            if each != name
+        }
         slave.lanes.follow = lambda _: None
         slave.follow(self.topology)
         await asyncio.sleep(0)
@@ -107,7 +114,7 @@ def played(**chain):
             monkeypatch.setattr(journal_file, "JOURNAL_MS", 10)
             monkeypatch.setattr(journal_file, "JOURNAL_RETRY_MS", 10)
             monkeypatch.setattr(journal_file, "STEADY_MS", 10**9)
-            monkeypatch.setattr(pool_keeper, "DELIVERY_RETRY_MS", 10)
+            monkeypatch.setattr(pool_keeper, "SYNC_MS", 10)
 
             async def play():
                 scene = Scene(tmp_path, monkeypatch, **chain)
@@ -178,7 +185,7 @@ async def test_a_returning_transaction_is_judged_once_the_shard_has_its_last_blo
     scene.patch.setattr("quarkparsec.shard.shard_chain.ShardState.account", lambda *_: None)
     await scene.start()
     machine = scene.shard().machine
-    scene.patch.setattr(type(machine), "state", Idle())
+    scene.shard().has_joined = True
     await until(lambda: not scene.journal.exists())
     assert "insufficient funds" in machine.pool.refusals.find(keccak(FIRST)).reason
 
@@ -262,8 +269,8 @@ async def test_a_former_leader_keeps_the_pool_until_the_new_one_has_saved_it(sce
     with pytest.MonkeyPatch.context() as full_disk:
         full_disk.setattr(journal, "save", AsyncMock(return_value=False))
         former = (await scene.start()).registry.pools
-        await until(lambda: journal.save.await_count > 2 or not former._stranded)
-        assert len(former._stranded) == 2
+        await until(lambda: journal.save.await_count > 2 or not any(former.machine.holdings))
+        assert len(list(former.machine.holdings)) == 2
         assert LATER in scene.journal.read_bytes()
     await until(lambda: not scene.journal.exists())
     assert LATER in (scene.identity.folder / "slave-1" / JOURNAL_FILE).read_bytes()
@@ -287,61 +294,138 @@ async def test_a_slave_that_returns_late_brings_nothing_that_would_have_expired(
 
 
 @played()
-async def test_two_slaves_that_take_each_other_for_the_leader_lose_nothing(scene):
+async def test_a_slave_may_be_removed_only_once_its_transactions_are_collected(scene):
     await scene.send(LATER)
-    other, exchanges = await scene.start("slave-1"), []
-    answer = other.handle
-
-    async def answer_late(asker, message):
-        """Only once the transaction has been sent back."""
-        answered = await answer(asker, message)
-        await until(lambda: not other.registry.pools._stranded or len(exchanges) > 2)
-        exchanges.append(message)
-        return answered
-
-    other.handle = answer_late
-    scene.slaves["slave-0"].follow(moved := scene.moved())
-    await until(lambda: len(exchanges) > 2)
-    other.follow(moved)
+    scene.follow(scene.moved())
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(pool_keeper, "CATCH_UP_TIMEOUT_MS", 20)
+        with pytest.raises(Rejected, match="slave-0 has waiting transactions"):
+            await scene.slaves["slave-0"].handle(GATEWAY, AwaitCollected())
+    await scene.start("slave-1")
+    await scene.slaves["slave-0"].handle(GATEWAY, AwaitCollected())
     await until(lambda: scene.pool("slave-1") == {LATER})
-
-
-async def with_backup(scene, waiting=FIRST):
-    """The other slave becomes a backup replica of the shard, whose pool has a payment. Returns the next topology."""
-    await scene.send(waiting)
-    other = await scene.start("slave-1")
-    scene.patch.setattr(other.registry.replicas, "hear", lambda _: None)
-    before, _ = scene.shard(), scene.moved()
-    scene.follow(scene.topology.moved(Move(SHARD, "slave-1", is_more=True)))
-    await until(lambda: scene.shard() is not before and scene.pool())
-    return scene.topology.led(SHARD, "slave-1")
 
 
 @played()
-async def test_a_slave_that_stops_leaves_a_copy_with_another_replica(scene):
-    led = await with_backup(scene, LATER)
-    with closing(scene.slaves.pop("slave-0")) as stopping:  # its port closes first
-        await stopping.registry.pools.hand_on()
-    scene.follow(led)
-    await until(lambda: scene.pool("slave-1") == {LATER})
+async def test_a_leader_of_an_earlier_release_is_sent_the_pool_and_may_send_it_back(scene):
+    await scene.send(LATER)
+    former, got = scene.slaves["slave-0"], []
+
+    async def handle(asker, message):
+        """The first time, it takes the former leader for the present one."""
+        got.append([each.raw for each in message.transactions])
+        return await former.handle(asker, message) if len(got) == 1 else Nothing()
+
+    async def only_pools(asker, message):
+        return await handle(asker, message) if isinstance(message, PoolPassedOn) else Nothing()
+
+    scene.follow(scene.moved())
+    scene.slaves["slave-1"] = SimpleNamespace(protocol=SYNC_PROTOCOL - 1, handle=only_pools)
+    await former.handle(GATEWAY, AwaitPool(SHARD, scene.topology.version))
+    assert got == [[LATER], [LATER]]
 
 
-def read(scene, query):
-    """Ask the other slave as its port does: at once if that is possible."""
+async def with_replica(scene):
+    """The other slave gets a replica of the shard."""
+    await scene.start("slave-1")
+    before, _ = scene.shard(), scene.moved()
+    scene.follow(scene.topology.moved(Move(SHARD, "slave-1", is_more=True)))
+    await until(lambda: scene.shard() not in (None, before))
+    scene.shard().has_joined = True  # there is no master
+    assert await scene.send(LATER) == [""]
+
+
+@played()
+async def test_a_shard_that_gets_a_second_replica_keeps_and_copies_its_transactions(scene):
+    await scene.send(FIRST)
+    await with_replica(scene)
+    assert scene.pool() == copies(scene) == {FIRST, LATER}
+
+
+def copies(scene):
+    return {each.raw for each in scene.slaves["slave-1"].registry.pools.machine.holdings}
+
+
+async def start_as_leader(scene):
+    slave = await scene.start()
+    scene.shard().has_joined = True
+    await slave.registry.pools.complete(scene.shard())
+
+
+@played()
+async def test_a_replica_does_not_bring_back_a_call_that_may_crash_its_leader(scene):
+    await with_replica(scene)
+    await scene.send(CALL)
+    await scene.saved(CALL)
+    scene.patch.setattr(journal_file, "CRASHES_MAX", 1)
+    scene.crash()
+    await start_as_leader(scene)
+    await until(lambda: copies(scene) == {LATER})
+    assert scene.pool() == {LATER}
+
+
+@played()
+async def test_no_lifetime_ends_while_all_replicas_are_stopped(scene):
+    await with_replica(scene)
+    scene.stop()
+    scene.stop("slave-1")
+    later_ms = driver.clock_ahead_ms() + 2 * DEFAULT_LIMITS.pool_lifetime_ms
+    scene.patch.setattr(journal_file, "clock_ahead_ms", lambda: later_ms)
+    await scene.start("slave-1")
+    await start_as_leader(scene)
+    assert scene.pool() == {LATER}
+
+
+def hold_requests(slave):
+    """A slave's requests to others wait for the event that is returned."""
+    request, arrives = slave.lanes.request, asyncio.Event()
+
+    async def slowly(other, message):
+        await arrives.wait()
+        return await request(other, message)
+
+    slave.lanes.request = slowly
+    return arrives
+
+
+@played()
+async def test_neither_a_verdict_nor_a_pending_nonce_comes_before_the_second_copy(scene):
+    await with_replica(scene)
+    arrives = hold_requests(scene.slaves["slave-0"])
+    first, again = (asyncio.create_task(scene.send(FIRST)) for _ in range(2))
+    await until(lambda: FIRST in scene.pool())
+    nonce = read(scene, ReadPendingNonce(recipient_of(ALICE)), "slave-0")
+    early, _ = await asyncio.wait((first, again, nonce), timeout=0.1)
+    assert not early
+    arrives.set()
+    assert (await first, await again, await nonce) == ([""], ["already known"], 1)
+
+
+@played()
+async def test_a_transaction_without_a_second_copy_gets_no_verdict(scene):
+    await with_replica(scene)
+    scene.stop("slave-1")
+    scene.patch.setattr(pool_keeper, "CATCH_UP_TIMEOUT_MS", 50)
+    assert await scene.send(FIRST) == [None]
+
+
+def read(scene, query, name="slave-1"):
+    """Ask a slave as its port does: at once if that is possible."""
 
     async def ask(slave, asked):
         answer = slave.answer_at_once(GATEWAY, asked) or await slave.handle(GATEWAY, asked)
         return read_response(query, answer.value)
 
     asked = QueryRequest(SHARD, 4, encode_query(query))
-    return asyncio.create_task(ask(scene.slaves["slave-1"], asked))
+    return asyncio.create_task(ask(scene.slaves[name], asked))
 
 
 @played()
-async def test_a_new_leader_shows_its_pool_only_once_the_former_one_has_passed_it_on(scene):
-    scene.patch.setattr(pool_keeper, "POOL_WAIT_MS", 10**9)
-    led, new = await with_backup(scene), scene.slaves["slave-1"]
-    new.follow(led)
+async def test_a_new_leader_shows_its_pool_only_once_it_has_collected_it(scene):
+    await scene.send(FIRST)
+    new = await scene.start("slave-1")
+    arrives = hold_requests(new)
+    new.follow(scene.moved())  # the former leader hears of it only from the new one
     await until(lambda: scene.shard("slave-1"))
     scene.patch.setattr(scene.shard("slave-1"), "caught_up", AsyncMock())  # there is no master
     alice = recipient_of(ALICE)
@@ -350,15 +434,6 @@ async def test_a_new_leader_shows_its_pool_only_once_the_former_one_has_passed_i
     search = FindTransaction(keccak(FIRST), 0, likely=(SHARD,))
     finding = asyncio.create_task(new.handle(GATEWAY, search))
     assert await read(scene, ReadAccount(alice, 0))  # other reads don't wait
-    former, arrives = scene.slaves["slave-0"], asyncio.Event()
-    request = former.lanes.request
-
-    async def slowly(other, message):
-        await arrives.wait()
-        return await request(other, message)
-
-    former.lanes.request = slowly
-    former.follow(led)
     early, _ = await asyncio.wait((nonce, size, content, finding), timeout=0.3)
     assert not early
     arrives.set()
@@ -367,19 +442,11 @@ async def test_a_new_leader_shows_its_pool_only_once_the_former_one_has_passed_i
 
 
 @played()
-async def test_a_new_leader_gives_up_on_the_pool_of_a_former_one_that_hears_of_nothing(scene):
-    scene.patch.setattr(pool_keeper, "POOL_WAIT_MS", 50)
-    led = await with_backup(scene)
-    scene.slaves["slave-1"].follow(led)
-    assert await read(scene, ReadPoolSize(SHARD)) == (0, 0)
-
-
-@played()
 async def test_a_new_leader_does_not_wait_for_a_former_one_that_is_away(scene):
-    led, new = await with_backup(scene), scene.slaves["slave-1"]
-    new.lanes.unreachable = lambda: ("slave-0",)
-    new.follow(led)
-    assert not new.registry.expects_pool(SHARD)
+    await scene.start("slave-1")
+    scene.stop()
+    scene.follow(scene.moved())
+    assert await read(scene, ReadPoolSize(SHARD)) == (0, 0)
 
 
 @played()

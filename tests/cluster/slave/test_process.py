@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +13,6 @@ from cluster.slave.process import Slave
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.shard.states import Idle
 from quarkparsec.types import Epoch, ShardId, Stage
 from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
@@ -35,7 +33,6 @@ from quarkparsec.wire.queries import (
     TransactionResponse,
 )
 from quarkparsec.wire.session import Peer, Role
-from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, CAROL, make_identity, transfer
 from tests.cluster.slave.first_slave import GATEWAY, Asker, open_slave
 from tests.cluster.steady_loop import run_steadily
@@ -132,31 +129,6 @@ def test_an_admitted_transaction_has_a_status(
         queued = FoundStatus(2, Stage.ADMITTED, Epoch(1), is_queued=True)
         assert await status(slave, later) == queued
         assert await status(slave, bytes(32)) is None
-        slave.close()
-
-    run_steadily(scene())
-
-
-def test_a_shard_that_gets_a_second_replica_keeps_its_waiting_transactions(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The shard is opened again, because from now on it copies its writes."""
-    raw, shard_id = transfer(ALICE, CAROL, 0), ShardId(2)
-
-    async def scene() -> None:
-        slave = open_slave(make_identity(tmp_path))
-        before = slave.registry.led[shard_id]
-        monkeypatch.setattr(before.machine, "_state", Idle())
-        await slave.handle(
-            GATEWAY, Admit(4, [Submission(shard_id, raw, recipient_of(ALICE), 0, False)])
-        )
-        known = first_topology(make_identity(tmp_path).config.places(), 4)
-        slave.follow(known.moved(Move(shard_id, "slave-1", is_more=True)))
-        await until(lambda: slave.registry.led.get(shard_id, before) is not before)
-        await asyncio.sleep(0)  # the pool is handed over in the turn after the shard has opened
-        after = slave.registry.led[shard_id]
-        waiting = [item.candidate.transaction.hash for item in after.machine.pool.waiting()]
-        assert waiting == [keccak(raw)]
         slave.close()
 
     run_steadily(scene())

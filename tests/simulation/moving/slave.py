@@ -30,11 +30,10 @@ if TYPE_CHECKING:
 
 
 class Copied(NamedTuple):
-    """An incomplete copy: its source, its number of blocks, and the pool's contents."""
+    """An incomplete copy: its source, and its number of blocks."""
 
     source: str
     blocks: int
-    pool: str
 
 
 @dataclass
@@ -58,13 +57,11 @@ class Slave:
         self.closed: set[ShardId] = set()
         """Shards with a closed pool."""
         self.copies: dict[MoveId, Copied] = {}
-        self.pools: dict[ShardId, str] = {shard: f"of {shard}" for shard in disk.shards}
         self._world: Final = world
 
     def start(self) -> None:
         self.is_up = True
         self.open, self.closed, self.copies = set(), set(), {}
-        self.pools = {} if self.life else self.pools
         self.arrival = Arrival(self._decide_on_whole())
         self.departure = Departure()
         self._later(self._follow)
@@ -126,7 +123,7 @@ class Slave:
             case target_side.Say():
                 self._world.send(self.name, MASTER, effect.report)
             case target_side.Copy():
-                self.copies[effect.move] = Copied(effect.source, 0, "")
+                self.copies[effect.move] = Copied(effect.source, 0)
                 self._later(partial(self._copy, effect))
             case target_side.Complete():
                 self._later(partial(self._complete, effect))
@@ -146,8 +143,7 @@ class Slave:
     def _adopt(self, effect: target_side.Adopt) -> None:
         shard_id = effect.shard_id
         self.disk.shards[shard_id] = self.disk.whole.pop((shard_id, effect.move))
-        copied = self.copies.pop(effect.move, None)
-        self.pools[shard_id] = copied.pool if copied else ""
+        self.copies.pop(effect.move, None)
         self._open()
 
     def _copy(self, effect: target_side.Copy) -> None:
@@ -157,7 +153,7 @@ class Slave:
         if not source.is_up or effect.shard_id not in source.open:
             self._step(HasFailed(effect.move, "nobody is there"))
             return
-        self.copies[effect.move] = Copied(effect.source, source.disk.shards[effect.shard_id], "")
+        self.copies[effect.move] = Copied(effect.source, source.disk.shards[effect.shard_id])
         self._later(partial(self._step, HasCome(effect.move)))
 
     def _complete(self, effect: target_side.Complete) -> None:
@@ -172,8 +168,7 @@ class Slave:
         if effect.block_hash != block_hash(blocks):  # a new master has forgotten the move
             self._step(HasFailed(effect.move, "it went on"))
             return
-        pool = source.pools.get(effect.shard_id, "")
-        self.copies[effect.move] = Copied(copied.source, blocks, pool)
+        self.copies[effect.move] = Copied(copied.source, blocks)
         self._later(partial(self._make_whole, effect))
 
     def _make_whole(self, effect: target_side.Complete) -> None:

@@ -185,5 +185,3 @@ class World:
             for shard_id in mine:
                 blocks = slave.disk.shards[shard_id]
                 require(blocks == self.master.disk.blocks[shard_id], "a block is lost")
-                kept = self.crashes or slave.pools[shard_id] == f"of {shard_id}"
-                require(bool(kept), "a pool is lost")

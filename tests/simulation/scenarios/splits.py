@@ -73,7 +73,7 @@ def payments_come_before_and_after_the_block_of_a_split_opens(scene):
     seal.until_caught(2)
     _everybody_pays(scene)
     seal.release()
-    assert scene.until_seen(HandOver).candidates
+    assert scene.until_seen(HandOver).waiting
 
 
 @scenario(shards=1, splits=1)

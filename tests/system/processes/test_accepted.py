@@ -72,14 +72,11 @@ def test_waiting_transactions_outlive_a_kill_and_a_rolling_restart(tmp_path):
         leader(cluster)
         gapped = send(cluster, [1])
 
-        def is_saved():
-            saved = b"".join(journals(cluster).values())
-            return all(bytes.fromhex(each[2:]) in saved for each in gapped)
-
         def is_known():
-            return leader(cluster) and stages(cluster, gapped) == {"admitted"}
+            found = stages(cluster, gapped)
+            assert found <= {"admitted"}
+            return found and leader(cluster)
 
-        wait_for(is_saved, "they aren't saved")
         cluster.kill("gateway-0")
         cluster.kill("slave-0")
         wait_for(is_known, "the kill has lost some")

@@ -1,0 +1,1 @@
+"""Replication of txpools: accepted transactions outlive their pool, their process and their host."""

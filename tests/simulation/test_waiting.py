@@ -1,0 +1,112 @@
+"""An accepted transaction survives one host after the other. Each part of the argument for that is needed."""
+
+from __future__ import annotations
+
+import inspect
+import sys
+import textwrap
+
+import pytest
+
+from quarkparsec.waiting import holdings
+from quarkparsec.waiting.machine import WaitingMachine
+from quarkparsec.waiting.session import SyncSession
+from tests import plants
+from tests.settings import amount
+from tests.simulation.waiting.world import LAYOUTS, World
+
+LOST, EARLY = "an accepted transaction is lost", "a hash is returned too early"
+ONE_COPY = "the second copy isn't made again"
+
+BUGS = {
+    "answers before the copy": (
+        WaitingMachine,
+        "_is_copied",
+        "each.confirmed >= version",
+        "True",
+        EARLY,
+    ),
+    "counts its own host": (WaitingMachine, "_apart", "return far", "pass", EARLY),
+    "confirms a part": (SyncSession, "request", "not any(self._unsent.values())", "True", EARLY),
+    "serves a former leader": (
+        WaitingMachine,
+        "_begin_serving",
+        "self.follow(topology)\n    if not _leads_the_same(leader, topology, self.topology):",
+        "if topology.shard_count != self.topology.shard_count:",
+        LOST,
+    ),
+    "collects from a majority only": (
+        WaitingMachine,
+        "_may_show",
+        "heard.issuperset(self._reachable)",
+        "True",
+        LOST,
+    ),
+    "shows its pool before it has joined": (
+        WaitingMachine,
+        "_may_show",
+        "shard.has_joined",
+        "True",
+        "a pending nonce goes back",
+    ),
+    "hides its restart": (
+        WaitingMachine,
+        "sync_wanted",
+        "must_ask = True",
+        "must_ask |= False",
+        "a copy stays for ever",
+    ),
+    "copies only new transactions": (SyncSession, "__init__", "holdings.of(each)", "{}", ONE_COPY),
+    "clears only its own pool": (
+        WaitingMachine,
+        "clear",
+        "session.is_swept = False",
+        "pass",
+        "a cleared transaction is back",
+    ),
+    "renews every lifetime": (
+        holdings,
+        "_refusal",
+        "stranded.hash, stranded.arrived_ms",
+        "stranded.hash, now_ms",
+        "an expired transaction is back",
+    ),
+    "prefers the first copy": (
+        holdings,
+        "_refusal",
+        "is_superseded(stranded, pool)",
+        "pool.with_nonce(stranded.candidate.transaction.sender, stranded.candidate.transaction.nonce)",
+        "lost to the one that it replaced",
+    ),
+}
+"""A function, a piece of its source, what stands there instead, and the symptom."""
+
+SEEDS = {
+    "counts its own host": 3,
+    "collects from a majority only": 5,
+    "hides its restart": 2,
+    "copies only new transactions": 9,
+}
+"""The first seed to try, where 0 takes long or has another symptom."""
+
+
+def plant(monkeypatch, owner, name, right, wrong):
+    function = getattr(owner, name)
+    source, made = textwrap.dedent(inspect.getsource(function)), {}
+    assert source.count(right) == 1
+    exec(source.replace(right, wrong), vars(sys.modules[function.__module__]), made)  # noqa: S102
+    monkeypatch.setattr(owner, name, made[name])
+
+
+@pytest.mark.parametrize("seed", range(amount("SIMULATION_SEEDS", len(LAYOUTS))))
+def test_accepted_transactions_stay_and_dropped_ones_stay_away(seed):
+    assert World(seed).run().accepted_count > 50
+
+
+@pytest.mark.parametrize("bug", BUGS)
+def test_a_planted_bug_is_found(monkeypatch, bug):
+    *change, symptom = BUGS[bug]
+    plant(monkeypatch, *change)
+    plants.expect(
+        plants.Symptom(symptom), lambda seed: World(seed).run(), range(SEEDS.get(bug, 0), 50)
+    )

@@ -1,0 +1,1 @@
+"""Waiting transactions through lost hosts, new leaders, moves and splits."""
