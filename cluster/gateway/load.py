@@ -20,11 +20,13 @@ async def recent_transactions(node: Node, head: RootBlock) -> list[int]:
     recent = range(await _first_since(node, head, head.header.timestamp - LOAD_S), head.number + 1)
     size = min(len(recent), SAMPLED_BLOCKS_MAX)
     sample = [Epoch(recent[each * len(recent) // size]) for each in range(size)]
-    counts = [0] * head.shard_count
+    counts = [0.0] * head.shard_count
     for block in await node.root_blocks(sample):
         for shard_id in block.participants:
-            counts[shard_id] += block.summaries[shard_id].transaction_count
-    return [count and count * len(recent) // size for count in counts]
+            parts = range(shard_id, head.shard_count, block.shard_count)  # after later splits
+            for part in parts:
+                counts[part] += block.summaries[shard_id].transaction_count / len(parts)
+    return [round(count and count * len(recent) / size) for count in counts]
 
 
 async def _first_since(node: Node, head: RootBlock, time_s: int) -> int:

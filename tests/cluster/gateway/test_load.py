@@ -47,3 +47,12 @@ def test_the_load_is_that_of_the_last_ten_minutes(per_minute, load):
 def test_a_new_chain_has_no_load():
     chain = Chain(1)
     assert run_steadily(recent_transactions(chain, chain.block(0))) == [0, 0, 0]
+
+
+def test_transactions_from_before_a_split_count_half_for_each_half():
+    chain = Chain(2)
+    head = chain.block(DAY_S // 30)
+    before = run_steadily(recent_transactions(chain, head))
+    head.shard_count = 6
+    assert before == [0, 19, 2]
+    assert run_steadily(recent_transactions(chain, head)) == [0, 10, 1, 0, 10, 1]
