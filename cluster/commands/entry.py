@@ -37,6 +37,7 @@ SUBCOMMANDS: Final = {
     "withdraw-token": "cluster.commands.access.withdraw_token:main",
     "replace-secrets": "cluster.commands.access.replace_secrets:main",
     "rebalance": "cluster.commands.operating.rebalance:main",
+    "autopilot": "cluster.commands.operating.autopilot:main",
     "audit": "cluster.commands.auditing.command:main",
     "backup": "cluster.commands.backups.backup:main",
     "restore": "cluster.commands.backups.restore:main",

@@ -279,7 +279,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     autopilot: bool | msgspec.UnsetType = msgspec.UNSET
     """Whether the master places and replaces replicas by itself, until `quarkparsec autopilot` changes a setting."""
     max_shards: int | msgspec.UnsetType = msgspec.UNSET
-    """Up to how many shards the autopilot may split, until `quarkparsec autopilot` changes a setting."""
+    """Up to how many shards the autopilot may split. Of this and `quarkparsec autopilot`, the later change holds."""
 
     def zone_of(self, host: str) -> str:
         """The zone of a host; "" if it has none."""

@@ -34,6 +34,7 @@ from cluster.command_line.options import (
     data_dir_option,
     follow_options,
     log_options,
+    max_shards_option,
     start_timeout_option,
 )
 from cluster.command_line.private_keys import password_option
@@ -165,6 +166,7 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     "all keeps everything.",
     show_default="as before, or all",
 )
+@max_shards_option
 @password_option
 @follow_options
 @click.option(

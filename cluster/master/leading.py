@@ -27,6 +27,7 @@ from cluster.following.polling import SourcePoller
 from cluster.following.signing import Signing
 from cluster.limits import DISK_LOOK_MS
 from cluster.master.addresses import SlaveAddresses
+from cluster.master.autopilot import MasterAutopilot
 from cluster.master.copy_stamp import copied_term
 from cluster.master.etcd_log import Deposed
 from cluster.master.filter_keeper import FilterKeeper
@@ -35,16 +36,15 @@ from cluster.master.moves import MasterMoves
 from cluster.master.root_reads import read_root
 from cluster.master.rule_orders import RuleOrders
 from cluster.master.shard_failover import ShardFailover
+from cluster.master.splits import MasterSplits
 from cluster.master.timekeeping import Timekeeping
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import Driver, now_ms
-from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
 from quarkparsec.following.urls import may_have_secret
 from quarkparsec.gateway.resubmission import Clearings
 from quarkparsec.interfaces.store import Store
-from quarkparsec.root.blocks import check_split
 from quarkparsec.root.directory import Directory
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_transfer import Reach, reach_of
@@ -67,7 +67,7 @@ from quarkparsec.root.states import (
 )
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
-from quarkparsec.types import Epoch, Recipient
+from quarkparsec.types import Recipient
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Work
@@ -93,10 +93,11 @@ from quarkparsec.wire.operations import (
     Cleared,
     ClearPools,
     ClockOrder,
-    MakeReady,
+    MoveShard,
     Operation,
+    RemoveSlave,
     Reshard,
-    Resharded,
+    SetAutopilot,
 )
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import (
@@ -119,9 +120,6 @@ STRANGE_SLAVES_MAX: Final = 16
 
 CLOCK_READ_MS: Final = 500
 """How often the master reads the wall clock. After a suspension, block timestamps follow within their resolution."""
-
-MAKE_READY_MS: Final = 2_000
-"""The time for the slaves to prepare for a split. Writing a few megabytes takes 0.1 seconds."""
 
 log = logging.getLogger("master")
 
@@ -162,23 +160,13 @@ class Master:
         """Slaves that are connected but not members, at most STRANGE_SLAVES_MAX."""
         self._clearings: Final = Clearings()
         self._gateways: Final[set[Connection]] = set()
-        self._splits: Final[dict[int, asyncio.Future[Epoch]]] = {}
-        """Requests that wait for a split, by the new number of shards."""
         self._next_look: asyncio.TimerHandle | None = None
         """The next check of the wall clock and the disk."""
         self._trouble = ""
         """Why no new work is accepted; "" if it is."""
         self._thread: Final = ThreadPoolExecutor(1, "root")
         machine = RootMachine(identity.genesis, store, config.retention, _network_of(identity))
-        driver = Driver(
-            "the root chain",
-            machine,
-            store,
-            self._thread,
-            send=self._to_shard,
-            announce=self._announced,
-            stepped=self._stepped,
-        )
+        driver = self._driver_of(machine)
         self.machine: Final = machine
         self.driver: Final = driver
         asking = identity.credentials(Role.GATEWAY, name)  # it asks slaves, and gives no orders
@@ -189,6 +177,10 @@ class Master:
             identity, machine, driver, store, self._signing, self._tell_gateways
         )
         self.moves: Final = MasterMoves(machine, driver, asking, self._tell)
+        self._splits: Final = MasterSplits(machine, driver, self.moves, self._slaves)
+        self._autopilot: Final = MasterAutopilot(
+            identity, machine, driver, self.moves, self._splits, self._health.latest.autopilot
+        )
         self._addresses: Final = SlaveAddresses(machine, driver, asking)
         self._eligibility: Final = Eligibility()
         self._failover: Final = ShardFailover(
@@ -231,6 +223,7 @@ class Master:
             self._next_look.cancel()
         for peer in (*self._slaves.values(), *self._waiting_slaves.values(), *self._gateways):
             peer.close()
+        self._autopilot.close()
         self.moves.close()
         self._addresses.close()
         self._filter.close()
@@ -310,8 +303,6 @@ class Master:
 
     async def _obey(self, message: _Order) -> Message:
         """Do what an operator wants. Raises Rejected."""
-        if isinstance(message, Reshard):
-            return await self._reshard(message.shard_count)
         if isinstance(message, ClockOrder):
             return self._time.obey(message)
         if isinstance(message, ClearPools):
@@ -333,6 +324,16 @@ class Master:
         if isinstance(message, ChangeRules):
             self._signing.tick()
             return await self._rule_orders.change(message)
+        return await self._rearrange(message)
+
+    async def _rearrange(self, message: Operation | Reshard) -> Message:
+        if isinstance(message, Reshard | MoveShard | RemoveSlave):
+            await self._autopilot.give_way()
+        if isinstance(message, Reshard):
+            return await self._splits.split(message.shard_count)
+        if isinstance(message, SetAutopilot):
+            await self._autopilot.change(message)
+            self._tell_health()
         return await self.moves.handle(message)
 
     def _hide_secrets(self, urls: Iterable[str]) -> None:
@@ -358,6 +359,17 @@ class Master:
 
     # --- within
 
+    def _driver_of(self, machine: RootMachine) -> Driver:
+        return Driver(
+            "the root chain",
+            machine,
+            self._store,
+            self._thread,
+            send=self._to_shard,
+            announce=self._announced,
+            stepped=self._stepped,
+        )
+
     def _hear_slave(self, connection: Connection, report: SlaveReport) -> None:
         name, me, eligibility = connection.peer.name, self._folder.name, self._eligibility
         is_lossy = self._health.is_lossy(connection)
@@ -365,6 +377,7 @@ class Master:
         eligibility.hear(name, report.condition, is_lossy=me in lossy)
         self._health.hear(connection, report, self.machine.head.number)
         self._health.hear_of_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
+        self._autopilot.hear(name, report)
         if report.address is not None:
             self._addresses.hear(name, *report.address, report.zone)
         if report.cores is not None:
@@ -389,10 +402,14 @@ class Master:
         self._signing.tick()
         self._poller.tick()
         self._health.avoid(self._topology, self._eligibility.lossy)
-        if self._health.tick(self._topology):
-            self._tell_gateways(self._health.latest)
+        self._tell_health()
+        self._autopilot.tick(self._health.latest, self._eligibility)
         loop = asyncio.get_running_loop()
         self._next_look = loop.call_later(CLOCK_READ_MS / 1000, self._look_around)
+
+    def _tell_health(self) -> None:
+        if self._health.tick(self._topology, self._autopilot.view):
+            self._tell_gateways(self._health.latest)
 
     def _take_shortage(self, reason: str) -> None:
         if reason == self._trouble:
@@ -505,7 +522,8 @@ class Master:
                 self.machine.pace,
             )
             self._tell_gateways(RootCommitted(block, first_kept, pace.backlog_ms, pace.lingers))
-            self._tell_split(effect.block)
+            self._splits.committed(effect.block)
+            self._autopilot.committed(effect.block)
             self._rule_orders.committed(effect.block)
             self._poller.committed()
         elif isinstance(effect, HeadAdvanced):
@@ -534,26 +552,6 @@ class Master:
             self.moves.slave_down(name)
         for name in [name for name in self._waiting_slaves if topology.slave(name) is not None]:
             self._meet(name, self._waiting_slaves.pop(name))
-
-    async def _reshard(self, shard_count: int) -> Resharded:
-        """Split the shards, and wait for the root block that does it. Raises Rejected."""
-        self.machine.role.check_produces()
-        check_split(self.machine.head, shard_count)
-        self.moves.check_rest()
-        slaves = self._slaves.values()
-        preparing = (slave.request(MakeReady(), MAKE_READY_MS) for slave in slaves)
-        await asyncio.gather(*preparing, return_exceptions=True)  # it only makes the split quicker
-        await self.moves.settle()
-        self.moves.check_rest()  # a move may have begun meanwhile
-        self.driver.run(lambda: self.machine.reshard(now_ms(), shard_count))
-        split = self._splits[shard_count] = asyncio.get_running_loop().create_future()
-        log.info("splitting the shards: there will be %d", shard_count)
-        return Resharded(await asyncio.shield(split), shard_count)
-
-    def _tell_split(self, block: RootBlock) -> None:
-        split = self._splits.pop(block.shard_count, None)
-        if split is not None:
-            split.set_result(block.number)
 
     def _follow(self, connection: Connection) -> None:
         for cleared in self._clearings.missed(now_ms()):  # before anything that makes it resubmit

@@ -82,7 +82,7 @@ class MasterMoves:
         match operation:
             case MoveShard():
                 await self.settle()
-                self.begin(Move(operation.shard_id, operation.slave))
+                self.begin(Move(operation.shard_id, operation.slave, operation.instead_of))
             case AddSlave():
                 await self._add(SlavePlace(operation.name, operation.host, operation.port))
             case RemoveSlave():
@@ -105,12 +105,16 @@ class MasterMoves:
         """Start to move a shard. If the slave has a replica already, it will only lead. Raises Rejected."""
         if self._machine.splits:
             raise Rejected("the shards are being split; move them afterwards")
-        if move.shard_id in self._machine.topology.followed_by(move.slave):
+        if not move.instead_of and move.shard_id in self._machine.topology.followed_by(move.slave):
             self._driver.run(lambda: self._machine.prefer(now_ms(), move.shard_id, move.slave))
             log.info("%s will lead shard %d", move.slave, move.shard_id)
             return
         self._carry_out(self.mover.begin(now_ms(), move))
         log.info("moving shard %d to %s", move.shard_id, move.slave)
+
+    def cancel(self, reason: str) -> None:
+        """End the current move, unless it is too late for that."""
+        self._carry_out(self.mover.cancel(now_ms(), reason))
 
     def dismiss(self, name: str, host_leaves: bool = False) -> None:
         """Move all shards away from a slave, then remove it. Raises Rejected."""

@@ -164,6 +164,13 @@ class Mover:
         self._state = self._go_on_draining(self._drain)
         return self._take_effects()
 
+    def cancel(self, now_ms: int, reason: str) -> list[Effect]:
+        """End the current move as a failure, unless its topology is being written; rule 3."""
+        self._now_ms = now_ms
+        if isinstance(self._state, BeforeTheWrite):
+            self._state = self._fail(self._state, reason)
+        return self._take_effects()
+
     def step(self, now_ms: int, event: Event) -> list[Effect]:
         """Handle one event."""
         self._now_ms = now_ms

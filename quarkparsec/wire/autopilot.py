@@ -6,12 +6,20 @@ from typing import Final
 
 from msgspec import Struct
 
+from quarkparsec.codec.durations import duration_text
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
-from quarkparsec.types import is_shard_count
+from quarkparsec.types import ShardId, is_shard_count
 
 REPLACE_AFTER_MS: Final = 300_000
 """By default, a slave is lost after so long an absence. A reboot or an upgrade takes less."""
+
+REPLACE_AFTER_RANGE_MS: Final = (5_000, 365 * 86_400_000)
+"""What an operator may choose instead. The restart of a process takes a few seconds."""
+
+NO_AUTOPILOT: Final = (
+    "there is no autopilot on a development chain, or until masters and gateways are upgraded"
+)
 
 
 class AutopilotSettings(Struct, frozen=True, array_like=True):
@@ -21,6 +29,15 @@ class AutopilotSettings(Struct, frozen=True, array_like=True):
     max_shards: int = 0
     """No split leads to more shards. With 0, there is none."""
     replace_after_ms: int = REPLACE_AFTER_MS
+    configured_max: int = 0
+    """The `max_shards` that cluster.json had when these settings were made. A later change of that file holds."""
+
+    @property
+    def text(self) -> str:
+        """The settings in words."""
+        splits = f"splits up to {self.max_shards} shards" if self.max_shards else "never splits"
+        does = f"replaces replicas after {duration_text(self.replace_after_ms)}, and {splits}"
+        return f"on: it {does}" if self.is_on else f"paused; when on, it {does}"
 
 
 class StepView(Struct, frozen=True, array_like=True):
@@ -43,6 +60,8 @@ class AutopilotView(Struct, frozen=True, array_like=True):
     """Why it leaves something undone; "" if it doesn't."""
     loads: tuple[float, ...] = ()
     """The shards' loads by which it spreads the leaders. Empty until the chain has had a lasting backlog."""
+    vacated: tuple[tuple[ShardId, str, int], ...] = ()
+    """The shards that were lately moved, each with the slave that it has left, and when."""
 
 
 def check_max_shards(count: int) -> None:
@@ -50,4 +69,13 @@ def check_max_shards(count: int) -> None:
     if count and not (is_shard_count(count) and count <= SHARDS_MAX):
         raise InvalidInput(
             f"the maximum number of shards is a power of two up to {SHARDS_MAX}, or 0 for no splits, not {count}"
+        )
+
+
+def check_replace_after(time_ms: int) -> None:
+    """Raise InvalidInput unless a slave may count as lost after this time."""
+    least_ms, most_ms = REPLACE_AFTER_RANGE_MS
+    if not least_ms <= time_ms <= most_ms:
+        raise InvalidInput(
+            f"replicas are replaced after {duration_text(least_ms)} to {duration_text(most_ms)}"
         )

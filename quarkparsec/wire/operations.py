@@ -11,6 +11,7 @@ from __future__ import annotations
 import msgspec
 
 from quarkparsec.types import Recipient, ShardId
+from quarkparsec.wire.autopilot import AutopilotSettings
 from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.queries import BusMessage
 
@@ -77,6 +78,21 @@ class MoveShard(BusMessage, frozen=True):
 
     shard_id: ShardId
     slave: str
+    instead_of: str = ""
+    """The slave whose replica moves. Without one, `slave` gets the shard to lead."""
+
+
+class SetAutopilot(BusMessage, frozen=True):
+    """Change those settings of the autopilot that aren't None: Moves. A master of release 0.9.0 doesn't know this."""
+
+    is_on: bool | None = None
+    max_shards: int | None = None
+    replace_after_ms: int | None = None
+
+    def applied_to(self, settings: AutopilotSettings) -> AutopilotSettings:
+        """The settings with this change."""
+        given = {name: it for name, it in msgspec.structs.asdict(self).items() if it is not None}
+        return msgspec.structs.replace(settings, **given)
 
 
 class AddSlave(BusMessage, frozen=True):
@@ -156,7 +172,7 @@ class PoolsCleared(BusMessage, frozen=True):
     """How long ago that was. A gateway that connects may have missed it."""
 
 
-Operation = MoveShard | AddSlave | RemoveSlave | ReadMoves
+Operation = MoveShard | AddSlave | RemoveSlave | ReadMoves | SetAutopilot
 ClockOrder = ReadClock | ConfirmClock
 OperationMessage = (
     Operation

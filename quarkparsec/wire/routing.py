@@ -38,6 +38,8 @@ class Tally(Struct, frozen=True, array_like=True):
     """The address whose entry of a mapping the slot is, if a formula knows it."""
     fill: float = 0
     """The share of the block's gas limit that they have used."""
+    is_lone: bool = False
+    """Whether all are from one sender, so that the block can't show what several would share."""
 
 
 class Routes(Struct, frozen=True, array_like=True):

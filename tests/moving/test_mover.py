@@ -133,6 +133,16 @@ def test_only_reports_of_the_slave_concerned_count(state: type, liar: str, repor
     assert scene.mover.state == before
 
 
+def test_a_move_can_be_cancelled_until_its_topology_is_being_written():
+    early, late = Scene(), Scene()
+    early.bring_to(AwaitingArrival)
+    assert ReleaseShard(SHARD) in early.mover.cancel(0, "no")
+    assert (early.mover.under_way, early.mover.statuses[-1].reason) == ("", "no")
+    late.bring_to(WritingTopology)
+    assert late.mover.cancel(0, "no") == []
+    assert late.mover.under_way
+
+
 def test_progress_is_reported_and_postpones_the_timeout() -> None:
     scene = Scene()
     scene.begin()

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
-from cluster.commands.operating.burden import topology_of
+from cluster.commands.operating.surveying import topology_of
 from quarkparsec.following.urls import shown_url
-from quarkparsec.moving.plan import next_to_separate, per_host
-from quarkparsec.types import ShardId
+from quarkparsec.placement.planner import separations
+from quarkparsec.placement.survey import Survey
 
 View = Mapping[str, Any]
 
@@ -307,21 +307,26 @@ def _risks(view: View) -> Iterator[str]:
 
 
 def _shared_hosts(view: View) -> Iterator[str]:
-    """Shards with several replicas on one host, although the cluster has hosts enough to keep them further apart."""
+    """Shards with several replicas on one host or in one zone, although they could be further apart."""
     if not view.get("hosts"):
         return
-    topology = topology_of(view)
-    found: dict[str, list[int]] = {}
-    for number, group in enumerate(topology.groups):
-        has_hosts_enough = int(view["hostCount"], 16) >= len(group.replicas)
-        if next_to_separate(topology, ShardId(number)):
-            found.setdefault("Run", []).append(number)
-        elif has_hosts_enough and per_host(topology, group.replicas)[0] > 1:
-            found.setdefault("Add a slave on a host that has none, and run", []).append(number)
-    for remedy, numbers in found.items():
+    survey = Survey(topology_of(view))
+    movable = {step.move.shard_id for step in separations(survey)}
+    found: dict[tuple[str, str], list[int]] = {}
+    for shard_id in survey.whole_shards:
+        hosts = survey.sharing(shard_id).hosts
+        place = "host" if hosts[0] > 1 else "zone"
+        if shard_id in movable:
+            found.setdefault((place, "Run"), []).append(shard_id)
+        elif place == "host" and int(view["hostCount"], 16) >= sum(hosts):
+            found.setdefault((place, "Add a slave on a host that has none, and run"), []).append(
+                shard_id
+            )
+    otherwise = ", or wait for the autopilot" if (view.get("autopilot") or {}).get("on") else ""
+    for (place, remedy), numbers in found.items():
         yield (
-            f"Replicas of {_shards(numbers).lower()} share a host, whose loss can lose receipts. "
-            f"{remedy} quarkparsec rebalance."
+            f"Replicas of {_shards(numbers).lower()} share a {place}, whose loss can lose receipts. "
+            f"{remedy} quarkparsec rebalance{otherwise}."
         )
 
 

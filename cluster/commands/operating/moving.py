@@ -9,25 +9,54 @@ from rich.console import Console
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster.access.rpc_client import RpcClient
+from cluster.commands.operating.surveying import Surveyed, topology_of
 from quarkparsec.errors import Rejected
-from quarkparsec.root.topology import Move
+from quarkparsec.placement.planner import next_step
+from quarkparsec.root.topology import Move, Topology
 from quarkparsec.wire.moves import MoveStage
 
 POLL_S: Final = 0.1
+SETTLING_S: Final = 5.0
+"""A leader transfer takes less, unless its slave is unable to lead."""
 OVER: Final = (MoveStage.DONE.value, MoveStage.FAILED.value)
 
 
-async def do_moves(admin: RpcClient, moves: tuple[Move, ...], console: Console) -> None:
-    """Carry out the moves in their order. Raises Rejected at the first one that fails."""
+async def level(admin: RpcClient, surveyed: Surveyed, console: Console) -> None:
+    """Make the planner's moves. Raises Rejected at the first one that fails.
+
+    Each is planned from where the replicas are by then, because the autopilot may have moved one.
+    """
+    survey = surveyed.survey.with_topology(await settled_topology(admin))
     with _progress(console) as progress:
-        for move in moves:
-            begun = await admin.call("admin_moveShard", move.shard_id, move.slave)
-            latest = begun["moves"][-1:]
-            if [(int(each["shardId"], 16), each["to"]) for each in latest] == [
-                (move.shard_id, move.slave)
-            ]:
-                await _watch(admin, latest[0], progress)
-            await _await_leader(admin, move, progress)
+        while step := next_step(survey, surveyed.rules):
+            try:
+                await _move(admin, step.move, progress)
+            except Rejected:
+                replicas = (await settled_topology(admin)).groups[step.move.shard_id].replicas
+                if {*replicas} == {*survey.topology.groups[step.move.shard_id].replicas}:
+                    raise
+            survey = survey.with_topology(await settled_topology(admin))
+
+
+async def settled_topology(admin: RpcClient) -> Topology:
+    """The topology once each shard has the leader that it should have, or after a wait for that."""
+    for _ in range(round(SETTLING_S / POLL_S)):
+        topology = topology_of(await admin.call("admin_status"))
+        if all(group.leader == group.replicas[0] for group in topology.groups):
+            break
+        await asyncio.sleep(POLL_S)
+    return topology
+
+
+async def _move(admin: RpcClient, move: Move, progress: Progress) -> None:
+    slaves = filter(None, (move.slave, move.instead_of))
+    begun = await admin.call("admin_moveShard", move.shard_id, *slaves)
+    for latest in begun["moves"][-1:]:
+        is_this = (int(latest["shardId"], 16), latest["to"]) == (move.shard_id, move.slave)
+        if is_this and latest["stage"] != MoveStage.FAILED.value:
+            await _watch(admin, latest, progress)
+    if not move.instead_of:
+        await _await_leader(admin, move, progress)
 
 
 async def drain_host(admin: RpcClient, host: str, console: Console) -> None:

@@ -12,6 +12,7 @@ from rich.text import Text
 
 from cluster.commands.allow_lists import EVERYBODY, NOBODY, how_many
 from cluster.commands.members.consequences import unapproved
+from cluster.commands.operating.autopilot import autopilot_lines
 from cluster.commands.operating.busiest import busiest
 from cluster.commands.operating.diagnosis import View, since
 from cluster.commands.operating.fee_options import FEE_RULES, shown_fee_rule
@@ -23,9 +24,13 @@ from quarkparsec.chain.rules import (
 )
 from quarkparsec.codec.plurals import counted
 from quarkparsec.jsonrpc.views.rules import values_view
+from quarkparsec.root.survival import survival_text
 from quarkparsec.types import Epoch
 
 KINDS: Final = {"master": "masters", "etcd": "etcd", "slave": "slaves", "gateway": "gateways"}
+
+STEPS_SHOWN: Final = 3
+"""The autopilot's last steps. `quarkparsec autopilot` shows more."""
 
 _RULES: Final = {
     "fork": "{}",
@@ -65,12 +70,37 @@ def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableTyp
     verdict = [Text("Everything works.", "green")] if not problems else []
     return Group(
         title,
+        *_survival(view),
         Padding(_shards(view, now_s), (1, 0)),
         Padding(_processes(view, now_s), (0, 0, 1, 0)),
         *busiest(view.get("load")),
         *verdict,
         *(Text.assemble(("! ", "bold red"), problem) for problem in problems),
     )
+
+
+def _survival(view: View) -> Iterator[Text]:
+    """How many hosts may be lost. A gateway of release 0.9.0 doesn't say, nor does one of a stopped chain."""
+    if not (survives := view.get("survives")):
+        if view["trouble"]:
+            yield Text(f"{survival_text(0, None)}.", "red")
+        return
+    hosts, zones = int(survives["hosts"], 16), survives["zones"] and int(survives["zones"], 16)
+    text = survival_text(hosts, zones)
+    if int(view["hostCount"], 16) == 1 and len(view["hosts"]) == 1:
+        yield Text(f"{text}: everything runs on one.", "dim")
+    elif hosts < int(view["replicaCount"], 16) // 2:
+        yield Text(f"{text} now, because of {survives['limit']}.", "yellow")
+    else:
+        yield Text(f"{text}.")
+
+
+def _autopilot(view: View, now_s: float) -> Iterator[tuple[str, str]]:
+    """The autopilot, unless a single machine has never used it."""
+    autopilot = view.get("autopilot")
+    if autopilot and (autopilot["on"] or autopilot["steps"] or len(view["hosts"]) > 1):
+        for number, line in enumerate(autopilot_lines(autopilot, now_s, STEPS_SHOWN)):
+            yield "" if number else "autopilot", line
 
 
 def _shards(view: View, now_s: float) -> Table:
@@ -121,7 +151,8 @@ def _processes(view: View, now_s: float) -> Table:
             table.add_row("release", Text(release))
         else:
             table.add_row(Text(f"release {release}"), Text(", ".join(runners)))
-    for heading, text in (*_rules(view), *_network(view), *_members(view), *_index(view)):
+    rows = *_rules(view), *_network(view), *_members(view), *_index(view), *_autopilot(view, now_s)
+    for heading, text in rows:
         table.add_row(heading, Text(text))
     return table
 

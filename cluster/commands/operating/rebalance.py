@@ -13,13 +13,14 @@ from rich.table import Table
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.burden import look
-from cluster.commands.operating.moving import do_moves, drain
+from cluster.commands.operating.moving import drain, level
+from cluster.commands.operating.surveying import look
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
 from quarkparsec.errors import Rejected
-from quarkparsec.moving.plan import carried, led_from, level
-from quarkparsec.root.topology import Move, Topology
+from quarkparsec.moving.plan import after_move
+from quarkparsec.placement.planner import Step, plan
+from quarkparsec.root.topology import Topology
 
 MEBIBYTE = 2**20
 
@@ -38,9 +39,10 @@ MEBIBYTE = 2**20
 def main(data_dir: Path, yes: bool, dry_run: bool, remove: str | None) -> None:
     """Balance the load of the slaves in a running cluster.
 
-    Shows the load of each slave, proposes which shards to move, and moves them if you agree. It also separates
-    replicas of a shard that share a host. A shard keeps working
-    while it moves, except for a moment at the end. Ctrl-C stops this script, but not the move that has started.
+    Shows the load of each slave, proposes which shards to move, and moves them if you agree. These are the
+    autopilot's moves: they keep a shard's replicas apart, and even out leaders, replicas and disks. A shard keeps
+    working while it moves, except for a moment at the end. Ctrl-C stops this script, but not the move that has
+    started.
     """
     asyncio.run(_rebalance(data_dir, Console(), is_sure=yes, dry_run=dry_run, leaving=remove))
 
@@ -49,8 +51,9 @@ async def _rebalance(
     data_dir: Path, console: Console, *, is_sure: bool, dry_run: bool, leaving: str | None
 ) -> None:
     async with admin_client(data_dir) as admin:
-        topology, transactions, sizes = await look(admin, leaving)
-        console.print(_table(topology, transactions, sizes))
+        survey, transactions, rules = surveyed = await look(admin, leaving)
+        topology = survey.topology
+        console.print(_table(topology, transactions, list(survey.sizes_bytes.values())))
         _warn_of_few_hosts(topology, leaving, console)
         if leaving is not None:
             if topology.slave(leaving) is None:
@@ -62,14 +65,13 @@ async def _rebalance(
                 DataDirectory(data_dir).forget_slave(leaving)
                 console.print(f"{leaving} was removed from the cluster")
             return
-        moves = level(topology, transactions)
-        if not moves:
+        if not (steps := list(plan(survey, rules))):
             console.print("The load is balanced; there is nothing to move")
             return
-        _propose(topology, transactions, moves, console)
+        _propose(topology, transactions, steps, console)
         if not dry_run:
             _confirm("Move these shards?", is_sure=is_sure)
-            await do_moves(admin, moves, console)
+            await level(admin, surveyed, console)
 
 
 def _warn_of_few_hosts(topology: Topology, leaving: str | None, console: Console) -> None:
@@ -102,18 +104,21 @@ def _numbers(transactions: int, size_bytes: int) -> tuple[str, str]:
 
 
 def _propose(
-    topology: Topology, transactions: Sequence[int], moves: Sequence[Move], console: Console
+    topology: Topology, transactions: Sequence[int], steps: Sequence[Step], console: Console
 ) -> None:
     after = topology
-    for move in moves:
-        before, after = after.groups[move.shard_id], led_from(after, move)
-        dropped = set(before.replicas) - {before.leader, *after.groups[move.shard_id].replicas}
-        why = "".join(
-            f"; {each} drops its replica, to keep them on different hosts" for each in dropped
+    for move, source, reason, dropped, _ in steps:
+        what = "" if source == after.holder(move.shard_id) else " (a replica)"
+        also = dropped and f"; {dropped} drops its replica, to keep them apart"
+        after = after_move(after, move)
+        console.print(
+            f"shard {move.shard_id}: {source} → {move.slave}{what}, because {reason}{also}"
         )
-        console.print(f"shard {move.shard_id}: {before.leader} → {move.slave}{why}")
-    then = carried(after, transactions)
-    parts = (f"{name} {len(after.shards_of(name))} ({load:,})" for name, load in then.items())
+    led = {slave.name: after.shards_of(slave.name) for slave in after.slaves}
+    parts = (
+        f"{name} {len(some)} ({sum(transactions[it] for it in some):,})"
+        for name, some in led.items()
+    )
     console.print(f"Shards per slave afterwards (recent transactions): {', '.join(parts)}")
 
 

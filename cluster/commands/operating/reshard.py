@@ -14,12 +14,11 @@ from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, T
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
-from cluster.commands.operating.burden import look
-from cluster.commands.operating.moving import do_moves
+from cluster.commands.operating.moving import level
+from cluster.commands.operating.surveying import look
 from cluster.local.directory.admin_port import admin_client
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.limits import SHARDS_MAX
-from quarkparsec.moving.plan import level
 from quarkparsec.types import is_shard_count
 
 POLL_S: Final = 0.2
@@ -70,8 +69,7 @@ async def _spread(admin: RpcClient, console: Console) -> None:
     holders = {replica["name"] for shard in status["shards"] for replica in shard["replicas"]}
     if all(slave["name"] in holders for slave in status["slaves"]):
         return
-    burden = await look(admin)
-    await do_moves(admin, level(burden.topology, burden.transactions), console)
+    await level(admin, await look(admin), console)
 
 
 async def _wait_until_swept(admin: RpcClient, progress: Progress) -> None:

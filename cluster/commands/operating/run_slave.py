@@ -61,8 +61,8 @@ def main(
 ) -> None:
     """Add a slave to a running cluster, and run it on this machine until Ctrl-C.
 
-    A new slave holds no shards; run quarkparsec rebalance to move some there. From now on, the launcher starts this
-    slave, too. The slave exits once it is removed from the cluster.
+    A new slave holds no shards until the autopilot or quarkparsec rebalance moves some there. From now on, the
+    launcher starts this slave, too. The slave exits once it is removed from the cluster.
     """
     directory = DataDirectory(data_dir)
     directory.check_is_there()
@@ -129,5 +129,5 @@ async def _join(
         await add_slave(admin, slave, timeout_s, lambda: progress.advanced_s, rollback.commit)
     rollback.commit()
     console.print(
-        f"{slave.name} has joined the cluster. Run quarkparsec rebalance to move shards to it"
+        f"{slave.name} has joined the cluster. The autopilot or quarkparsec rebalance moves shards to it"
     )

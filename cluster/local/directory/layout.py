@@ -37,6 +37,7 @@ from types import MappingProxyType
 from typing import Final, NamedTuple
 
 import click
+import msgspec
 from msgspec.structs import replace
 
 from cluster.command_line.private_keys import PROMPT, Password
@@ -110,6 +111,7 @@ class Options(NamedTuple):
     rules: ClientRules = ClientRules()
     dev: bool = False
     """Whether it is a development chain."""
+    max_shards: int | None = None
     keep_blocks: str | None = None
     """The blocks to keep. None means as before, or else all."""
     joining: Joining = Joining()
@@ -262,6 +264,8 @@ class DataDirectory:
             plan = _plan_first_start(options, ports, track)
             self._check_replaces_nothing(plan)
         config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
+        if options.max_shards is not None:
+            config = msgspec.structs.replace(config, autopilot=True, max_shards=options.max_shards)
         config = with_access(with_limits(config, options.limits), options.access, self.path)
         config = options.joining.applied_to(with_gateway_processes(config, options.gateways))
         if options.joining.anchor and not config.follow:
@@ -527,6 +531,8 @@ def check_options(options: Options) -> None:
         raise InvalidInput("a development chain has one replica; start it without --replicas")
     if options.dev and (options.gateways or 1) > 1:
         raise InvalidInput("a development chain runs in one process; start it without --gateways")
+    if options.max_shards and options.dev:
+        raise InvalidInput("a development chain has no autopilot; leave out --max-shards or --dev")
     if parse_retention(options.keep_blocks or "all") is not None and options.dev:
         raise InvalidInput(
             "a development chain may go back to any block, so it keeps all; start it without --keep-blocks"

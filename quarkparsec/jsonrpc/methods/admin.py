@@ -9,7 +9,7 @@ from typing import Any, Final
 from quarkparsec.chain.rules import ChainRules, RuleChange
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data, quantity
-from quarkparsec.errors import answer_of
+from quarkparsec.errors import Rejected, answer_of
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.network import parse_number
 from quarkparsec.jsonrpc.arguments.rule_change import (
@@ -30,10 +30,17 @@ from quarkparsec.jsonrpc.arguments.scalars import (
 )
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.node import Operator
-from quarkparsec.jsonrpc.views.cluster import clock_view, cluster_view, moves_view, places_view
+from quarkparsec.jsonrpc.views.cluster import (
+    autopilot_view,
+    clock_view,
+    cluster_view,
+    moves_view,
+    places_view,
+)
 from quarkparsec.jsonrpc.views.marks import transaction_count
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Epoch, Recipient, ShardId
+from quarkparsec.wire.autopilot import NO_AUTOPILOT, check_max_shards, check_replace_after
 from quarkparsec.wire.members import BeginAttesting
 from quarkparsec.wire.network import Appoint, HandOverTo, PauseFollowing, PauseStatus, Resume
 from quarkparsec.wire.operations import (
@@ -44,6 +51,7 @@ from quarkparsec.wire.operations import (
     ReadMoves,
     RemoveSlave,
     RulesChanged,
+    SetAutopilot,
 )
 from quarkparsec.wire.queries import Encoded
 
@@ -143,9 +151,27 @@ def _changed_view(done: RulesChanged) -> dict[str, Any]:
     }
 
 
-async def move_shard(operator: Operator, shard_id: int, slave: str) -> dict[str, Any]:
-    """Start moving a shard to another slave, while it keeps working."""
-    return moves_view(await operator.operate(MoveShard(ShardId(shard_id), slave)))
+async def move_shard(
+    operator: Operator, shard_id: int, slave: str, instead_of: str
+) -> dict[str, Any]:
+    """Start moving a shard to another slave, while it keeps working. A second slave says which replica moves."""
+    if instead_of and operator.cluster_view().member_status.autopilot is None:
+        raise Rejected("this master can only move a shard's leader; leave out the second slave")
+    return moves_view(await operator.operate(MoveShard(ShardId(shard_id), slave, instead_of)))
+
+
+async def set_autopilot(
+    operator: Operator, is_on: bool | None, max_shards: int | None, replace_after_s: int | None
+) -> dict[str, Any] | None:
+    """Turn the autopilot on or pause it, and set its limits. A null leaves that setting as it is."""
+    check_max_shards(max_shards or 0)
+    replace_after_ms = None if replace_after_s is None else 1_000 * replace_after_s
+    if replace_after_ms is not None:
+        check_replace_after(replace_after_ms)
+    if operator.cluster_view().member_status.autopilot is None:
+        raise Rejected(NO_AUTOPILOT)
+    await operator.operate(SetAutopilot(is_on, max_shards, replace_after_ms))
+    return autopilot_view(operator.cluster_view().member_status.autopilot)
 
 
 async def add_slave(operator: Operator, name: str, host: str, port: int) -> dict[str, Any]:
@@ -201,7 +227,20 @@ _METHODS: Final = (
     Method("admin_status", status, (), Cost.MEMORY),
     Method("admin_reshard", reshard, (Argument("shard count", parse_count),), Cost.MEMORY),
     Method(
-        "admin_moveShard", move_shard, (Argument("shard id", parse_count), _SLAVE), Cost.MEMORY
+        "admin_moveShard",
+        move_shard,
+        (Argument("shard id", parse_count), _SLAVE, Argument("instead of", parse_slave_name, "")),
+        Cost.MEMORY,
+    ),
+    Method(
+        "admin_setAutopilot",
+        set_autopilot,
+        (
+            Argument("on", parse_bool, None),
+            Argument("max shards", parse_count, None),
+            Argument("replace after", parse_count, None),
+        ),
+        Cost.MEMORY,
     ),
     Method(
         "admin_addSlave",

@@ -25,6 +25,8 @@ _PROGRESS: Final = frozenset(
         "feesPending",
         "sweptPercent",
         "processes",
+        "survives",
+        "autopilot",
         "replicas",
         "starving",
         "lag",

@@ -176,6 +176,7 @@ _AUTOPILOT: Final = record(
         "maxShards": QUANTITY,
         "replaceAfterSeconds": QUANTITY,
         "waiting": or_null(TEXT),
+        "loads": list_of(QUANTITY),
         "steps": list_of(
             record({"time": QUANTITY, "action": TEXT, "reason": TEXT, "error": or_null(TEXT)})
         ),

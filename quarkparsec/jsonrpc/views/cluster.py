@@ -43,7 +43,7 @@ def cluster_view(
         "hostCount": quantity(cluster.host_count),
         "hosts": [{"slaves": list(it), "zone": zones.get(it[0]) or None} for it in cluster.hosts],
         "survives": _survival_view(cluster),
-        "autopilot": _autopilot_view(cluster.member_status.autopilot),
+        "autopilot": autopilot_view(cluster.member_status.autopilot),
         "shards": [
             {
                 "shardId": quantity(shard.shard_id),
@@ -79,7 +79,8 @@ def _survival_view(cluster: ClusterView) -> dict[str, Any] | None:
     }
 
 
-def _autopilot_view(autopilot: AutopilotView | None) -> dict[str, Any] | None:
+def autopilot_view(autopilot: AutopilotView | None) -> dict[str, Any] | None:
+    """The settings of the autopilot, its last steps, and what it waits for."""
     if autopilot is None:
         return None
     return {
@@ -87,6 +88,7 @@ def _autopilot_view(autopilot: AutopilotView | None) -> dict[str, Any] | None:
         "maxShards": quantity(autopilot.settings.max_shards),
         "replaceAfterSeconds": quantity(autopilot.settings.replace_after_ms // 1_000),
         "waiting": autopilot.waiting or None,
+        "loads": [quantity(round(1_000 * each)) for each in autopilot.loads],
         "steps": [
             {
                 "time": quantity(each.time_s),

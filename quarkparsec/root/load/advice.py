@@ -131,12 +131,9 @@ class _Analysis:
         return self._more("the load is mostly payments, and those of different senders divide")
 
     def _slot(self) -> _Verdict | None:
-        slots_us = Counter[bytes]()
-        for (_, slot), time_us in self._busy.slots_us.items():
-            slots_us[slot] += time_us
-        if not slots_us:
+        if not (slots_us := self._busy.slots_us):
             return None
-        ((slot, time_us),), total_us = slots_us.most_common(1), self._busy.time_us
+        (slot, time_us), total_us = self._busy.hottest_slot(), self._busy.time_us
         name = slot_name(slot, self._busy.holders.get(slot, b""))
         reason = (
             f"the calls that change {name} run one after another, "

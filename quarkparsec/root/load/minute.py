@@ -50,6 +50,8 @@ class ContractSums:
     """The time of those that ran while the balancer held them at home."""
     shards: int = 0
     """A bit for each shard that ran any."""
+    lone_us: int = 0
+    """The time of those without a shared slot whose block had none from another sender."""
 
     def add(self, other: ContractSums) -> None:
         """Count further calls."""
@@ -58,6 +60,7 @@ class ContractSums:
         self.time_us += other.time_us
         self.away_us += other.away_us
         self.held_us += other.held_us
+        self.lone_us += other.lone_us
         self.shards |= other.shards
 
 
@@ -98,12 +101,26 @@ class Period:
     def time_us(self) -> int:
         return self.ran_us.total()
 
+    def hottest_slot(self) -> tuple[bytes, int]:
+        """The shared slot whose calls took most time, whichever contract they entered, and that time."""
+        times_us = Counter[bytes]()
+        for (_, slot), time_us in self.slots_us.items():
+            times_us[slot] += time_us
+        return times_us.most_common(1)[0] if times_us else (b"", 0)
+
     def count(self, shard_id: ShardId, tally: Tally, *, is_held: bool) -> None:
         """Count calls that a shard has run."""
         time_us, away_us = tally.time_us, tally.time_us * (shard_id != tally.home)
+        lone_us = time_us * (tally.is_lone and not tally.slot)
         self.contracts[tally.contract].add(
             ContractSums(
-                tally.calls, tally.hindered, time_us, away_us, time_us * is_held, 1 << shard_id
+                tally.calls,
+                tally.hindered,
+                time_us,
+                away_us,
+                time_us * is_held,
+                1 << shard_id,
+                lone_us,
             )
         )
         self.ran_us[shard_id] += time_us

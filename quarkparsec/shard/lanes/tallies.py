@@ -112,7 +112,10 @@ class Tallies:
             holder = holder_of(calls[0].transaction, name) if is_asked else b""
             count = sum([each.weight for each in calls])
             fill = sum([each.weight * each.gas for each in calls]) / self._draft.context.gas_limit
-            tallies.append(Tally(contract, name, home, count, time_us, hindered, holder, fill))
+            is_lone = all(each.transaction.sender == calls[0].transaction.sender for each in calls)
+            tallies.append(
+                Tally(contract, name, home, count, time_us, hindered, holder, fill, is_lone)
+            )
         return tuple(tallies)
 
     def _shared(self) -> dict[bytes, int]:

@@ -137,7 +137,7 @@ def test_every_script_of_the_node_is_a_subcommand() -> None:
         for module in re.findall(r"from (cluster\S+) import main", path.read_text())
     }
     without_script = "log", "pause", "rewind", "confirm-clock"  # scripts/quarkparsec runs these
-    without_script += "new-token", "withdraw-token", "replace-secrets", "add-key"
+    without_script += "new-token", "withdraw-token", "replace-secrets", "add-key", "autopilot"
     assert rpc_ports == {
         name: it for name, it in SUBCOMMANDS.items() if name not in without_script
     }

@@ -10,6 +10,8 @@ from quarkparsec.chain.rules import RuleChange
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.types import ShardId
+from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView
+from quarkparsec.wire.member_status import MemberStatus
 from quarkparsec.wire.members import BeginAttesting
 from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.network import Appoint, HandOverTo, Resume
@@ -23,6 +25,7 @@ from quarkparsec.wire.operations import (
     ReadClock,
     ReadMoves,
     RemoveSlave,
+    SetAutopilot,
 )
 from tests.jsonrpc.cluster import Did, Door, sign
 from tests.jsonrpc.operated_cluster import OperatedCluster
@@ -127,6 +130,17 @@ def test_the_clock_is_read_and_confirmed_in_seconds(door, cluster) -> None:
     assert door.request("admin_confirmClock", "0x9") == times | {"warning": None}
     door.request("admin_confirmClock")
     assert cluster.asked == [ReadClock(), ConfirmClock(9_000), ConfirmClock(None)]
+
+
+def test_the_autopilot_gets_only_valid_settings_and_only_if_the_master_has_one(door, cluster):
+    assert "no autopilot" in str(door.refusal("admin_setAutopilot", True))
+    status = MemberStatus([], [], autopilot=AutopilotView(AutopilotSettings(True, 8)))
+    view = cluster.cluster_view()._replace(member_status=status)
+    cluster.cluster_view = lambda: view
+    assert "power of two" in str(door.refusal("admin_setAutopilot", True, 6))
+    assert "after 5s to" in str(door.refusal("admin_setAutopilot", None, None, 0))
+    assert door.request("admin_setAutopilot", None, 8, 300)["maxShards"] == "0x8"
+    assert cluster.asked == [SetAutopilot(None, 8, 300_000)]
 
 
 def test_a_move_is_answered_with_what_begins(door: Door, cluster: OperatedCluster) -> None:

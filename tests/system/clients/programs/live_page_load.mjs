@@ -46,3 +46,20 @@ test("the advice is text, and a refusal hides only the card", async () => {
   await sees("#load[hidden]");
   await sees("#status.good", "all working");
 });
+
+test("a step of the autopilot is shown with its reason, as text", async () => {
+  await sees("#autopilot[hidden]");
+  const result = await provider.send("qp_getCluster", []);
+  const step = { time: "0x1", action: "move a replica", reason: "<b>slave-1</b> stays away", error: null };
+  Object.assign(result.autopilot, { on: true, steps: [step] });
+  await page.routeWebSocket(/./, (socket) => {
+    const node = socket.connectToServer();
+    socket.onMessage((text) => {
+      const { id, method } = JSON.parse(text);
+      if (method === "qp_getCluster") socket.send(JSON.stringify({ id, result }));
+      else node.send(text);
+    });
+  });
+  await page.reload();
+  await sees("#autopilot li", "Move a replica, because <b>slave-1</b> stays away.");
+});

@@ -4,6 +4,7 @@
 
 import { element, fill, find, write } from "../dom.js";
 import { counted, listed, sentence, timeOfDay } from "../words.js";
+import { showAutopilot } from "./autopilot.js";
 import { membersVerdict, showMembers } from "./members.js";
 import { networkVerdict, roleWords, showNetwork } from "./network.js";
 
@@ -28,6 +29,7 @@ export function showCluster(cluster) {
   say(...verdict(cluster, away));
   showNetwork(cluster.network);
   showMembers(cluster.network.certification);
+  showAutopilot(cluster.autopilot);
 
   const replicas = Number(cluster.replicaCount);
   const legend = replicas > 1 ? `${replicas} replicas of each shard; the filled one leads` : "the shards of each slave";
@@ -35,9 +37,15 @@ export function showCluster(cluster) {
   const details = element("div", {}, [
     element("ul.slaves", {}, cluster.slaves.map(({ name }) => slave(name, cluster.shards, away.includes(name)))),
     element("ul.processes", {}, cluster.processes.filter((each) => each.kind !== "slave").map(process)),
+    Number(cluster.hostCount) > 1 && cluster.survives && survival(cluster.survives),
     troubles(cluster).map((words) => element("p.bad", {}, words)),
   ]);
   if (!details.isEqualNode(find("#cluster > div"))) find("#cluster > div").replaceWith(details);
+}
+
+function survival({ hosts, limit }) {
+  if (!Number(hosts)) return element("p.bad", {}, `No host may be lost, because of ${limit}.`);
+  return element("p", {}, `Any ${counted(hosts, "host")} may be lost.`);
 }
 
 function say(mood, words) {

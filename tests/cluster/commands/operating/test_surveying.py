@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from cluster.commands.operating.burden import look
+from cluster.commands.operating.surveying import look
 from quarkparsec.errors import Rejected
 
 STATUS = {
@@ -22,9 +22,9 @@ def looked(leaving=None):
 
 
 def test_a_slave_can_leave_while_another_one_of_its_host_is_away():
-    assert looked("b0").topology.hosts() == (("a",), ("b0", "b1"))
+    assert looked("b0").survey.topology.hosts() == (("a",), ("b0", "b1"))
 
 
-def test_the_load_is_not_levelled_while_a_slave_is_away():
-    with pytest.raises(Rejected, match="b0 and b1"):
+def test_the_load_is_not_levelled_while_a_slave_with_replicas_is_away():
+    with pytest.raises(Rejected, match="while b0 is not"):
         looked()

@@ -1,0 +1,74 @@
+"""`quarkparsec autopilot`: shows what the master does by itself, and changes what it may do."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+
+from cluster.command_line.command import Command
+from cluster.command_line.options import data_dir_option, max_shards_option
+from cluster.commands.operating.diagnosis import View, since
+from cluster.local.directory.admin_port import ask_admin
+from quarkparsec.codec.durations import parse_duration_ms
+from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.wire.autopilot import NO_AUTOPILOT, AutopilotSettings, check_replace_after
+
+
+def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | None:
+    if text is None:
+        return None
+    try:
+        time_ms = int(parse_duration_ms(text))
+        check_replace_after(time_ms)
+    except InvalidInput as error:
+        raise click.BadParameter(f"{error}; write it as 90s, 5m or 12h") from error
+    return time_ms // 1_000
+
+
+@click.command(cls=Command)
+@click.argument(
+    "switch", type=click.Choice(["on", "pause", "off"]), required=False, metavar="[on|pause]"
+)
+@max_shards_option
+@click.option(
+    "--replace-after",
+    "replace_after_s",
+    metavar="TIME",
+    callback=_seconds,
+    help="Replace the replicas of a host that has been away for so long, such as 90s or 1h.",
+    show_default="as before, or 5m",
+)
+@data_dir_option
+def main(
+    switch: str | None, max_shards: int | None, replace_after_s: int | None, data_dir: Path
+) -> None:
+    """Let a running cluster place and replace its replicas by itself, or pause that for maintenance.
+
+    The autopilot replaces the replicas of a host that stays away, fills a new host, and evens out leaders, replicas
+    and disks. Its settings hold for the whole cluster, also after a restart. Without arguments, this command shows
+    them, and the last steps with their reasons.
+    """
+    view = ask_admin(data_dir, "admin_status").get("autopilot")
+    if view is None:
+        raise Rejected(NO_AUTOPILOT)
+    change = None if switch is None else switch == "on", max_shards, replace_after_s
+    if change != (None, None, None):
+        view = ask_admin(data_dir, "admin_setAutopilot", *change)
+    first, *others = autopilot_lines(view, time.time())
+    click.echo("\n".join([f"The autopilot is {first}", *others]))
+    if not view["on"]:
+        click.echo("Turn it on with: quarkparsec autopilot on")
+
+
+def autopilot_lines(view: View, now_s: float, steps_max: int = 0) -> Iterator[str]:
+    """The settings, the last steps, and what the autopilot waits for. With 0, all known steps are shown."""
+    replace_after_ms = 1_000 * int(view["replaceAfterSeconds"], 16)
+    yield AutopilotSettings(view["on"], int(view["maxShards"], 16), replace_after_ms).text
+    for step in view["steps"][-steps_max:]:
+        failure = f". Not done: {step['error']}" if step["error"] else ""
+        yield f"{since(step['time'], now_s)} ago: {step['action']}, because {step['reason']}{failure}"
+    if view["waiting"]:
+        yield f"waiting: {view['waiting']}"

@@ -1,0 +1,233 @@
+"""The planner: the next move for a cluster, and its reason. The first of these rules that finds one decides.
+
+1. Replace a replica whose slave is lost.
+2. Separate replicas that share a host or a zone.
+3. Relieve a disk that is nearly full.
+4. Level the leaders by their work, if possible among the replicas that a shard has, because that needs no copy.
+5. Level the other replicas by their number and size.
+
+**No move lowers what the cluster survives.** A new replica is complete before the old one goes. Rule 1 gives up only
+a replica that doesn't work, and never puts more on one host. The others move only shards whose replicas all work,
+and never put more on one host or in one zone.
+
+**The moves end.** No rule undoes what an earlier one has gained, and each move gains something for its own rule.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property
+from typing import Final, NamedTuple
+
+from quarkparsec.codec.plurals import counted
+from quarkparsec.moving.plan import SHARDS_PER_SLAVE_MAX, move_to_lead
+from quarkparsec.placement.leveling import Levels
+from quarkparsec.placement.survey import Survey
+from quarkparsec.root.topology import Move
+from quarkparsec.types import ShardId
+
+HIGH_WATERMARK: Final = 0.85
+"""Replicas leave a disk that is fuller than this."""
+
+LOW_WATERMARK: Final = 0.75
+"""Only the replacement of a lost replica may fill a disk further, so that what arrives needn't leave again soon."""
+
+
+class Step(NamedTuple):
+    """A move, and why it is made. Unless it is `instead_of` a replica, its slave will lead the shard."""
+
+    move: Move
+    source: str
+    """The slave that gives up its replica, or the lead."""
+    reason: str
+    dropped: str = ""
+    """If `source` gives up only the lead to a new replica: the slave whose replica that one replaces."""
+    is_temporary: bool = False
+    """Whether the shard may return for the sake of balance as soon as the reason has passed."""
+
+    @property
+    def action(self) -> str:
+        """The move in words."""
+        what = "a replica" if self.move.instead_of else "the leader"
+        return f"move {what} of shard {self.move.shard_id} from {self.source} to {self.move.slave}"
+
+
+def replace_lost(survey: Survey) -> Step | None:
+    """Rule 1. The shards that have lost most come first."""
+    targets, groups = _Targets(survey, is_urgent=True), survey.topology.groups
+    lost = [(it, name) for name in sorted(survey.lost) for it in survey.topology.held_by(name)]
+    for shard_id, old in sorted(
+        lost, key=lambda it: -len(survey.away & {*groups[it[0]].replicas})
+    ):
+        if survey.has_quorum(shard_id) and (new := targets.best(shard_id, old)):
+            return Step(Move(shard_id, new, old), old, f"{old} stays away")
+    return None
+
+
+def separate(survey: Survey) -> Step | None:
+    """Rule 2."""
+    return next(separations(survey), None)
+
+
+def separations(survey: Survey) -> Iterator[Step]:
+    """One step for each shard whose replicas could be further apart."""
+    targets = _Targets(survey)
+    for shard_id in survey.whole_shards:
+        before, group = survey.sharing(shard_id), survey.topology.groups[shard_id]
+        for old in reversed(group.replicas) if before.zones[0] > 1 else ():
+            new = targets.best(shard_id, old)
+            if new and (after := survey.sharing(shard_id, old, new)) < before:
+                place = "zone" if after.hosts == before.hosts else "host"
+                yield Step(Move(shard_id, new, old), old, f"its replicas share a {place}")
+                break
+
+
+def relieve_disks(survey: Survey) -> Step | None:
+    """Rule 3. The largest replica that fits elsewhere goes first."""
+    targets = _Targets(survey)
+    for shard_id in sorted(survey.whole_shards, key=lambda it: -survey.sizes_bytes.get(it, 0)):
+        for old in survey.topology.groups[shard_id].replicas:
+            if survey.fullness(old) > HIGH_WATERMARK and (new := targets.best(shard_id, old)):
+                return Step(
+                    Move(shard_id, new, old),
+                    old,
+                    f"the disk of {old} is nearly full",
+                    is_temporary=True,
+                )
+    return None
+
+
+def level_leaders(survey: Survey) -> Step | None:
+    """Rule 4."""
+    levels, groups = Levels.of_leaders(survey), survey.topology.groups
+    targets = _Targets(survey, levels)
+    led = [it for it in survey.whole_shards if groups[it].leader == groups[it].replicas[0]]
+    transfers = (
+        (it, groups[it].leader, new)
+        for it in led
+        for new in groups[it].replicas[1:]
+        if new not in survey.unfit and (it, new) not in survey.failed
+    )
+    for shard_id, old, new in _by_gain(survey, levels, transfers):
+        return Step(Move(shard_id, new), old, _uneven(levels, old, new, "leads"))
+    copies = ((it, groups[it].leader, new) for it in led for new in targets.one_of_each_host(it))
+    for shard_id, old, new in _by_gain(survey, levels, copies):
+        dropped = move_to_lead(survey.topology, shard_id, new).instead_of
+        if targets.is_safe(shard_id, dropped or old, new):
+            return Step(Move(shard_id, new), old, _uneven(levels, old, new, "leads"), dropped)
+    return None
+
+
+def level_replicas(survey: Survey) -> Step | None:
+    """Rule 5."""
+    levels, groups = Levels.of_replicas(survey), survey.topology.groups
+    targets = _Targets(survey, levels)
+    copies = (
+        (shard_id, old, new)
+        for shard_id in survey.whole_shards
+        for new in targets.one_of_each_host(shard_id)
+        for old in groups[shard_id].replicas[1:]
+    )
+    for shard_id, old, new in _by_gain(survey, levels, copies):
+        if targets.is_safe(shard_id, old, new):
+            return Step(Move(shard_id, new, old), old, _uneven(levels, old, new, "stores"))
+    return None
+
+
+Rule = Callable[[Survey], Step | None]
+
+REPAIRS: Final[Sequence[Rule]] = (replace_lost, separate, relieve_disks)
+RULES: Final[Sequence[Rule]] = (*REPAIRS, level_leaders, level_replicas)
+
+
+def next_step(survey: Survey, rules: Sequence[Rule] = RULES) -> Step | None:
+    """What to do next; None if nothing is gained by any move."""
+    return next(filter(None, (rule(survey) for rule in rules)), None)
+
+
+def plan(survey: Survey, rules: Sequence[Rule] = RULES) -> Iterator[Step]:
+    """All steps, if nothing else changes meanwhile."""
+    while step := next_step(survey, rules):
+        yield step
+        survey = survey.after(step.move)
+
+
+_Option = tuple[ShardId, str, str]
+"""A shard, the slave that carries it, and one that could."""
+
+
+def _by_gain(survey: Survey, levels: Levels, options: Iterable[_Option]) -> list[_Option]:
+    """The options that are worth it, the best first."""
+    allowed = (each for each in options if (each[0], each[2]) not in survey.vacated)
+    gains = {each: gain for each in allowed if (gain := levels.gain(*each))}
+    return sorted(gains, key=gains.__getitem__, reverse=True)
+
+
+def _uneven(levels: Levels, old: str, new: str, verb: str) -> str:
+    more, fewer = levels.counts[old], levels.counts[new]
+    if more > fewer + 1:
+        return f"{old} {verb} {counted(more, 'shard')}, and {new} {fewer or 'none'}"
+    if levels.carried(old)[0] > levels.carried(new)[0] + 1:
+        return (
+            f"{old} {verb} {levels.percent(old)} % of the load, and {new} {levels.percent(new)} %"
+        )
+    return f"the host of {old} {verb} more than that of {new}"
+
+
+class _Targets:
+    """The slaves that can take a new replica."""
+
+    def __init__(
+        self, survey: Survey, levels: Levels | None = None, *, is_urgent: bool = False
+    ) -> None:
+        """`is_urgent`: whether the replica replaces a lost one."""
+        self._survey: Final = survey
+        self._is_urgent: Final = is_urgent
+        if levels is not None:
+            self._levels = levels
+
+    @cached_property
+    def _levels(self) -> Levels:
+        return Levels.of_replicas(self._survey)
+
+    @cached_property
+    def _hosts(self) -> list[list[str]]:
+        """The slaves of each host that may get a replica, by what they carry."""
+        survey = self._survey
+        barred = survey.away if self._is_urgent else survey.away | survey.unfit
+        return [
+            sorted([it for it in names if it not in barred], key=self._levels.carried)
+            for names in survey.topology.hosts()
+        ]
+
+    def one_of_each_host(self, shard_id: ShardId) -> Iterator[str]:
+        """The slave that carries least, on each host with room for a shard."""
+        for names in self._hosts:
+            if found := next((it for it in names if self._has_room(shard_id, it)), None):
+                yield found
+
+    def is_safe(self, shard_id: ShardId, old: str, new: str) -> bool:
+        """Whether a shard survives as much with a replica on `new` instead of `old`."""
+        before, after = self._survey.sharing(shard_id), self._survey.sharing(shard_id, old, new)
+        # A replica in a zone that has one already is better than a lost one.
+        return after.is_as_safe_as(
+            before._replace(zones=after.zones) if self._is_urgent else before
+        )
+
+    def best(self, shard_id: ShardId, old: str) -> str | None:
+        """Where the replica on `old` is furthest from the others, and then where least is carried."""
+        survey, carried = self._survey, self._levels.carried
+        return min(
+            (it for it in self.one_of_each_host(shard_id) if self.is_safe(shard_id, old, it)),
+            key=lambda it: (survey.sharing(shard_id, old, it), it in survey.unfit, carried(it)),
+            default=None,
+        )
+
+    def _has_room(self, shard_id: ShardId, name: str) -> bool:
+        survey, watermark = self._survey, HIGH_WATERMARK if self._is_urgent else LOW_WATERMARK
+        return (
+            name not in survey.topology.groups[shard_id].replicas
+            and (shard_id, name) not in survey.failed
+            and survey.counts[name] < SHARDS_PER_SLAVE_MAX
+            and survey.fullness(name, shard_id) <= watermark
+        )

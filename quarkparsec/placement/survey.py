@@ -1,0 +1,121 @@
+"""A cluster as the planner sees it: where replicas are, which of them work, and where there is room."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence, Set
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Final
+
+from quarkparsec.moving.plan import after_move
+from quarkparsec.root.survival import majority
+from quarkparsec.root.topology import Move, Sharing, SlavePlace, Topology, sharing
+from quarkparsec.types import ShardId
+
+RESERVE_BYTES: Final = 256 * 2**20
+"""What counts as used on any disk: twice the free space below which a slave refuses new work."""
+
+Replica = tuple[ShardId, str]
+"""A shard, and a slave that has it or could have it."""
+
+
+@dataclass(frozen=True)
+class Survey:
+    """Whatever is left out is taken to be equal, plenty or well."""
+
+    topology: Topology
+    loads: Sequence[float] = ()
+    """The recent work of each shard, in any unit."""
+    sizes_bytes: Mapping[ShardId, int] = field(default_factory=dict)
+    free_bytes: Mapping[str, int] = field(default_factory=dict)
+    """By host. Its slaves share a disk."""
+    away: Set[str] = frozenset()
+    """The slaves that aren't connected."""
+    lost: Set[str] = frozenset()
+    """The slaves that have been away for so long that their replicas are to be replaced."""
+    unfit: Set[str] = frozenset()
+    """The slaves that get a replica only instead of a lost one: they can't lead, or have only just come."""
+    detached: Set[Replica] = frozenset()
+    """The replicas that don't count for their quorum, although their slaves are connected."""
+    failed: Set[Replica] = frozenset()
+    """Where moves have failed lately."""
+    vacated: Set[Replica] = frozenset()
+    """The places that shards have lately left. They don't return there for the sake of balance."""
+
+    @cached_property
+    def places(self) -> Mapping[str, SlavePlace]:
+        """The slaves by their names."""
+        return {each.name: each for each in self.topology.slaves}
+
+    @cached_property
+    def counts(self) -> Counter[str]:
+        """How many replicas each slave has."""
+        return Counter([name for group in self.topology.groups for name in group.replicas])
+
+    @cached_property
+    def whole_shards(self) -> list[ShardId]:
+        """The shards all of whose replicas work."""
+        shards = map(ShardId, range(self.topology.shard_count))
+        return [it for it in shards if self._working(it) == self.topology.groups[it].replicas]
+
+    def has_quorum(self, shard_id: ShardId) -> bool:
+        """Whether a shard makes blocks, so that it can be copied."""
+        group, working = self.topology.groups[shard_id], self._working(shard_id)
+        return group.leader in working and len(working) >= majority(len(group.replicas))
+
+    def sharing(self, shard_id: ShardId, old: str = "", new: str = "") -> Sharing:
+        """How a shard's replicas share hosts and zones, perhaps with one on `new` instead of `old`."""
+        replicas = self.topology.groups[shard_id].replicas
+        slaves = [self.places[new if each == old else each] for each in replicas]
+        key = tuple(sorted([(each.host, each.zone) for each in slaves]))
+        if key not in self._sharings:
+            self._sharings[key] = sharing(slaves)
+        return self._sharings[key]
+
+    def fullness(self, slave: str, arriving: ShardId | None = None) -> float:
+        """How much of the disk space that they can have the shards on a slave's host take, perhaps with one more."""
+        host = self.places[slave].host
+        if host not in self.free_bytes:
+            return 0
+        held = self._held_bytes[host]
+        more = 0 if arriving is None else self.sizes_bytes.get(arriving, 0)
+        return (held + more + RESERVE_BYTES) / max(1, held + self.free_bytes[host])
+
+    @property
+    def has_room_for_split(self) -> bool:
+        """Whether the shards could take twice their space, as they may until both halves have been swept."""
+        held = self._held_bytes
+        return all(
+            free >= held[it] + RESERVE_BYTES for it, free in self.free_bytes.items() if it in held
+        )
+
+    def after(self, move: Move) -> Survey:
+        """This cluster once a move is done."""
+        return self.with_topology(after_move(self.topology, move))
+
+    def with_topology(self, topology: Topology) -> Survey:
+        """This cluster with its replicas elsewhere, and with the free space that this leaves."""
+        then = replace(self, topology=topology)
+        free_bytes = {
+            host: free + self._held_bytes[host] - then._held_bytes[host]
+            for host, free in self.free_bytes.items()
+        }
+        return replace(then, free_bytes=free_bytes)
+
+    def _working(self, shard_id: ShardId) -> tuple[str, ...]:
+        present = [it for it in self.topology.groups[shard_id].replicas if it not in self.away]
+        return tuple([it for it in present if (shard_id, it) not in self.detached])
+
+    @cached_property
+    def _sharings(self) -> dict[tuple[tuple[str, str], ...], Sharing]:
+        """Most shards have their replicas on the same few sets of hosts."""
+        return {}
+
+    @cached_property
+    def _held_bytes(self) -> Counter[str]:
+        held = Counter[str]()
+        for shard_id, group in enumerate(self.topology.groups):
+            for name in group.replicas:
+                held[self.places[name].host] += self.sizes_bytes.get(ShardId(shard_id), 0)
+        return held

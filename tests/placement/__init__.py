@@ -1,0 +1,3 @@
+"""Tests of quarkparsec/placement."""
+
+MARKERS = ("computing",)

@@ -1,0 +1,1 @@
+"""Days in the life of a cluster whose autopilot is on."""

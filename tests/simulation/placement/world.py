@@ -1,0 +1,189 @@
+"""The real autopilot, mover and health tracker, among slaves that only report, so that a day takes seconds.
+
+Blocks are counts, a copy takes a time by its size, and a failover takes one tick.
+"""
+
+from collections import Counter, defaultdict
+from random import Random
+from typing import NamedTuple
+
+from quarkparsec.interfaces.effects import Tick
+from quarkparsec.moving import states
+from quarkparsec.moving.mover import Mover
+from quarkparsec.placement.autopilot import Autopilot, Situation, Split
+from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId, Site
+from quarkparsec.root.load.cores import Cores
+from quarkparsec.root.load.minute import LastMinute
+from quarkparsec.root.states import Held, Rearranged
+from quarkparsec.root.topology import first_topology
+from quarkparsec.wire import moves
+from quarkparsec.wire.autopilot import AutopilotSettings
+from quarkparsec.wire.member_status import Condition, ReplicaReport, ReplicaStage, SlaveReport
+from quarkparsec.wire.routing import CoreUse, Tally
+
+TICK_S = 10
+MB = 2**20
+COPIED_PER_S = 50 * MB
+POOL = bytes(range(20))
+MASTER = ProcessId("master", "master")
+
+
+class Load(NamedTuple):
+    """What users send. Without `is_backlog`, blocks take it all."""
+
+    is_backlog: bool = False
+    hot_shard: int | None = None
+    """A shard with five times the others' work."""
+    hot_pool: bool = False
+    one_sender: bool = False
+
+
+class World:
+    def __init__(self, slaves, shards, replicas=3, max_shards=0, seed=0):
+        self.chance, self.now_s = Random(seed), 0
+        self.topology = first_topology(slaves, shards, replicas)
+        self.sizes = [self.chance.randint(1, 600) * MB for _ in range(shards)]
+        self.disks = defaultdict(lambda: 100_000 * MB)
+        self.down, self.broken, self.load = set(), set(), Load()
+        """The hosts that are off, and the slaves to which every copy fails."""
+        self.idle_cores = 1
+        self.steps = []
+        self._defaults = AutopilotSettings(True, max_shards)
+        self._elect(NOBODY, None)
+
+    @property
+    def view(self):
+        return self.autopilot.view(self.topology)
+
+    @property
+    def present(self):
+        return [each.name for each in self.topology.slaves if each.host not in self.down]
+
+    def change_master(self):
+        self._elect(self.health.latest, self.view)
+
+    def join(self, *slaves):
+        for slave in slaves:
+            self.rearrange(self.topology.joined(slave))
+
+    def run(self, seconds, tick_s=TICK_S):
+        """Returns the steps that have begun meanwhile."""
+        first, end_s = len(self.steps), self.now_s + seconds
+        while self.now_s < end_s:
+            self.now_s += TICK_S if self.mover.under_way else tick_s
+            self._tick()
+        return self.steps[first:]
+
+    def rearrange(self, topology):
+        self.topology = topology
+        self._tell(Rearranged(topology))
+
+    def begin(self, step):
+        self.steps.append(step)
+        if isinstance(step, Split):
+            self.sizes = [each // 2 for each in self.sizes] * 2
+            self.rearrange(self.topology.divided())
+        elif step.move.shard_id in self.topology.followed_by(step.move.slave):
+            self.rearrange(self.topology.preferring(*step.move[:2]))
+        else:
+            self._carry_out(self.mover.begin(self._now_ms, step.move))
+            return
+        self.autopilot.ended(self._now_ms)
+
+    @property
+    def _now_ms(self):
+        return 1_000 * self.now_s
+
+    def _elect(self, status, view):
+        self.minute = LastMinute(0, Cores())
+        self.autopilot = Autopilot(self._now_ms, self._defaults, self.minute, view)
+        self.health, self.mover = HealthTracker(self._now_ms, status), Mover(1, self.topology)
+
+    def _tick(self):
+        present = self.present
+        for name in sorted(self.mover.fleet.connected ^ {*present}):
+            self._tell(states.SlaveUp(name) if name in present else states.SlaveDown(name))
+            self.health.lose(ProcessId("slave", name))
+        self._copy()
+        for shard_id, group in enumerate(self.topology.groups):
+            if (first := next((it for it in group.replicas if it in present), None)) not in (
+                None,
+                group.leader,
+            ):
+                self.rearrange(self.topology.led(shard_id, first))
+        self._report(present, self._commit())
+        sites = {ProcessId("slave", it.name): Site(it.host) for it in self.topology.slaves}
+        status = self.health.tick(
+            self._now_ms, self.now_s, sites | {MASTER: Site()}, self.topology.groups
+        )
+        situation = Situation(self.topology, status, {*present}, bool(self.mover.under_way))
+        if step := self.autopilot.look(self._now_ms, self.now_s, situation):
+            self.begin(step)
+
+    def _commit(self):
+        count, load = self.topology.shard_count, self.load
+        counts = {
+            it: self.chance.randint(90, 110) * (5 if it == load.hot_shard else 1)
+            for it in range(count)
+        }
+        slot = POOL + bytes(32) if load.hot_pool else b""
+        tallies = {
+            it: [Tally(POOL, slot, 0 if slot else it, calls, 300 * calls)]
+            for it, calls in counts.items()
+        }
+        self.minute.add(self._now_ms, tallies, ())
+        self.minute.committed(sum(counts.values()))
+        self.autopilot.committed(counts)
+        return counts
+
+    def _report(self, present, counts):
+        replicas, used = defaultdict(list), Counter()
+        hosts = {each.name: each.host for each in self.topology.slaves}
+        for shard_id, group in enumerate(self.topology.groups):
+            half = counts[shard_id] * 10 if self.load.is_backlog else counts[shard_id] // 2
+            load = {
+                "size_bytes": self.sizes[shard_id],
+                "waiting": (half, 0 if self.load.one_sender else half),
+            }
+            for name in group.replicas:
+                stage = ReplicaStage.LEADING if name == group.leader else ReplicaStage.FOLLOWING
+                replicas[name].append(ReplicaReport(shard_id, stage, 0, **load))
+                used[hosts[name]] += self.sizes[shard_id]
+        for name in present:
+            free, cores = (
+                self.disks[hosts[name]] - used[hosts[name]],
+                CoreUse(0.1, self.idle_cores),
+            )
+            self.autopilot.hear(
+                name, SlaveReport(replicas[name], Condition(), None, cores, "", free)
+            )
+            self.health.hear_of_replicas(name, 0, replicas[name])
+
+    def _copy(self):
+        if isinstance(self.mover.state, states.AwaitingCopy):
+            move, status = self.mover.state.move, self.mover.statuses[-1]
+            size, copied = self.sizes[move.shard_id], status.size_bytes + TICK_S * COPIED_PER_S
+            report = moves.CopyProgress(move.shard_id, move.id, status.stage, 0, copied, size)
+            if move.target in self.broken:
+                report = moves.MoveFailed(move.shard_id, move.id, "the disk is broken")
+            elif copied >= size:
+                report = moves.CopyCaughtUp(move.shard_id, move.id)
+            self._tell(states.Reported(move.target, report))
+        self._tell(Tick())
+        if self.autopilot.step and not self.mover.under_way:
+            self.autopilot.ended(self._now_ms, self.mover.statuses[-1].reason)
+
+    def _tell(self, event):
+        self._carry_out(self.mover.step(self._now_ms, event))
+
+    def _carry_out(self, effects):
+        for effect in effects:
+            match effect:
+                case states.HoldShard(shard_id):
+                    self._tell(Held(shard_id, bytes(32)))
+                case states.Tell(name, moves.ClosePool(shard_id, move)):
+                    self._tell(states.Reported(name, moves.PoolClosed(shard_id, move)))
+                case states.Tell(name, moves.CompleteCopy(shard_id, move)):
+                    self._tell(states.Reported(name, moves.Arrived(shard_id, move)))
+                case states.Rearrange(move):
+                    self.rearrange(self.topology.moved(move))

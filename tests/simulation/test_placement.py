@@ -1,0 +1,36 @@
+"""Through days of changing load and lost hosts, the autopilot settles, and moves nothing back and forth."""
+
+import pytest
+
+from quarkparsec.placement import autopilot, backlog, planner
+from quarkparsec.root.topology import Sharing
+from tests.simulation.checker import Violation
+from tests.simulation.placement.days import Days
+
+pytestmark = pytest.mark.slow
+
+SEEDS = range(4)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_cluster_looks_after_itself_for_days(seed):
+    days = Days(seed)
+    days.live(2)
+    assert days.steps
+
+
+PLANTED = {
+    "a move lowers what a shard survives": (Sharing, "is_as_safe_as", lambda *_: True),
+    "a shard moves back and forth": (autopilot, "RETURN_S", 0),
+    "a split doesn't help": (backlog, "SERIAL_SHARE_MAX", 100),
+    "slaves stay idle under a backlog": (backlog, "LASTING_SHARE", 2),
+    "a shard lacks a replica": (autopilot, "RULES", planner.RULES[1:]),
+    "a slave stays empty": (autopilot, "RULES", planner.REPAIRS),
+}
+
+
+@pytest.mark.parametrize("violation", PLANTED)
+def test_a_planted_bug_is_found(violation, monkeypatch):
+    monkeypatch.setattr(*PLANTED[violation])
+    with pytest.raises(Violation, match=violation):
+        [Days(seed).live(2) for seed in SEEDS]
