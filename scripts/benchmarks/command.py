@@ -19,6 +19,7 @@ COMMANDS: Final = {
     "disk": "disk:disk",
     "distant": "distant.command:distant",
     "gas": "gas.command:gas",
+    "growth": "scale.growth:growth",
     "index": "index:index",
     "network": "network:network",
     "members": "members:members",

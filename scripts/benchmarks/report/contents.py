@@ -31,6 +31,7 @@ SOURCES: Final = {
         {"scale": PagePart(without=("of linear", "master busy", "wait, p50, ms"))},
         pictures=("scale.svg",),
     ),
+    "growth": Source("", {"growth": PagePart()}),
     "against-anvil": Source(
         "--rounds 3 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
         {

@@ -4,10 +4,12 @@ virtual          event loops, threads and sockets whose clocks advance by the CP
 stand_ins        puts those in the place of the real ones
 virtual_cluster  the node's processes on them
 measuring        such a cluster under a load
+growing          such a cluster while further slaves start
 model            one run, in a process of its own
 running          starts those processes
 check            the same loads on real, pinned processes
 chart            multiples of one shard against slaves
 command          `scripts/bench scale`
+growth           `scripts/bench growth`
 aliases          the commands that it has replaced
 """

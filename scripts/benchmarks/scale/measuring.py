@@ -15,6 +15,7 @@ import aiohttp
 from benchmarks.ordinary.deployed import DeployedTraffic, traffic_of
 from benchmarks.ordinary.flood import Flood, median_wait_ms, rate_of
 from benchmarks.ordinary.loads import LOADS, Kind, Order, Traffic
+from benchmarks.scale.growing import Growing
 from benchmarks.scale.model import Modelled, Setting
 from benchmarks.scale.stand_ins import SIGNATURE_MARK
 from benchmarks.scale.virtual.loop import VirtualProcess
@@ -52,7 +53,9 @@ def measure(world: World, folder: Path, setting: Setting, runs: Counter[int]) ->
     gc.disable()
     users = [Recipient(keccak(each.to_bytes(64))[12:]) for each in range(setting.users)]
     traffic = traffic_of(LOADS[setting.load], setting.slaves, users, setting.min_epoch_ms)
-    cluster = VirtualCluster(world, folder, traffic.genesis(setting.slaves), setting.slaves)
+    cluster = VirtualCluster(
+        world, folder, traffic.genesis(setting.slaves), setting.slaves, setting.joining
+    )
     clients = VirtualProcess(world, "clients", is_free=True)
     return world.run(clients.start(_load(world, cluster, traffic, setting, runs)))
 
@@ -67,6 +70,7 @@ async def _load(
     flood = Flood(_transactions(traffic), traffic.load.shares, setting.backlog)
     processes = [each for kind in cluster.processes.values() for each in kind]
     marks: list[_Mark] = []
+    growing = Growing(cluster, flood, setting)
 
     def is_over() -> bool:
         if len(flood.blocks) in (setting.warm, setting.warm + setting.epochs):
@@ -74,7 +78,7 @@ async def _load(
             # a gateway would repeat its answer
             url = cluster.urls[0] if marks else cluster.watched
             marks.append(_Mark(flood.head, busy_s, asyncio.create_task(scrape(session, url))))
-        return len(marks) == 2
+        return len(marks) == 2 and growing.is_over(session)
 
     async with aiohttp.ClientSession() as session:
         await cluster.until_ready(session)
@@ -87,7 +91,7 @@ async def _load(
         await flood.run(cluster.urls, cluster.watched, is_over)
         first, last = marks
         before, after = await first.scrape, await last.scrape
-    counted = flood.blocks[setting.warm - 1 :]
+    counted = flood.blocks[setting.warm - 1 : setting.warm + setting.epochs]
     seconds, rate = counted[-1].at_s - counted[0].at_s, rate_of(counted)
     gains = {name: gain for name in after if (gain := after[name] - before.get(name, 0))}
     counted_runs = sum(runs[each] for each in range(first.number + 1, last.number + 1))
@@ -103,6 +107,8 @@ async def _load(
         blocks=[len(each.waits_s) for each in flood.blocks],
         has_repeated=traffic.has_repeated,
         metrics=gains,
+        stages=growing.stages,
+        waiting=growing.waiting,
     )
 
 

@@ -6,6 +6,7 @@ import logging
 import os
 import sys
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,6 +32,17 @@ class Setting(NamedTuple):
     """Whether its cores are reference cores, and not this machine's."""
     min_epoch_ms: int | None = None
     """For a dapp's chain, instead of the default of `new-genesis`."""
+    joining: int = 0
+    """Further slaves, which start after the counted epochs. The autopilot may make a shard for each."""
+
+
+class Stage(NamedTuple):
+    """A time in which a growing cluster had the same leaders."""
+
+    since_s: float
+    """Since the further slaves were started."""
+    shards: int
+    per_s: float
 
 
 class Modelled(NamedTuple):
@@ -50,6 +62,10 @@ class Modelled(NamedTuple):
     """What the node's counters and histograms have gained, summed over processes and shards."""
     cpu_s: float = 0
     """What the run has really taken."""
+    stages: Sequence[Stage] = ()
+    """If further slaves have joined: the time before, and then each one in which every shard had its own slave."""
+    waiting: str = ""
+    """Why the autopilot went no further, if it didn't use all slaves."""
 
 
 def main(folder: Path) -> None:

@@ -1,10 +1,11 @@
 """Puts a virtual world in the place of the real one, for the rest of this process's life.
 
-Only five public names of the node are replaced: a fault of the model could hide behind each.
+Only six public names of the node are replaced: a fault of the model could hide behind each.
 """
 
 from __future__ import annotations
 
+import asyncio
 import concurrent.futures
 import functools
 import os
@@ -13,6 +14,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
 
@@ -45,9 +47,11 @@ def replace_library(world: World) -> None:
 def replace_in_node(world: World) -> Counter[int]:
     """Charge for syncs and signatures instead of making them. Returns a counter of transactions' runs, by block."""
     from cluster.disk.leveldb import LevelDBStore
+    from cluster.slave import shard_copy, verification
     from cluster.slave.calls import Calls
     from quarkparsec.crypto import signatures
     from quarkparsec.crypto.secp256k1 import recover_public_key
+    from quarkparsec.errors import Corrupt
     from quarkparsec.runners import dispatch, validity
 
     runs = Counter[int]()
@@ -70,6 +74,11 @@ def replace_in_node(world: World) -> Counter[int]:
         runs[block.number] += 1  # in lanes 1 and 2, each begins with this check
         return validity.check(state, transaction, block, *more, **named)
 
+    async def verify(path: Path, state_root: Any) -> None:
+        if found := await asyncio.to_thread(verification.findings, path, state_root):
+            raise Corrupt(found[0])
+
+    patch.object(shard_copy, "verify", verify).start()  # it would start a real process
     patch.object(LevelDBStore, "write", write).start()
     patch.object(signatures, "recover_public_key", recover).start()
     patch.object(dispatch, "check", check).start()

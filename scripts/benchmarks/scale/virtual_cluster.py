@@ -13,6 +13,7 @@ from typing import Any, Final
 
 import aiohttp
 import orjson
+from msgspec.structs import replace
 
 from benchmarks.scale.virtual.loop import VirtualProcess
 from benchmarks.scale.virtual.world import World
@@ -20,6 +21,8 @@ from cluster.access.rpc_client import RpcClient
 from cluster.bus.identity import Identity, load_identity
 from cluster.following.keys import DEVNET_KEY
 from cluster.gateway.process import run_gateway
+from cluster.local.directory.admin_port import admin_client
+from cluster.local.supervisor.adding import add_slave
 from cluster.master.process import run_master
 from cluster.slave.process import run_slave
 from quarkparsec.errors import Rejected, Unavailable
@@ -37,11 +40,17 @@ class VirtualCluster:
     One more gateway serves whoever watches the blocks, and its work takes no time. That in the master stays unused.
     """
 
-    def __init__(self, world: World, folder: Path, genesis: bytes, slaves: int) -> None:
+    def __init__(
+        self, world: World, folder: Path, genesis: bytes, slaves: int, joining: int = 0
+    ) -> None:
+        """`joining`: further slaves, for `start_joining`. Their gateways run from the start."""
         self._world: Final = world
-        self._identity: Final = load_identity(_write_files(folder, genesis, slaves))
+        self._whole: Final = load_identity(_write_files(folder, genesis, slaves + joining))
+        config = replace(self._whole.config, slaves=self._whole.config.slaves[:slaves])
+        if joining:
+            config = replace(config, autopilot=True, max_shards=slaves + joining)
+        self._identity = self._whole._replace(config=config)
         self._tasks: Final[list[asyncio.Task[None]]] = []
-        config = self._identity.config
         _, watching, *gateways = config.gateways
         self.urls: Final = [f"http://{HOST}:{each.port}" for each in gateways]
         self.watched: Final = f"http://{HOST}:{watching.port}"
@@ -51,6 +60,15 @@ class VirtualCluster:
             "gateway": [self._start(run_gateway, each.name) for each in gateways],
         }
         self._start(run_gateway, watching.name, is_free=True)
+
+    async def start_joining(self) -> None:
+        """Start the further slaves, and let them join as `quarkparsec run-slave` does."""
+        joining = self._whole.config.slaves[len(self._identity.config.slaves) :]
+        self._identity = self._whole
+        async with admin_client(self._whole.folder) as admin:
+            for slave in joining:
+                self._start(run_slave, slave.name)
+                await add_slave(admin, slave, START_LOOKS_MAX / 10, lambda: 0)
 
     def _start(
         self,

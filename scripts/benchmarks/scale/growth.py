@@ -1,0 +1,62 @@
+"""What a busy cluster gains, in the model, from slaves that are only started."""
+
+from __future__ import annotations
+
+import os
+
+import click
+
+from benchmarks.options import count_option, pace_option
+from benchmarks.ordinary.loads import LOADS
+from benchmarks.results import Results, benchmark
+from benchmarks.scale.command import ROUND_TRIP_MS, SIZES, Sizing
+from benchmarks.scale.running import run_all
+
+
+@benchmark("growth")
+@click.option(
+    "--load",
+    "names",
+    multiple=True,
+    type=click.Choice([name for name, load in LOADS.items() if load.dapp]),
+    default=("swaps", "mint"),
+    help="A load. Can be repeated.",
+)
+@click.option(
+    "--slaves", type=click.Choice(SIZES[1:]), default=4, help="Number of slaves in the end."
+)
+@count_option("--backlog", 0, "transactions without a block, for each slave; 0 suits the load", 0)
+@pace_option
+@count_option("--jobs", os.cpu_count() or 1, "runs at once")
+def growth(
+    results: Results,
+    names: tuple[str, ...],
+    slaves: int,
+    backlog: int,
+    min_epoch_ms: int | None,
+    jobs: int,
+) -> None:
+    """Model one busy shard on one slave, start further slaves, and leave the rest to the autopilot."""
+    sizing = Sizing(0, backlog, 2, 2, ROUND_TRIP_MS, False, min_epoch_ms)
+    settings = [sizing.setting(it, slaves)._replace(slaves=1, joining=slaves - 1) for it in names]
+    found, rows = dict(zip(names, run_all(settings, jobs), strict=True)), []
+    for name, each in found.items():
+        for stage in each.stages:
+            multiple = f"{stage.per_s / each.stages[0].per_s:.2f}"
+            then = "declines to split" if each.waiting and stage is each.stages[-1] else ""
+            rows.append(
+                (
+                    LOADS[name].title,
+                    round(stage.since_s),
+                    stage.shards,
+                    stage.per_s,
+                    multiple,
+                    then,
+                )
+            )
+    results.saved["growth"] = {name: (each.stages, each.waiting) for name, each in found.items()}
+    results.show(
+        f"one slave, and {slaves - 1} more that are only started, in the model",
+        ("load", "after, s", "shards", "committed/s", "× the first rate", "the autopilot"),
+        rows,
+    )
