@@ -23,8 +23,8 @@ _NEW_GENESIS: Final = re.compile(r"^quarkparsec new-genesis .*$", re.MULTILINE)
 class RunningHosts:
     """Three running hosts, as a context."""
 
-    def __init__(self, folder: Path) -> None:
-        self.network: Final = Network(len(HOSTS))
+    def __init__(self, folder: Path, spare: int = 0) -> None:
+        self.network: Final = Network(len(HOSTS) + spare)
         self._folder: Final = folder
         self._guide: Guide | None = None
 
