@@ -57,6 +57,10 @@ ETCD_ATTEMPT_MS: Final = 500
 ETCD_TIMEOUT_MS: Final = 2_000
 """How long a master that doesn't lead waits for any of them. etcd chooses a new leader within a second."""
 
+HOST_CHANGE_MS: Final = 60_000
+"""How long a host that joins or retires tries each step. etcd changes its members only once all others have been
+connected for five seconds."""
+
 # --- processes on one machine
 
 START_TIMEOUT_MS: Final = 60_000

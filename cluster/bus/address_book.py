@@ -1,14 +1,12 @@
-"""The addresses of masters and of etcd's members, as cluster.json has them now.
+"""The masters, gateways and members of etcd, as cluster.json has them now.
 
-A host that takes the place of a lost one has another address, and the launchers write that into their cluster.json
-(cluster/hosts/addresses.py). Running processes take only these addresses from the changed file. Those of slaves are
-in the topology.
+Hosts come and go, and the launchers write that into their cluster.json (cluster/hosts/roster.py). Running processes
+take only from the changed file which of these there are, and where. Slaves are in the topology.
 """
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -22,17 +20,22 @@ class AddressBook:
 
     def __init__(self, path: Path) -> None:
         self._path: Final = path
-        self._read: tuple[object, Mapping[str, str]] = (None, {})
-        """The version of the file that was read last, and the hosts of the last valid one."""
+        self._read: tuple[object, ClusterConfig | None] = (None, None)
+        """The version of the file that was read last, and the last valid contents."""
 
-    def host(self, name: str, before: str) -> str:
-        """Where a process is now; `before` if the file doesn't say."""
+    def config(self) -> ClusterConfig | None:
+        """The last valid contents of the file."""
         with contextlib.suppress(OSError, QuarkparsecError):  # a mistake in the file stops nothing
             version = version_of([self._path])
             if version != self._read[0]:
                 self._read = version, self._read[1]
-                self._read = version, hosts_of(load_config(self._path))
-        return self._read[1].get(name, before)
+                self._read = version, load_config(self._path)
+        return self._read[1]
+
+    def host(self, name: str, before: str) -> str:
+        """Where a process is now; `before` if the file doesn't say."""
+        config = self.config()
+        return before if config is None else hosts_of(config).get(name, before)
 
 
 class Place(Protocol):
@@ -60,9 +63,9 @@ class PresentPlace:
 
 
 def hosts_of(config: ClusterConfig) -> dict[str, str]:
-    """The host of each master, slave, gateway and member of etcd, by its name."""
+    """The host of each master, slave, gateway and member of etcd, by its name. Vacant ones have none."""
     found = {one.name: one.host for one in (*config.masters, *config.slaves, *config.gateways)}
     if config.etcd is not None:
         members = zip(config.etcd.names, config.etcd.endpoints, strict=True)
         found |= {name: endpoint.host for name, endpoint in members}
-    return found
+    return {name: host for name, host in found.items() if name not in (config.vacant or ())}

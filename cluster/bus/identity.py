@@ -30,6 +30,10 @@ class Identity(NamedTuple):
     addresses: AddressBook | None = None
     secrets: PresentSecrets | None = None
 
+    def present_config(self) -> ClusterConfig:
+        """The configuration with the hosts that have come and gone since the process started."""
+        return (self.addresses.config() if self.addresses else None) or self.config
+
     def place(self, name: str, at_start: Place) -> Place:
         """Where a master or a member of etcd listens, even after another host has replaced its first one."""
         return at_start if self.addresses is None else PresentPlace(self.addresses, name, at_start)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
@@ -144,6 +145,27 @@ class BlockHash(ValueType[Hash32]):
             return Hash32(parse_data(value.strip(), size=32))
         except InvalidInput:
             self.fail("a block's hash is 0x and 64 hex digits", param, ctx)
+
+
+def cores_option(whose: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """The option `--cores`, for the processes of what `whose` names."""
+    return click.option(
+        "--cores",
+        type=click.IntRange(1),
+        envvar="QUARKPARSEC_CORES",
+        show_envvar=True,
+        help=f"Choose the slaves and gateways of {whose} for this many cores.",
+        show_default="those that its affinity and cgroups allow",
+    )
+
+
+def zone_name(text: str) -> str:
+    """The type of an option that names a zone. Raises ValueError."""
+    if not re.fullmatch(r"[\w./-]{1,63}", text):
+        raise ValueError(
+            f"{text!r} is no zone's name: that has up to 63 letters, digits, and . / - _"
+        )
+    return text
 
 
 def anchor_option(effect: str) -> Callable[[Callable[..., None]], Callable[..., None]]:

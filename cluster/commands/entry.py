@@ -24,6 +24,7 @@ SUBCOMMANDS: Final = {
     "export-genesis": "cluster.commands.export_genesis:main",
     "new-cluster": "cluster.commands.operating.new_cluster:main",
     "run-host": "cluster.commands.operating.run_host:main",
+    "retire-host": "cluster.commands.operating.retire_host:main",
     "run-slave": "cluster.commands.operating.run_slave:main",
     "reshard": "cluster.commands.operating.reshard:main",
     "change-rules": "cluster.commands.operating.change_rules:main",

@@ -280,6 +280,16 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Whether the master places and replaces replicas by itself, until `quarkparsec autopilot` changes a setting."""
     max_shards: int | msgspec.UnsetType = msgspec.UNSET
     """Up to how many shards the autopilot may split. Of this and `quarkparsec autopilot`, the later change holds."""
+    host_changes: int | msgspec.UnsetType = msgspec.UNSET
+    """How many changes of [the hosts](../how-to/three-hosts.md#adding-a-host) this file has. Launchers write it."""
+    vacant: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
+    """The masters and members of etcd whose host has retired. They run nowhere until another one joins."""
+
+    @property
+    def hosts(self) -> set[str]:
+        """The hosts that have a master or a slave."""
+        every = *self.masters, *self.slaves
+        return {each.host for each in every if each.name not in (self.vacant or ())}
 
     def zone_of(self, host: str) -> str:
         """The zone of a host; "" if it has none."""
@@ -347,6 +357,12 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             one for one in self.gateways if one is not self.gateway_in_master or one.own_process
         ]
 
+    @property
+    def first_replicas(self) -> int:
+        """The replicas in a new master's topology. Once hosts have retired, this file may list fewer slaves; such a
+        master copies the real topology."""
+        return min(self.replicas, len(self.slaves)) if self.host_changes else self.replicas
+
     def places(self) -> tuple[SlavePlace, ...]:
         """The slaves that a new chain begins with."""
         return tuple(
@@ -403,7 +419,9 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
         raise InvalidInput(
             "there must be at least one master and one slave, and each process needs its own name"
         )
-    if config.replicas > len(config.slaves) and not (has_begun and _has_several_hosts(config)):
+    if config.first_replicas > len(config.slaves) and not (
+        has_begun and _has_several_hosts(config)
+    ):
         raise InvalidInput(
             f"replicas is {config.replicas}, which needs as many slaves, but there are {len(config.slaves)}"
         )

@@ -10,15 +10,13 @@ from __future__ import annotations
 import time
 from collections.abc import Collection
 from contextlib import closing
+from functools import partial
 from typing import Any, Final
 
-from cluster.limits import ETCD_TIMEOUT_MS
+from cluster.limits import ETCD_TIMEOUT_MS, HOST_CHANGE_MS
 from cluster.master.etcd import Access, Etcd
 from quarkparsec.errors import Rejected, Unavailable
 
-_PATIENCE_S: Final = 60.0
-"""How long to try to replace a member. etcd changes its members only once all others have been connected for five
-seconds."""
 _REST_S: Final = 0.5
 
 
@@ -27,7 +25,7 @@ def join(others: Access, peer_url: str, former: Collection[str] = ()) -> dict[st
 
     Returns the URLs of the other members, by their names. It does no harm to repeat this until the member starts.
     """
-    deadline_s = time.monotonic() + _PATIENCE_S
+    deadline_s = time.monotonic() + HOST_CHANGE_MS / 1000
     with closing(Etcd(others)) as etcd:
         while True:
             try:
@@ -44,13 +42,22 @@ def join(others: Access, peer_url: str, former: Collection[str] = ()) -> dict[st
     return {name: url for name, url in urls.items() if url != peer_url}
 
 
+def remove(others: Access, peer_url: str) -> None:
+    """Remove the member at a URL, if there is one. Raises Rejected, Unavailable."""
+    with closing(Etcd(others)) as etcd:
+        for member in _ask(etcd, "list", {}):
+            if member["peerURLs"][0] == peer_url:
+                _ask(etcd, "remove", {"ID": member["ID"]})
+
+
+def _ask(etcd: Etcd, verb: str, body: dict[str, Any]) -> list[dict[str, Any]]:
+    return list(etcd.request(f"cluster/member/{verb}", body, ETCD_TIMEOUT_MS)["members"])
+
+
 def _replace(
     etcd: Etcd, peer_url: str, former: Collection[str], others_max: int
 ) -> list[dict[str, Any]]:
-    def ask(verb: str, body: dict[str, Any]) -> list[dict[str, Any]]:
-        answer = etcd.request(f"cluster/member/{verb}", body, ETCD_TIMEOUT_MS)
-        return list(answer["members"])
-
+    ask = partial(_ask, etcd)
     members = ask("list", {})
     for member in tuple(members):
         url, has_run = member["peerURLs"][0], bool(member.get("clientURLs"))

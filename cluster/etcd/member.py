@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final, NoReturn
@@ -18,13 +19,17 @@ from typing import Final, NoReturn
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig, load_config
 from cluster.disk.durable import write_file
 from cluster.etcd.certificates import AUTHORITY, certify
-from cluster.etcd.joining import join
+from cluster.etcd.joining import join, remove
+from cluster.limits import REPORT_MS
 from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data, member_names
 from cluster.local.directory.hosts import address_of, answers, etcd_of_hosts, is_ours, members_here
 from cluster.master.etcd import Access, load_access
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 
-_HOST_FOLDER: Final = Path("etcd/member")
+HOST_FOLDER: Final = Path("etcd/member")
+
+_STOPPING_S: Final = 10.0
+"""A launcher stops a member that has moved within seconds. One that an operator runs is removed after this time."""
 
 _WITHHELD: Final = re.compile(r"(?i:(https?|all)_proxy)|ETCD_(?!UNSUPPORTED_ARCH$).*")
 """Variables that etcd doesn't get. It would reach the other members through a follower's proxy, and take the settings
@@ -62,7 +67,7 @@ class Member:
     def folder(self) -> Path:
         """Where it keeps its data."""
         is_alone = self._is_on_host and members_here(self._config) == [self.name]
-        return self._data_dir / (_HOST_FOLDER if is_alone else self.name)
+        return self._data_dir / (HOST_FOLDER if is_alone else self.name)
 
     @property
     def access(self) -> Access:
@@ -83,8 +88,18 @@ class Member:
             raise Rejected(f"{self.name} has no data, and another etcd runs at port {port}")
         others = [each for each in self._config.endpoints if each != self.endpoint]
         former = {Endpoint(host, self.endpoint.port) for host in former_hosts} - {*others}
+        _let_stop(former)
         access = self.access._replace(endpoints=tuple(others))
         return join(access, self._url(self.endpoint, 1), [self._url(each, 1) for each in former])
+
+    def remove(self, host: str) -> None:
+        """Have the others remove this member at a host that it has left. Raises Rejected, Unavailable."""
+        others = tuple(each for each in self._config.endpoints if each != self.endpoint)
+        _let_stop([former := Endpoint(host, self.endpoint.port)])
+        remove(
+            self.access._replace(endpoints=others),
+            self._url(former, 1),
+        )
 
     def arguments(self) -> list[str]:
         """The flags of etcd. If the member has lost its data, it joins anew. Raises Unavailable."""
@@ -100,7 +115,7 @@ class Member:
         """Write the file with which an operator starts it in the data directory. `joined`: the result of `join`."""
         # The file may be for a host whose name this machine doesn't know.
         address = address_of(self.endpoint.host) or "0.0.0.0"  # noqa: S104 - it asks for certificates
-        options = self._options(_HOST_FOLDER, address, joined)
+        options = self._options(HOST_FOLDER, address, joined)
         lines = [f"{name}: {value}" for name, value in options.items()]
         for side in ("client", "peer"):
             lines.append(f"{side}-transport-security:")
@@ -150,6 +165,13 @@ class Member:
         return url.replace("http", "https", 1) if self._is_on_host else url
 
 
+def _let_stop(former: Collection[Endpoint]) -> None:
+    """Wait briefly for launchers to stop these members. One that leads then transfers that, without an election."""
+    deadline_s = time.monotonic() + _STOPPING_S
+    while time.monotonic() < deadline_s and any(answers(it.host, it.port) for it in former):
+        time.sleep(REPORT_MS / 1000)
+
+
 def run_member(path: Path, name: str, log_level: str) -> NoReturn:
     """Replace this process by a member of etcd. Raises InvalidInput, Unavailable."""
     config = load_config(path)
@@ -158,7 +180,9 @@ def run_member(path: Path, name: str, log_level: str) -> NoReturn:
     check_installed()
     arguments = Member(path.absolute().parent, config.etcd, name).arguments()
     arguments.append(f"--log-level={'warn' if log_level in ('info', 'warning') else log_level}")
-    environment = {
-        name: value for name, value in os.environ.items() if not _WITHHELD.fullmatch(name)
-    }
-    os.execvpe("etcd", ["etcd", *arguments], environment)  # noqa: S606 - no shell is needed
+    os.execvpe("etcd", ["etcd", *arguments], environment())  # noqa: S606 - no shell is needed
+
+
+def environment() -> dict[str, str]:
+    """The variables of this process that etcd may get."""
+    return {name: value for name, value in os.environ.items() if not _WITHHELD.fullmatch(name)}

@@ -106,8 +106,7 @@ class ClusterNode:
         self._genesis: Final = identity.genesis
         self.chain_id = self.cluster_id = identity.genesis.chain_id
         self._replica_count: Final = identity.config.replicas
-        config = identity.config
-        self._host_count: Final = len({each.host for each in (*config.masters, *config.slaves)})
+        self._config: Final = identity.present_config
         self._router: Final = router
         self.limits: Final = router.limits
         self.min_epoch_ms: Final = router.genesis.min_epoch_ms
@@ -234,7 +233,7 @@ class ClusterNode:
             self._genesis.hash,
             self._genesis.shard_count,
             trouble.clock,
-            self._host_count,
+            len(self._config().hosts),
             slaves.topology.hosts(),
         )
 

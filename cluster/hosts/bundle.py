@@ -10,14 +10,17 @@ import io
 import re
 import tarfile
 import zlib
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from cluster.access.former_secrets import cluster_mark, former_marks
 from cluster.configuration.cluster_file import CONFIG_FILE, load_secrets
 from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.wire.session import SECRET_BYTES
 
 _PUBLIC: Final = r"genesis\.(json|summary)|withdrawn-tokens\.txt|etcd/(cert\.pem|[^/]+\.yml)"
 _FILES: Final = re.compile(
@@ -29,19 +32,25 @@ def pack(directory: DataDirectory, path: Path, *, replace: bool = False) -> None
     """Write the bundle of a data directory. Only its owner can read it. Raises OSError."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz", dereference=True) as archive:
-        for file in sorted([*directory.path.glob("*"), *directory.path.glob("etcd/*")]):
-            if _FILES.fullmatch(name := str(file.relative_to(directory.path))):
-                archive.add(file, f"data/{name}")
+        for name in _names(directory):
+            archive.add(directory.path / name, f"data/{name}")
     write_file(path, packed.getvalue(), private=True, replace=replace)
+
+
+def repack(directory: DataDirectory, path: Path) -> None:
+    """Write a bundle again, unless it has what the data directory has. Raises OSError."""
+    files = {name: (directory.path / name).read_bytes() for name in _names(directory)}
+    with suppress(InvalidInput, FileNotFoundError):
+        if _read(path) == files:
+            return
+    pack(directory, path, replace=True)
 
 
 def unpack(path: Path, directory: DataDirectory, rollback: Rollback) -> None:
     """Fill a data directory, unless it has this cluster already. Raises InvalidInput, Rejected, OSError."""
     files = _read(path)
     if directory.config.exists():
-        if not any(
-            each in files[directory.secret.name] for each in load_secrets(directory.secret)
-        ):
+        if not _is_of_cluster(files[directory.secret.name], directory):
             raise Rejected(
                 f"{path} has another secret than the cluster in {directory.path}; "
                 "leave out --bundle, or choose another --data-dir"
@@ -56,6 +65,18 @@ def unpack(path: Path, directory: DataDirectory, rollback: Rollback) -> None:
         rollback.watch(target)
         make_folder(target.parent)
         write_file(target, files[name], private=not re.fullmatch(_PUBLIC, name))
+
+
+def _names(directory: DataDirectory) -> list[str]:
+    files = sorted([*directory.path.glob("*"), *directory.path.glob("etcd/*")])
+    return [*filter(_FILES.fullmatch, (str(each.relative_to(directory.path)) for each in files))]
+
+
+def _is_of_cluster(held: bytes, directory: DataDirectory) -> bool:
+    """Whether a data directory has one of a bundle's secrets, or has replaced one while `run-host` didn't run."""
+    known = {*map(cluster_mark, load_secrets(directory.secret)), *former_marks(directory.path)}
+    starts = range(0, len(held), SECRET_BYTES)
+    return any(cluster_mark(held[start : start + SECRET_BYTES]) in known for start in starts)
 
 
 def _read(path: Path) -> dict[str, bytes]:

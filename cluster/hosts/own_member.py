@@ -11,10 +11,12 @@ from typing import Final
 
 from rich.console import Console
 
+from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import ClusterConfig
 from cluster.disk.durable import delete_file, make_folder, write_file
 from cluster.etcd.member import Member, is_of_new_cluster
 from cluster.etcd.password import set_password
+from cluster.hosts.roster import Roster
 from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data
 from cluster.local.directory.hosts import address_of, members_here
 from cluster.local.directory.layout import DataDirectory
@@ -31,7 +33,16 @@ def own_members(directory: DataDirectory, config: ClusterConfig) -> list[Member]
     """The members of this machine, unless etcd is the operator's own."""
     if config.etcd is None or not is_of_new_cluster(config.etcd):
         return []
-    return [Member(directory.path, config.etcd, name) for name in members_here(config.etcd)]
+    names = [name for name in members_here(config.etcd) if name in hosts_of(config)]
+    return [Member(directory.path, config.etcd, name) for name in names]
+
+
+def enter(directory: DataDirectory, roster: Roster) -> None:
+    """Have etcd take this machine's member in, if that has no data. Raises QuarkparsecError, OSError."""
+    for member in own_members(directory, roster.config):
+        if not has_data(member.folder):
+            delete_file(member.folder / NEW_MARK)  # from a start that has reached nobody
+            member.write_configuration(member.join(roster.history.get(member.name, ())))
 
 
 def supervises(
@@ -44,8 +55,10 @@ def supervises(
         return False
     if wanted is not None:
         return wanted
-    is_operators = any(has_data(each.folder) for each in own_members(directory, config))
-    return (directory.path / SUPERVISED).exists() or (is_usual and not is_operators)
+    members = own_members(directory, config)
+    if (directory.path / SUPERVISED).exists() or not members:  # it may get one later
+        return True
+    return is_usual and not any(has_data(each.folder) for each in members)
 
 
 def take_charge(
@@ -55,7 +68,8 @@ def take_charge(
 
     `etcd_runs`: the others have answered, so a member without data joins them. Otherwise it may be one of the first.
     """
-    check_installed()
+    if members:
+        check_installed()
     if (directory.path / SUPERVISED).exists():
         return
     for member in members if not etcd_runs else ():

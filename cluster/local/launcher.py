@@ -31,6 +31,7 @@ from cluster.command_line.command import Command
 from cluster.command_line.options import (
     GenesisPath,
     console_level_option,
+    cores_option,
     data_dir_option,
     follow_options,
     log_options,
@@ -108,14 +109,7 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     help="Number of gateway processes behind the JSON-RPC port.",
     show_default="as before, or by the cores",
 )
-@click.option(
-    "--cores",
-    type=click.IntRange(1),
-    envvar="QUARKPARSEC_CORES",
-    show_envvar=True,
-    help="Choose the slaves and gateways of a new cluster for this many cores.",
-    show_default="those that its affinity and cgroups allow",
-)
+@cores_option("a new cluster")
 @click.option(
     "--replicas",
     type=click.Choice(["1", "3", "5"]),

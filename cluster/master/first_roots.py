@@ -37,7 +37,7 @@ async def first_roots(identity: Identity, name: str) -> dict[ShardId, Hash32]:
     genesis, config = identity.genesis, identity.config
     if genesis.migration is not None or not is_large(identity.folder / config.genesis):
         return {}
-    topology = first_topology(config.places(), genesis.shard_count, config.replicas)
+    topology = first_topology(config.places(), genesis.shard_count, config.first_replicas)
     credentials = identity.credentials(Role.MASTER, name)
     with closing(SlaveLinks(credentials, lambda _: BUILDING_TIMEOUT_MS)) as links:
         links.follow(topology)

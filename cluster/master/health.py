@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Set
+from collections.abc import Callable, Set
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Final
@@ -48,7 +48,7 @@ class HealthMonitor:
 
     def __init__(
         self,
-        config: ClusterConfig,
+        present_config: Callable[[], ClusterConfig],
         master: str,
         access: Access | None = None,
         before: MemberStatus = NOBODY,
@@ -60,8 +60,9 @@ class HealthMonitor:
         """
         self._tracker: Final = HealthTracker(now_ms(), before)
         self._master: Final = ProcessId("master", master)
+        self._present_config: Final = present_config
+        config = present_config()
         etcd = [] if config.etcd is None else config.etcd.names
-        self._others: Final = _sites(config)
         self._reporters: Final[dict[Connection, ProcessId]] = {}
         """Who has reported over each connection. A replaced host that returns has the names of its successor."""
         self.hear_of_links: Final = self._tracker.hear_of_links
@@ -137,7 +138,7 @@ class HealthMonitor:
         self._tracker.hear(self._master, leads=True, release=RELEASE)
         slaves = {ProcessId("slave", it.name): Site(it.host, it.zone) for it in topology.slaves}
         now = self._tracker.tick(
-            now_ms(), int(time.time()), self._others | slaves, topology.groups
+            now_ms(), int(time.time()), _sites(self._present_config()) | slaves, topology.groups
         )
         _log_absences(before, now)
         return now != before
@@ -181,7 +182,11 @@ def _sites(config: ClusterConfig) -> dict[ProcessId, Site]:
         members = zip(config.etcd.names, config.etcd.endpoints, strict=True)
         hosts |= {ProcessId("etcd", name): each.host for name, each in members}
     hosts |= {ProcessId("gateway", it): config.gateway(it).host for it in config.gateway_names}
-    return {process: Site(host, config.zone_of(host)) for process, host in hosts.items()}
+    return {
+        process: Site(host, config.zone_of(host))
+        for process, host in hosts.items()
+        if process.name not in (config.vacant or ())
+    }
 
 
 def _move_leader(etcd: Etcd, member: str) -> None:

@@ -149,7 +149,7 @@ class Master:
         self._meter: Final = meter
         self._left_ms: Final = left_ms
         self._has_standbys: Final = len(config.masters) > 1
-        self._health: Final = health or HealthMonitor(config, name)
+        self._health: Final = health or HealthMonitor(identity.present_config, name)
         self._has_term: Final = asyncio.Event()
         """Set once the term is durable, so that no other master can have the same one."""
         self._chain: Final = RootStore(store)
@@ -170,7 +170,7 @@ class Master:
         self.machine: Final = machine
         self.driver: Final = driver
         asking = identity.credentials(Role.GATEWAY, name)  # it asks slaves, and gives no orders
-        self._rule_orders: Final = RuleOrders(config, credentials, machine, driver)
+        self._rule_orders: Final = RuleOrders(identity, credentials, machine, driver)
         self._signing: Final = Signing(identity, machine, driver, store, self._rule_orders)
         self._time: Final = Timekeeping(machine, driver, self._tell_trouble)
         self._poller: Final = SourcePoller(

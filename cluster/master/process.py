@@ -89,7 +89,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                 is_new, config = not RootStore(database).is_begun(), identity.config
                 roots = await first_roots(identity, name) if is_new else {}
                 open_root_chain(
-                    database, identity.genesis, config.places(), config.replicas, roots
+                    database, identity.genesis, config.places(), config.first_replicas, roots
                 )
                 stamp = CopyStamp(identity.folder / name, database)
                 if access is None:
@@ -157,7 +157,7 @@ async def _take_turns(
     while True:
         with closing(Standby(identity, name, database, access, meter, transfer, watch)) as standby:
             leadership = await standby.until_leading()
-        health = HealthMonitor(identity.config, name, access, standby.link.heard, watch)
+        health = HealthMonitor(identity.present_config, name, access, standby.link.heard, watch)
         etcd = Etcd(standby.access)
         store = LogStore(database, EtcdLog(etcd, identity.genesis.hash), leadership.claim)
         try:

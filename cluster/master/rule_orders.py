@@ -12,7 +12,7 @@ import logging
 from typing import Any, Final
 
 from cluster.bus.connection import Connection, Credentials
-from cluster.configuration.cluster_file import ClusterConfig
+from cluster.bus.identity import Identity
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import is_outdated
@@ -38,11 +38,14 @@ class RuleOrders:
     """Which processes are connected to one leading master, and the request that waits for its block."""
 
     def __init__(
-        self, config: ClusterConfig, credentials: Credentials, machine: RootMachine, driver: Driver
+        self,
+        identity: Identity,
+        credentials: Credentials,
+        machine: RootMachine,
+        driver: Driver,
     ) -> None:
         """`credentials` are those of the master's port."""
-        names = {*(each.name for each in config.masters), *config.gateway_names}
-        self._others: Final = names - {credentials.me.name}
+        self._config: Final = identity.present_config
         self._credentials: Final = credentials
         self._machine: Final = machine
         self._driver: Final = driver
@@ -88,7 +91,10 @@ class RuleOrders:
             for each in self._peers
             if each.versions.protocol < UPGRADED_PROTOCOL
         }
-        expected = self._others | {each.name for each in self._machine.topology.slaves}
+        config = self._config()
+        expected = {each.name for each in self._machine.topology.slaves}
+        expected |= {*(each.name for each in config.masters), *config.gateway_names}
+        expected -= {self._credentials.me.name, *(config.vacant or ())}
         away = {f"{name} is away" for name in expected - {each.peer.name for each in self._peers}}
         return ", ".join([*sorted(old), *sorted(away)])
 

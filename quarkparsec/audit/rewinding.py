@@ -164,18 +164,12 @@ class Rewind:
     # --- the writes
 
     def _shard_batch(self, shard_id: ShardId) -> WriteBatch:
-        store, block = self._shards[shard_id], self.block
-        state = open_shard(store, self._genesis, shard_id)
         try:
-            batch = rewind_shard(store, state, block.summaries[shard_id], block.number)
+            return shard_batch(self._genesis, self._shards[shard_id], shard_id, self.block)
         except PrunedHistory as error:
             raise Rejected(
                 f"shard {shard_id}: {error}; begin in another --data-dir with --sync snap"
             ) from error
-        for table in (rows.ROOT, rows.LISTS):
-            later = store.scan(rows.epoch_key(table, block.number + 1), prefix_stop(table))
-            batch |= {key: None for key, _ in later}
-        return batch | {rows.SEALED: None} | rows.rules_batch(block.next_rules)
 
     def _root_batch(self) -> WriteBatch:
         chain, last = self._chain, self.block.number
@@ -199,3 +193,13 @@ class Rewind:
             if signature is None and isinstance(key, bytes):  # a remote signer isn't asked
                 signature = BlockSignature.make(self._genesis, block, key)
             yield SignedBlock(block, (), signature)
+
+
+def shard_batch(genesis: Genesis, store: Store, shard_id: ShardId, block: RootBlock) -> WriteBatch:
+    """The rows that take a shard back to a root block. Raises PrunedHistory, Corrupt."""
+    state = open_shard(store, genesis, shard_id)
+    batch = rewind_shard(store, state, block.summaries[shard_id], block.number)
+    for table in (rows.ROOT, rows.LISTS):
+        later = store.scan(rows.epoch_key(table, block.number + 1), prefix_stop(table))
+        batch |= {key: None for key, _ in later}
+    return batch | {rows.SEALED: None} | rows.rules_batch(block.next_rules)

@@ -6,7 +6,8 @@ together, and each host can take a step by itself:
     old  ──add──▶  old, new  ──promote──▶  new, old  ──remove──▶  new
 
 Before a step, the command shakes hands with the slaves as this host would afterwards. So a step that comes too early
-is refused, instead of cutting the host off. Repeating a step changes nothing.
+is refused, instead of cutting the host off. Repeating a step changes nothing. A host that was off takes its
+steps after the others have taken all, so `add` also goes ahead if the slaves work with the new secrets alone.
 """
 
 from __future__ import annotations
@@ -20,12 +21,12 @@ from typing import Final, NamedTuple
 
 import click
 
+from cluster.access.former_secrets import FORMER_SECRETS, remember
 from cluster.bus.connection import Connection, connect
 from cluster.bus.credentials import Credentials
 from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command
 from cluster.command_line.options import UserPath, data_dir_option
-from cluster.commands.access.former_secrets import FORMER_SECRETS, remember
 from cluster.configuration.cluster_file import SECRETS_MAX, SlaveConfig, load_secrets
 from cluster.disk.durable import is_private, write_file
 from cluster.gateway.port.admin import load_token_secrets
@@ -97,7 +98,7 @@ def take_step(identity: Identity, step: str, new: NewSecrets) -> None:
     held = load_secrets(bus_file)
     of_bus = _after(step, held, new.of_bus)
     of_admin = _after(step, load_token_secrets(admin_file), new.of_admin)
-    asyncio.run(_check_slaves(identity, step, of_bus))
+    asyncio.run(_check_slaves(identity, step, of_bus, new.of_bus))
     with Rollback() as rollback:
         rollback.watch(bus_file, admin_file, identity.folder / FORMER_SECRETS)
         remember(identity.folder, (each for each in held if each not in of_bus))
@@ -116,12 +117,15 @@ def _after(step: str, held: Sequence[bytes], new: bytes) -> Sequence[bytes]:
     return [new, *(each for each in held if each != new)] if step == "promote" else [new]
 
 
-async def _check_slaves(identity: Identity, step: str, planned: Sequence[bytes]) -> None:
+async def _check_slaves(
+    identity: Identity, step: str, planned: Sequence[bytes], new: bytes
+) -> None:
     """Raise Rejected if a running slave wouldn't work with a host that has the `planned` secrets."""
-    me = Credentials(Peer(Role.GATEWAY, "replace-secrets"), lambda: planned, identity.genesis.hash)
+    peer = Peer(Role.GATEWAY, "replace-secrets")
 
-    async def greet(slave: SlaveConfig) -> str:
+    async def greet(slave: SlaveConfig, held: Sequence[bytes] = planned) -> str:
         """What is wrong with a slave, or ""."""
+        me = Credentials(peer, lambda: held, identity.genesis.hash)
         name = f"{slave.name} on {slave.host}"
         try:
             connection = await connect(slave.host, slave.port, me, _Silent())
@@ -130,6 +134,8 @@ async def _check_slaves(identity: Identity, step: str, planned: Sequence[bytes])
                 click.echo(f"Warning: {name} doesn't answer; it needs every step, too", err=True)
             return ""
         except Rejected as refusal:
+            if step == "add" and held[0] != new:
+                return await greet(slave, [new])
             if step == "add":
                 return f"{name} doesn't work with this host: {refusal}"
             return f"{name} isn't ready: run {_STEP_BEFORE[step]} there first, with the same file"

@@ -14,6 +14,7 @@ from typing import Any, Final
 
 import click
 
+from cluster.access.former_secrets import cluster_mark
 from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command, NotTried
 from cluster.command_line.options import UserPath, anchor_option, data_dir_option
@@ -21,18 +22,21 @@ from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.backup_file import (
     SUMMARISED_BYTES_MIN,
     Description,
-    cluster_mark,
     open_backup,
     pieces_of,
     write_backup,
 )
-from cluster.commands.backups.fetching import fetched
+from cluster.commands.backups.fetching import Fetched, fetched
+from cluster.commands.backups.salvaging import salvaged, what_may_be_missing
 from cluster.commands.backups.unpacking import describe, genesis_of, unpack
 from cluster.configuration.genesis_file import load_summary
-from cluster.disk.durable import rename
+from cluster.disk.durable import rename, write_file
 from cluster.disk.workspace import interruptible
+from cluster.local.directory.hosts import other_hosts
 from cluster.local.directory.layout import DataDirectory
 from cluster.runtime.system_errors import explain
+from quarkparsec.audit.salvaging import Salvaged
+from quarkparsec.codec.quantities import data
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
 from quarkparsec.interfaces.progress import Track
 from quarkparsec.root.following.role import without_urls
@@ -72,7 +76,14 @@ class _Destination(UserPath):
     default=10,
     help="How often to start again if a process is away, or shards split or move.",
 )
-def main(path: Path, data_dir: Path, is_check: bool, anchor: Hash32 | None, retries: int) -> None:
+@click.option(
+    "--salvage",
+    is_flag=True,
+    help="A majority of the hosts is lost for good: save what this one has, and say what may be missing.",
+)
+def main(
+    path: Path, data_dir: Path, is_check: bool, anchor: Hash32 | None, retries: int, salvage: bool
+) -> None:
     """Back up a running or stopped cluster, and verify the backup.
 
     PATH is a new file, or a folder, where the file is named after the chain, the time and the block. The backup has
@@ -81,19 +92,23 @@ def main(path: Path, data_dir: Path, is_check: bool, anchor: Hash32 | None, retr
     """
     if anchor and not is_check:
         raise click.UsageError("--anchor belongs to --verify")
+    if salvage and is_check:
+        raise click.UsageError("name either --salvage or --verify")
     try:
         with interruptible(), progress_bars() as track:
             if is_check:
                 with TemporaryDirectory(prefix=UNFINISHED_PREFIX) as folder:
                     description = _verify(path, Path(folder), track, is_own=False, anchor=anchor)
             else:
-                path, description = back_up(data_dir, path, retries, track)
+                path, description = back_up(data_dir, path, retries, track, salvage=salvage)
     except OSError as error:  # otherwise the data directory would be blamed
         raise NotTried(explain(error, path)) from error
     click.echo(f"{path} is a verified backup of {description}")
 
 
-def back_up(data_dir: Path, path: Path, retries: int, track: Track) -> tuple[Path, Description]:
+def back_up(
+    data_dir: Path, path: Path, retries: int, track: Track, *, salvage: bool = False
+) -> tuple[Path, Description]:
     """Make a backup at or in `path`, and return its file. Raises QuarkparsecError, OSError."""
     directory = DataDirectory(data_dir)
     directory.check_is_there()
@@ -101,14 +116,29 @@ def back_up(data_dir: Path, path: Path, retries: int, track: Track) -> tuple[Pat
     folder = _folder_of(path, directory)
     with TemporaryDirectory(prefix=UNFINISHED_PREFIX, dir=folder) as unfinished:
         draft = Path(unfinished) / "draft"
-        _write_patiently(identity, draft, retries, track)
+        if salvage:
+            with salvaged(identity, draft.parent) as (root, found):
+                _write(identity, Fetched(root, found.shards), draft, track)
+        else:
+            _write_patiently(identity, draft, retries, track)
         made = _verify(draft, draft.parent, track, is_own=True)
         if path == folder:
             now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
             path = folder / f"chain-{made.chain_id}-{now}-block-{made.block}{SUFFIX}"
         _check_is_new(path)
+        if salvage:
+            _keep_leftovers(found, path)
         rename(draft, path, replace=False)
     return path, made
+
+
+def _keep_leftovers(found: Salvaged, backup: Path) -> None:
+    """Write the transactions of later blocks beside a salvaged backup, and say what that lacks."""
+    leftovers = backup.with_name(f"{backup.name}.later.txt")
+    if found.later:
+        write_file(leftovers, (f"{data(raw)}\n".encode() for raw in found.later))
+    for line in what_may_be_missing(found, leftovers):
+        click.echo(line)
 
 
 def _folder_of(path: Path, directory: DataDirectory) -> Path:
@@ -133,9 +163,15 @@ def _check_is_new(path: Path) -> None:
 def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track) -> None:
     for left in reversed(range(retries + 1)):
         try:
-            _write(identity, draft, track)
+            with fetched(identity, draft.parent, track) as copies:
+                _write(identity, copies, draft, track)
+        except DiskFull:
+            raise
         except Unavailable as error:
-            if isinstance(error, DiskFull) or not left:
+            if not left and identity.config.replicas > 1 and other_hosts(identity.config):
+                advice = "If a majority of the hosts is lost for good, --salvage saves what this one has"
+                raise Unavailable(f"{error}. {advice}") from error
+            if not left:
                 raise
             click.echo(f"Starting again, because {error}", err=True)
             time.sleep(BACKUP_RETRY_MS / 1000)
@@ -143,9 +179,10 @@ def _write_patiently(identity: Identity, draft: Path, retries: int, track: Track
             return
 
 
-def _write(identity: Identity, draft: Path, track: Track) -> None:
+def _write(identity: Identity, copies: Fetched, draft: Path, track: Track) -> None:
     path = identity.folder / identity.config.genesis
-    with fetched(identity, draft.parent, track) as (root, shards), path.open("rb") as genesis:
+    root, shards = copies
+    with path.open("rb") as genesis:
         head = RootStore(root).head()
         description = describe(identity.genesis, head, cluster_mark(identity.secret))
         of_root = ((key, without_urls(key, row)) for key, row in portable_rows(root))

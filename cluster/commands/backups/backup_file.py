@@ -77,11 +77,6 @@ class Description(msgspec.Struct, frozen=True):
         return f"chain {self.chain_id} up to block {self.block} ({self.block_hash})"
 
 
-def cluster_mark(secret: bytes) -> str:
-    """Tells clusters apart, and says nothing about their secrets, which are random."""
-    return hashlib.sha256(b"the mark of a cluster" + secret).hexdigest()[:16]
-
-
 def write_backup(
     path: Path,
     description: Description,

@@ -20,12 +20,12 @@ from typing import Any, Final, NamedTuple
 import click
 from msgspec.structs import replace
 
+from cluster.access.former_secrets import cluster_mark, former_marks
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command
 from cluster.command_line.options import UserPath, anchor_option, data_dir_option
 from cluster.command_line.progress import progress_bars
-from cluster.commands.access.former_secrets import former_marks
-from cluster.commands.backups.backup_file import BackupReader, cluster_mark, open_backup
+from cluster.commands.backups.backup_file import BackupReader, open_backup
 from cluster.commands.backups.unpacking import genesis_of, unpack
 from cluster.configuration.cluster_file import (
     ClusterConfig,
@@ -163,7 +163,7 @@ def restore(
         make_folder(unpacked)
         notes = fill(unpacked)
         with closing(LevelDBStore(unpacked / ROOT_FOLDER)) as root:
-            put(root, restored_batch(genesis, root))
+            put(root, restored_batch(genesis, root, follows=bool(config.follow)))
         distribute(unpacked, draft.path, genesis, config)
         shutil.rmtree(unpacked)
         if not is_host:
@@ -193,11 +193,12 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
         yield f"a backup doesn't have a faucet's key; if there was one, copy {FAUCET_FILE} into {directory.path}"
     if not config.authentication:
         yield "a backup has neither users nor TLS, so JSON-RPC asks for no token until you set that again"
-    if genesis.producer is not None:
+    if genesis.producer is not None and not config.follow:
         yield (
             f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until "
             "`quarkparsec handover --resume`; if it has followers, catch up from them first (docs/how-to/handover.md)"
         )
+    if genesis.producer is not None:
         yield "a backup doesn't have a member's key; if there was one, catch up, and run `quarkparsec add-key member`"
 
 

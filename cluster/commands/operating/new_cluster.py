@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import os
 import secrets
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 
 import click
 from msgspec import UNSET
@@ -18,10 +19,12 @@ from cluster.command_line.options import (
     data_dir_option,
     follow_options,
     max_shards_option,
+    zone_name,
 )
 from cluster.command_line.private_keys import password_option
 from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import (
+    ClusterConfig,
     EtcdConfig,
     check_config,
     save_config,
@@ -32,11 +35,13 @@ from cluster.etcd.certificates import create_authority
 from cluster.etcd.member import Member
 from cluster.following.keys import KEY_FILE, add_key
 from cluster.hosts.bundle import pack
+from cluster.hosts.control_plane import apart_first
+from cluster.hosts.tolerance import survival_of
 from cluster.local.directory.first_keys import first_keys
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
-from cluster.local.directory.shape import RpcPorts
+from cluster.local.directory.shape import Replicas, RpcPorts
 from cluster.local.joining.chain import Joining, begun_chain, check_followable
 from cluster.local.options.access_options import (
     access_of,
@@ -45,11 +50,14 @@ from cluster.local.options.access_options import (
     with_access,
 )
 from cluster.local.options.limit_options import limit_options, limits_of, with_limits
+from cluster.local.sizing.choice import SLAVES_MAX
 from quarkparsec.errors import InvalidInput
+from quarkparsec.root.survival import survival_text
+from quarkparsec.root.topology import first_topology
 
 
 @click.command(cls=Command)
-@click.argument("hosts", nargs=-1, required=True, metavar="ADDRESS...")
+@click.argument("hosts", nargs=-1, required=True, metavar="ADDRESS[=ZONE]...")
 @click.option(
     "--genesis",
     type=GenesisPath(),
@@ -62,6 +70,12 @@ from quarkparsec.errors import InvalidInput
     default="3",
     callback=lambda _, __, value: int(value),
     help="How many hosts have each piece of data. Three can lose one of them, five can lose two.",
+)
+@click.option(
+    "--slaves",
+    type=click.IntRange(1, SLAVES_MAX),
+    default=1,
+    help="Number of slave processes on each host.",
 )
 @click.option(
     "--bundle",
@@ -97,16 +111,15 @@ def main(
 ) -> None:
     """Write the configuration and the secrets of a new cluster on several hosts.
 
-    ADDRESS... are the addresses by which the hosts reach each other. Copy the bundle or the data directory to each of
-    them, then run quarkparsec run-host there.
+    ADDRESS... are the addresses by which the hosts reach each other. Hosts that can fail together get the same ZONE,
+    as in 10.0.0.1=rack-a. Copy the bundle or the data directory to each host, then run quarkparsec run-host there.
     """
     directory = DataDirectory(data_dir)
     if directory.path.exists():
         raise InvalidInput(f"{directory.path} already exists; choose another --data-dir")
     if bundle is not None and os.path.lexists(bundle):
         raise InvalidInput(f"{bundle} already exists; choose another --bundle")
-    rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
-    config = config_of_hosts(hosts, options["replicas"], rpc_ports)
+    config = _shape(hosts, options)
     config = replace(config, autopilot=True, max_shards=options["max_shards"] or UNSET)
     config = with_limits(with_retention(config, options["keep_blocks"]), limits_of(options))
     config = with_access(config, access_of(options), directory.path)
@@ -132,6 +145,7 @@ def main(
         save_config(directory.config, config)
         if bundle is not None:
             pack(directory, bundle)
+    click.echo(_survival_line(config, chain.shard_count))
     if bundle is None:
         click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
     else:
@@ -139,6 +153,26 @@ def main(
             f"Written to {directory.path} and {bundle}. Copy that file to the other hosts, and keep it secret."
         )
         click.echo(f"Start each host with: quarkparsec run-host --bundle {bundle.name}")
+
+
+def _shape(words: Sequence[str], options: dict[str, Any]) -> ClusterConfig:
+    """The processes of the hosts on the command line. Raises InvalidInput."""
+    parts = [each.partition("=") for each in words]
+    try:
+        zones = {host: zone_name(zone) for host, has_zone, zone in parts if has_zone}
+    except ValueError as error:
+        raise InvalidInput(str(error)) from error
+    hosts = apart_first([host for host, _, _ in parts], zones)
+    rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
+    config = config_of_hosts(hosts, options["replicas"], rpc_ports, options["slaves"])
+    return replace(config, zones=zones or UNSET)
+
+
+def _survival_line(config: ClusterConfig, shards: int) -> str:
+    survives = survival_of(config, first_topology(config.places(), shards, config.replicas))
+    most = max(each for each in get_args(Replicas) if each <= len(config.hosts))
+    advice = f" With --replicas {most}, these hosts would survive the loss of {most // 2}."
+    return f"{survival_text(survives.hosts, survives.zones)}.{advice * (most > config.replicas)}"
 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:

@@ -3,64 +3,37 @@
 from __future__ import annotations
 
 import asyncio
-import math
-from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Any
 
-import aiohttp
 import click
-from rich.console import Console
 
-from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import (
     UserPath,
     console_level_option,
+    cores_option,
     data_dir_option,
     log_options,
+    zone_name,
 )
-from cluster.configuration.cluster_file import Authentication, ClusterConfig, load_config
-from cluster.disk.watched import version_of
-from cluster.etcd.member import Member
-from cluster.hosts import own_member
-from cluster.hosts.addresses import Addresses
-from cluster.hosts.bundle import pack, unpack
+from cluster.configuration.cluster_file import load_config
+from cluster.hosts import own_member, running
+from cluster.hosts.bundle import unpack
+from cluster.hosts.joining import NewHost, join
 from cluster.hosts.replacing import take_over
-from cluster.limits import REPORT_MS
-from cluster.local.console.banner import banner
-from cluster.local.directory.admin_port import admin_client
+from cluster.hosts.roster import Roster
 from cluster.local.directory.etcd_member import check_installed
-from cluster.local.directory.hosts import loopback_names, names_here
+from cluster.local.directory.hosts import names_here
 from cluster.local.directory.layout import DataDirectory
-from cluster.local.directory.own_urls import public_url
 from cluster.local.directory.rollback import Rollback
-from cluster.local.launcher import processes, watch
 from cluster.local.options.access_options import check_access
+from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.local.supervisor.log_files import open_console
-from cluster.local.supervisor.readiness import Readiness
-from cluster.local.supervisor.watchdog import Watchdog
-from cluster.master.process import until_one_ends
+from cluster.runtime.cores import usable_cores
 from cluster.runtime.logs import LogOptions
-from cluster.runtime.stop_signal import stop_signal
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
-
-START_S: Final = 15.0
-"""For so long, a process that is missing may just be starting."""
-
-
-class _Host(NamedTuple):
-    """This machine's part of a cluster."""
-
-    directory: DataDirectory
-    config: ClusterConfig
-    names: set[str]
-    """The masters, slaves and gateways that run here."""
-    members: Sequence[Member]
-    """The members of etcd that are run here."""
-    addresses: Addresses
-    bundle: Path | None
 
 
 @click.command(cls=Command)
@@ -68,14 +41,20 @@ class _Host(NamedTuple):
     "--bundle",
     type=UserPath(),
     help="File from quarkparsec new-cluster --bundle. The first start unpacks it into the data directory. "
-    "When a host or a secret is replaced, the file gets the new one.",
+    "When hosts or secrets change, the file gets the new ones.",
 )
 @click.option(
     "--etcd/--no-etcd",
     "runs_etcd",
     default=None,
     help="Run this host's member of etcd, too, and give a new etcd its password.",
-    show_default="as before, or yes with --bundle or --replace",
+    show_default="as before, or yes with --bundle, --join or --replace",
+)
+@click.option(
+    "--join",
+    "joins",
+    is_flag=True,
+    help="Add this machine to the running cluster, with a gateway and slaves, unless it is a host already.",
 )
 @click.option(
     "--replace",
@@ -86,9 +65,23 @@ class _Host(NamedTuple):
 @click.option(
     "--host",
     metavar="ADDRESS",
-    help="With --replace: the address at which the others reach this machine.",
+    help="With --join or --replace: the address at which the others reach this machine.",
     show_default="the one from which it reaches them",
 )
+@click.option(
+    "--zone",
+    type=zone_name,
+    metavar="ZONE",
+    help="With --join or --replace: a name for the hosts that may fail together with this one, such as a rack's.",
+    show_default="none, or the lost host's",
+)
+@click.option(
+    "--slaves",
+    type=click.IntRange(1, SLAVES_MAX),
+    help="With --join: the number of slave processes on this machine.",
+    show_default="by the cores and the shards",
+)
+@cores_option("a host that joins")
 @data_dir_option
 @log_options
 @console_level_option
@@ -96,17 +89,17 @@ def main(
     bundle: Path | None,
     runs_etcd: bool | None,
     lost: str | None,
-    host: str | None,
+    joins: bool,
     data_dir: Path,
     logs: LogOptions,
+    **options: Any,
 ) -> None:
     """Run this machine's part of a cluster on several hosts, until Ctrl-C.
 
     That is every master, slave and gateway in cluster.json whose address belongs to this machine, and with --etcd its
     member of etcd. Those that crash are started again.
     """
-    if host is not None and lost is None:
-        raise click.UsageError("--host belongs to --replace")
+    new, is_new = _new_host(options, lost, joins=joins), joins or lost is not None
     directory, console = DataDirectory(data_dir), open_console(logs)
     if bundle is None:
         directory.check_is_there()
@@ -115,24 +108,26 @@ def main(
         if bundle is not None:
             unpack(bundle, directory, rollback)
             directory.check_is_there()
-        is_usual = bundle is not None or lost is not None
-        config, addresses = load_config(directory.config), Addresses(directory)
+        config, roster = load_config(directory.config), Roster(directory)
         check_access(directory.path, config)
+        is_usual = bundle is not None or is_new
         runs_etcd = own_member.supervises(directory, config, runs_etcd, is_usual=is_usual)
+        if is_new and runs_etcd:
+            check_installed()
         if lost is not None:
-            if runs_etcd:
-                check_installed()
-            take_over(directory, addresses, lost, host)
-        etcd_runs = _refresh(addresses) or lost is not None
-        config = load_config(directory.config)
-        if not (names := names_here(config)):
-            raise InvalidInput(
-                f"no address in {directory.config} belongs to this machine; "
-                "to take the place of a lost host, name that with --replace"
-            )
-        members = own_member.own_members(directory, config) if runs_etcd else []
-        if members:
-            own_member.take_charge(directory, members, rollback, etcd_runs=etcd_runs)
+            take_over(directory, roster, lost, new)
+        elif joins:
+            join(directory, roster, new)
+        etcd_runs = _refresh(roster) or is_new or bool(config.host_changes)
+        config = roster.config
+        host = running.Host(
+            directory, config, _own_names(directory, roster), runs_etcd, roster, bundle
+        )
+        running.put_aside_what_has_moved(host)
+        if is_new:
+            own_member.enter(directory, roster)
+        if runs_etcd:
+            own_member.take_charge(directory, host.members(config), rollback, etcd_runs=etcd_runs)
         else:
             own_member.leave_to_operator(directory)
         rollback.watch_folders(directory.logs)
@@ -140,100 +135,39 @@ def main(
         directory.make_folders()
         rollback.commit()
         lock.share()
-        asyncio.run(
-            _run(console, _Host(directory, config, names, members, addresses, bundle), logs)
-        )
+        asyncio.run(running.run(console, host, logs))
 
 
-def _refresh(addresses: Addresses) -> bool:
-    """Learn of replacements before anything starts: this host may be the lost one. Returns whether etcd answers."""
+def _new_host(options: dict[str, Any], lost: str | None, *, joins: bool) -> NewHost:
+    if joins and lost is not None:
+        raise click.UsageError("name either --join or --replace")
+    if options["slaves"] and not joins:
+        raise click.UsageError("--slaves belongs to --join")
+    for name in ("host", "zone"):
+        if options[name] is not None and lost is None and not joins:
+            raise click.UsageError(f"--{name} belongs to --replace or --join")
+    return NewHost(
+        options["host"], options["zone"], options["slaves"], options["cores"] or usable_cores()
+    )
+
+
+def _refresh(roster: Roster) -> bool:
+    """Learn of changes before anything starts: this host may be gone. Returns whether etcd answers."""
     with suppress(QuarkparsecError):
-        addresses.refresh()
+        roster.refresh()
         return True
     return False
 
 
-async def _run(console: Console, host: _Host, logs: LogOptions) -> None:
-    stop, children = stop_signal(), processes(host.config)
-    names = [member.name for member in host.members]
-    members = [child for child in children if child.name in names]
-    others = [child for child in children if child.name in host.names]
-    shown = ", ".join(child.name for child in (*members, *others))
-    console.print(f"Running {shown}. Their logs are in {host.directory.logs}", soft_wrap=True)
-    for name in loopback_names(host.config):
-        console.print(
-            f"Warning: {name} is a loopback address here, so the other hosts can't reach this one. "
-            "Give it its real address in /etc/hosts, and start again",
-            style="yellow",
+def _own_names(directory: DataDirectory, roster: Roster) -> set[str]:
+    """The masters, slaves and gateways of this machine. Raises InvalidInput or Rejected if it has none."""
+    if running.is_retired(roster):
+        raise Rejected(
+            f"this host was retired; to add it again, delete {directory.path}, and use --join"
         )
-    own_member.warn_of_taken_ports(console, host.members)
-    async with Watchdog(console, host.directory, members, logs):
-        await until_one_ends([stop.wait(), own_member.until_protected(console, host.members)])
-        if stop.is_set():
-            return
-        has_run = any((host.directory.path / name).exists() for name in host.names)
-        async with Watchdog(console, host.directory, others, logs):
-            telling = asyncio.create_task(_tell(console, host, has_run=has_run))
-            try:
-                keeping = _follow_addresses(console, host), _follow_secrets(console, host)
-                await until_one_ends([stop.wait(), *keeping])
-            finally:
-                telling.cancel()
-
-
-async def _follow_addresses(console: Console, host: _Host) -> None:
-    """Keep the addresses in this host's files up to date. Raises Rejected once another host has replaced this one."""
-    if host.addresses.history:
-        await _repack(console, host)
-    async for hosts in host.addresses.follow(console):
-        if gone := sorted(host.names & hosts.keys()):
-            raise Rejected(f"{hosts[gone[0]]} has replaced this host; don't start it again")
-        await _repack(console, host)
-
-
-async def _follow_secrets(console: Console, host: _Host) -> None:
-    """Keep the secrets in the bundle up to date, and the withdrawn tokens, which a new host must refuse, too."""
-    users = Authentication()
-    files = [host.directory.secret, host.directory.token]
-    files += [host.directory.path / name for name in (users.key, users.withdrawn)]
-    packed = version_of(files)
-    while True:
-        await asyncio.sleep(REPORT_MS / 1000)
-        if packed != (packed := version_of(files)):
-            await _repack(console, host)
-
-
-async def _repack(console: Console, host: _Host) -> None:
-    """A bundle is of use only while a majority runs, and it names one of those hosts."""
-    try:
-        if host.bundle is not None:
-            await asyncio.to_thread(pack, host.directory, host.bundle, replace=True)
-    except OSError as error:
-        warning = f"Warning: {host.bundle} keeps a former address or secret: {error.strerror}"
-        console.print(warning, style="yellow", markup=False)
-
-
-async def _tell(console: Console, host: _Host, *, has_run: bool) -> None:
-    """Print where everything is once all hosts take part, and what goes wrong.
-
-    At a host's first start, it is no trouble that others are missing.
-    """
-    directory, gateways = host.directory, host.config.gateways
-    own = next((each for each in gateways if each.name in host.names), gateways[0])
-    async with (
-        admin_client(directory.path) as admin,
-        aiohttp.ClientSession() as session,
-        asyncio.TaskGroup() as tasks,
-    ):
-        readiness = Readiness(
-            admin, RpcClient(session, public_url(directory.path, host.config, own))
+    if not (names := names_here(roster.config)):
+        raise InvalidInput(
+            f"no address in {directory.config} belongs to this machine; with a new data directory, "
+            "add it with --join, or name a lost host with --replace"
         )
-        said = ""
-        while (missing := await readiness.wait(START_S)) and not has_run:
-            if missing != said:
-                console.print(f"Waiting for the other hosts: {missing} yet", markup=False)
-            said = missing
-        tasks.create_task(watch(console, directory, has_others=True))
-        await readiness.wait(math.inf)
-        for line in banner(host.config, directory, readiness.cluster or {}, {}):
-            console.print(line, soft_wrap=True, highlight=False, markup=False)
+    return names

@@ -20,7 +20,7 @@ from cluster.command_line.options import (
 )
 from cluster.configuration.cluster_file import SlaveConfig
 from cluster.disk.data_lock import DataLock, running_slaves, slave_lock
-from cluster.hosts.addresses import Addresses
+from cluster.hosts.roster import Roster
 from cluster.local.console.start_progress import StartProgress
 from cluster.local.directory.admin_port import admin_client
 from cluster.local.directory.layout import DataDirectory
@@ -111,8 +111,8 @@ async def _run(
 
 async def _follow_addresses(console: Console, directory: DataDirectory) -> None:
     """Keep cluster.json up to date, so that the slave finds a master on a host that has replaced a lost one."""
-    addresses = await asyncio.to_thread(Addresses, directory)
-    async for _ in addresses.follow(console):
+    roster = await asyncio.to_thread(Roster, directory)
+    async for _ in roster.follow(console, roster.config):
         pass
 
 

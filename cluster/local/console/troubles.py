@@ -55,6 +55,10 @@ class Troubles:
                 # If only the chain's trouble is known, no other one is over.
                 if view["trouble"] and not view["processes"]:
                     seen = before | seen
+                elif view["processes"]:  # one that has been removed doesn't work again
+                    names = {each["name"] for each in view["processes"]}
+                    said = self._said.items()
+                    self._said = {it: why for it, why in said if why != _SILENT or it in names}
                 self.tell({where: reason for where, reason in seen.items() if where in before})
 
     def tell(self, troubles: dict[str, str]) -> None:

@@ -1,6 +1,6 @@
 """The shape of a cluster on several hosts, and which of its processes run on this one.
 
-Every host has a slave and a gateway, and as many of the first ones have a master as there are replicas. All hosts use
+Every host has slaves and a gateway, and as many of the first ones have a master as there are replicas. All hosts use
 the same ports, and the same files.
 """
 
@@ -31,9 +31,9 @@ PROBE_TIMEOUT_S: Final = 1.0
 
 
 def config_of_hosts(
-    hosts: Sequence[str], replicas: Replicas, rpc_ports: RpcPorts
+    hosts: Sequence[str], replicas: Replicas, rpc_ports: RpcPorts, slaves: int = 1
 ) -> ClusterConfig:
-    """The configuration of a new cluster on these hosts. Raises InvalidInput."""
+    """The configuration of a new cluster on these hosts, with so many slaves on each. Raises InvalidInput."""
     if len(set(hosts)) != len(hosts):
         raise InvalidInput("each host may be named only once")
     if len(hosts) < replicas:
@@ -46,7 +46,11 @@ def config_of_hosts(
         secret="secret",  # noqa: S106 - a file's name
         token="jwt.hex",  # noqa: S106 - likewise
         masters=[MasterConfig(f"master-{i}", host, bus_port) for i, host in numbered[:replicas]],
-        slaves=[SlaveConfig(f"slave-{i}", host, bus_port + 1) for i, host in numbered],
+        slaves=[
+            SlaveConfig(f"slave-{turn * len(hosts) + i}", host, bus_port + 1 + turn)
+            for turn in range(slaves)
+            for i, host in numbered
+        ],
         gateways=[
             GatewayConfig(
                 f"gateway-{i}", host, rpc_ports.rpc_port, Endpoint(host, rpc_ports.admin_port)
@@ -61,6 +65,7 @@ def config_of_hosts(
 def names_here(config: ClusterConfig) -> set[str]:
     """The processes at this machine's addresses. Without any, raises InvalidInput for an unknown host."""
     processes: list[ProcessConfig] = [*config.masters, *config.slaves, *config.gateways]
+    processes = [each for each in processes if each.name not in (config.vacant or ())]
     hosts = {process.host for process in processes}
     ours = set(filter(is_ours, hosts))
     for host in () if ours else sorted(hosts):  # otherwise it may be a lost host's name

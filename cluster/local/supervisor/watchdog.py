@@ -63,23 +63,34 @@ class Watchdog:
     ) -> None:
         self._console: Final = console
         self._directory: Final = directory
-        self._children: Final = children
+        self._first: Final = children
         self._logs: Final = logs
         self.progress: Final = StartProgress(console)
         self.failures: Final = StartFailures({each.name: each.arguments[0] for each in children})
         self._is_stopping = False
         self._ports: Final[dict[GatewayConfig | None, SharedPort]] = {}
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks: Final[dict[Child, asyncio.Task[None]]] = {}
+        self._files: Final[dict[Child, LogFile]] = {}
         self.refusal: Final[asyncio.Future[str]] = asyncio.get_running_loop().create_future()
         """The message of the first child that has refused its data."""
 
     async def __aenter__(self) -> Self:
-        for gateway in {child.shares for child in self._children if child.shares}:
+        for gateway in {child.shares for child in self._first if child.shares}:
             self._ports[gateway] = SharedPort(gateway)
-        files = [LogFile(self._log(child), self._logs) for child in self._children]
-        self._following = asyncio.create_task(self._follow(files))
-        self._tasks = [asyncio.create_task(self._keep(child)) for child in self._children]
+        self._following = asyncio.create_task(self._follow())
+        await self.keep_only(self._first)
         return self
+
+    async def keep_only(self, children: list[Child]) -> None:
+        """Stop all other children, and start those of these that are new."""
+        for child in self._tasks.keys() - children:
+            self._tasks[child].cancel()
+            await asyncio.wait([self._tasks[child]])
+            del self._tasks[child], self._files[child]
+        for child in children:
+            if child not in self._tasks:
+                self._files[child] = LogFile(self._log(child), self._logs)
+                self._tasks[child] = asyncio.create_task(self._keep(child))
 
     async def __aexit__(
         self,
@@ -88,7 +99,7 @@ class Watchdog:
         trace: TracebackType | None,
     ) -> None:
         self._following.cancel()  # it is no news that the processes lose each other now
-        children = list(zip(self._children, self._tasks, strict=True))
+        children = self._tasks.items()
         self._is_stopping = True
         while self._ports:  # or new clients would wait in the queue instead of being refused
             self._ports.popitem()[1].close()
@@ -98,16 +109,16 @@ class Watchdog:
             if child.arguments[0] == "etcd":
                 task.cancel()
                 await asyncio.wait([task], timeout=ETCD_STOP_MS / 1000)
-        await _cancel(self._tasks)
+        await _cancel([*self._tasks.values()])
 
     async def over(self) -> None:
         """Wait until every child has exited for good."""
-        await asyncio.gather(*self._tasks)
+        await asyncio.gather(*self._tasks.values())
 
-    async def _follow(self, files: list[LogFile]) -> None:
+    async def _follow(self) -> None:
         while True:
             await asyncio.sleep(LOG_POLL_MS / 1000)
-            for file in files:
+            for file in self._files.values():
                 for line in file.follow():
                     print_record(self._console, line)
 

@@ -113,12 +113,14 @@ def without_urls(key: bytes, row: bytes) -> bytes:
     return msgspec.json.encode(replace(role, sources=(), left=()))
 
 
-def restored_batch(genesis: Genesis, reader: Reader) -> WriteBatch:
-    """The role of a root chain from a backup. A follower stays one."""
+def restored_batch(genesis: Genesis, reader: Reader, *, follows: bool = False) -> WriteBatch:
+    """The role of a root chain from a backup. A follower stays one. `follows`: the new cluster was made as one."""
     role, head = StoredRole.read(reader), RootStore(reader).head()
     rows = restored_certificates(genesis, reader)
     if role.follows:
         return rows | StoredRole(follows=True, sources=role.sources).batch()
+    if follows:
+        return rows | StoredRole(follows=True).batch()
     if rules_after(genesis, head).producer is None:
         return rows
     signing_refusal = (

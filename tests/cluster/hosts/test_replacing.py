@@ -6,7 +6,8 @@ from unittest.mock import Mock
 import pytest
 
 from cluster.access.rpc_client import RpcClient
-from cluster.hosts import replacing
+from cluster.hosts import control_plane, own_address, replacing
+from cluster.hosts.joining import NewHost
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
 from quarkparsec.errors import InvalidInput, Rejected
@@ -24,19 +25,22 @@ def replace_third(monkeypatch):
             slave = {"name": "slave-2", "awaySince": None if is_heard else "0x1"}
             return {"trouble": None, "processes": [slave, {"name": "slave-0", "awaySince": None}]}
 
-        monkeypatch.setattr(replacing, "answers", lambda host, _: host in answering)
-        monkeypatch.setattr(replacing, "is_ours", lambda host: host == own)
+        for module in (replacing, control_plane):
+            monkeypatch.setattr(module, "answers", lambda host, _: host in answering)
+        monkeypatch.setattr(own_address, "is_ours", lambda host: host == own)
         monkeypatch.setattr(replacing, "NOTICED_MS", -1)
         monkeypatch.setattr(RpcClient, "call", view)
-        addresses = Mock()
-        replacing._move(Path(), CONFIG, addresses, HOSTS[2], own)
-        return addresses.record.call_args.args[1:]
+        roster = Mock()
+        replacing._move(Path(), CONFIG, roster, HOSTS[2], NewHost(own, None, None, 1))
+        return roster.record.call_args.args[0]
 
     return run
 
 
 def test_a_host_that_nobody_hears_is_replaced(replace_third):
-    assert replace_third(HOSTS[:2]) == (HOSTS[2], NEW)
+    assert replace_third(HOSTS[:2]) == dict.fromkeys(
+        ("master-2", "slave-2", "gateway-2", "etcd-2"), NEW
+    )
 
 
 def test_a_host_that_only_the_new_machine_cannot_reach_stays(replace_third):

@@ -125,7 +125,7 @@ def test_a_new_leading_master_acts_on_recent_losses_of_a_slave_that_has_not_conn
         )
         lose_packets(watch, world, "b")
         world.leader, world.now_ms = "b", age_ms
-        with closing(HealthMonitor(config, "master", ACCESS, watch=watch)) as monitor:
+        with closing(HealthMonitor(lambda: config, "master", ACCESS, watch=watch)) as monitor:
             monitor.avoid(TOPOLOGY, set())
             await some_rounds(world)
             await until(lambda: world.leader == leader)

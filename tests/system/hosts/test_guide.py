@@ -4,26 +4,26 @@ from __future__ import annotations
 
 import re
 import shutil
-import threading
-from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
 
 import msgspec
 import pytest
-from web3 import HTTPProvider, Web3
-from web3.exceptions import Web3Exception
 
 from cluster.configuration.cluster_file import ClusterConfig, load_config
+from cluster.disk.checkpoint import copy_to_inspect
 from cluster.disk.durable import is_private
-from tests.patience import wait_for
 from tests.system.hosts.guide import HOSTS, LOST_HOST, MAIN_PART, OWN_ETCD, Guide, steps
 from tests.system.hosts.network import Network, address
-from tests.system.hosts.running_hosts import url, view, wait_until_whole
+from tests.system.hosts.running_hosts import wait_until_whole
+from tests.system.hosts.watching import (
+    pay,
+    payments,
+    wait_to_hear,
+    wait_until_paid,
+    wait_until_repaired,
+    web3,
+)
 from tests.system.processes.running_cluster import ROOT
-from tests.system.processes.web3_wallets import ALICE, CAROL, FEES, send
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(1_800)]
 
@@ -49,8 +49,6 @@ scp cluster.tgz 10.0.0.2:quarkparsec/ && scp cluster.tgz 10.0.0.3:quarkparsec/
 """
 """The certificate and the archive of a cluster that an earlier release has made."""
 
-PAYMENTS_MAX = 2_000
-
 
 def test_three_hosts_take_seven_commands() -> None:
     assert sum(len(step.hosts) * step.commands.count("\n") for step in steps(MAIN_PART)) == 7
@@ -72,7 +70,7 @@ def test_an_operator_can_follow_the_guide(tmp_path: Path) -> None:
             assert is_private(guide.home(host) / "cluster.tgz")
         guide.enter(1, WITHOUT_PASSWORD)
         assert load_config(guide.home(2) / "data/cluster.json") == shown_config()
-        guide.follow("A fourth host")
+        guide.follow("A single slave")
         wait_until_whole(slaves=4)
         guide.enter(1, "scp cluster.tgz 10.0.0.5:quarkparsec/")
         guide.enter(5, "! quarkparsec run-host --bundle cluster.tgz --replace 10.0.0.3")
@@ -126,15 +124,29 @@ def test_hosts_are_replaced_in_a_cluster_whose_operator_runs_etcd(tmp_path: Path
         guide.interrupt()
 
 
-def test_new_hosts_go_on_from_a_backup_of_the_old_ones(tmp_path: Path) -> None:
+def test_new_hosts_go_on_from_what_the_last_old_one_has(tmp_path: Path) -> None:
     with Network(3) as network:
         guide = Guide(network, tmp_path)
         guide.follow(MAIN_PART)
         wait_until_whole()
+        guide.enter(1, "quarkparsec backup earlier.qpbackup")
+        copy_to_inspect(guide.home(1) / "data/master-0", guide.home(1) / "behind", is_locked=False)
+        network.switch_off(3)  # so every commit needs host 1
+        wait_until_paid(host=2)
         receipt = pay(host=2)
-        guide.enter(1, "quarkparsec backup chain.qpbackup")
-        guide.interrupt()
-        guide.enter(1, "quarkparsec backup stale --retries 0 2>&1 | grep 'no master answers'")
+        pay(host=1)  # now its member of etcd has stored that the block before is committed
+        for host in (1, 2):
+            network.switch_off(host)
+        # As after a power cut, only etcd has the last root blocks.
+        guide.enter(1, "rm -r data/master-0 && mv behind data/master-0")
+        guide.enter(
+            1, "quarkparsec backup x --retries 0 2>&1 | grep 'no master answers.*--salvage'"
+        )
+        guide.enter(1, "mv data/slave-0/shard-0001 . && ! quarkparsec backup --salvage x")
+        assert "lacks shard 1 (slave-0 on 10.0.0.1, slave-1 on" in guide.said(1)
+        guide.enter(1, "mv shard-0001 data/slave-0")
+        guide.follow("If a majority of the hosts is lost", page=ROOT / "docs/how-to/recovery.md")
+        assert "May be missing" in guide.said(1)
         for host in HOSTS:
             guide.enter(host, "rm -rf data cluster.tgz genesis.json")
         guide.follow("New hosts from a backup")
@@ -153,67 +165,6 @@ def shown_config() -> ClusterConfig:
         re.MULTILINE | re.DOTALL,
     )
     return msgspec.json.decode(text, type=ClusterConfig)
-
-
-def web3(host: int) -> Any:
-    return Web3(HTTPProvider(url(host)))
-
-
-def pay(host: int) -> Any:
-    """Pay from the account that the guide gives money to. Returns the receipt."""
-    return send(web3(host), CAROL, to=ALICE.address, value=1, **FEES)
-
-
-def try_to_pay(host: int) -> Any:
-    """The receipt of a payment; None while the cluster recovers from a loss."""
-    with suppress(Web3Exception, OSError):
-        return pay(host)
-    return None
-
-
-def wait_until_paid(host: int) -> None:
-    wait_for(lambda: try_to_pay(host), f"host {host} gives no receipt")
-
-
-@contextmanager
-def payments(host: int) -> Iterator[list[Any]]:
-    """Pay again and again meanwhile. Yields the receipts."""
-    receipts: list[Any] = []
-    stop = threading.Event()
-
-    def keep_paying() -> None:
-        for _ in range(PAYMENTS_MAX):
-            if stop.wait(0.1):
-                return
-            receipts.extend(filter(None, [try_to_pay(host)]))
-
-    with ThreadPoolExecutor(1) as thread:
-        paying = thread.submit(keep_paying)
-        try:
-            wait_for(lambda: receipts, "no payment succeeds")
-            yield receipts
-        finally:
-            stop.set()
-        paying.result()
-
-
-def wait_to_hear(guide: Guide, host: int, words: str) -> None:
-    wait_for(lambda: words in guide.said(host), f"host {host} doesn't say '{words}'")
-
-
-def wait_until_repaired(guide: Guide, slaves: int, hosts: Sequence[int]) -> None:
-    """Wait until these hosts have seen every process, and every replica works."""
-
-    def is_repaired() -> bool:
-        found = view(hosts[0]) or {"shards": [], "processes": []}
-        states = {replica["state"] for shard in found["shards"] for replica in shard["replicas"]}
-        is_away = any(each["awaySince"] for each in found["processes"])
-        return states == {"leading", "following"} and not is_away
-
-    for host in hosts:
-        wait_to_hear(guide, host, "JSON-RPC")
-    wait_until_whole(slaves, hosts)
-    wait_for(is_repaired, "a process or a replica is still missing")
 
 
 def pids(guide: Guide, host: int) -> dict[str, str]:

@@ -3,6 +3,7 @@
 import tarfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from itertools import product
 
 import pytest
 
@@ -82,3 +83,19 @@ def test_three_hosts_replace_their_secrets_without_a_restart_or_a_lost_payment(t
         assert files_of(hosts, "data/run/*.pid") == pids
         guide.enter(2, "quarkparsec rebalance --dry-run")  # the admin port takes the new token
         wait_for(lambda: bundled_secret(hosts, 3) == new[0]["secret"], "the bundle stays old")
+
+
+@pytest.mark.processes
+def test_a_host_that_was_off_takes_all_steps_afterwards(tmp_path):
+    skip_without_etcd()
+    with RunningHosts(tmp_path) as hosts:
+        guide = hosts.guide
+        hosts.network.switch_off(3)
+        guide.follow(PART, 0, 1, PAGE)
+        for some in ((1, 2), (3,)):
+            for step, host in product(("add", "promote", "remove"), some):
+                guide.enter(host, f"quarkparsec replace-secrets {step} new-secrets")
+        guide.enter(3, "quarkparsec run-host --bundle cluster.tgz", keeps_running=True)
+        hosts.until_whole()
+        new = (guide.home(1) / "data/secret").read_bytes()
+        wait_for(lambda: bundled_secret(hosts, 3) == new, "the bundle stays old")

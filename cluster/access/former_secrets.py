@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from cluster.commands.backups.backup_file import cluster_mark
 from cluster.disk.durable import write_file
 from quarkparsec.codec.text import plain_text
 
 FORMER_SECRETS: Final = "former-secrets.txt"
+
+
+def cluster_mark(secret: bytes) -> str:
+    """Tells clusters apart, and says nothing about their secrets, which are random."""
+    return hashlib.sha256(b"the mark of a cluster" + secret).hexdigest()[:16]
 
 
 def former_marks(folder: Path) -> list[str]:

@@ -1,0 +1,119 @@
+"""Copies of all that one host has, for `backup --salvage`. It asks no other host, and changes nothing here.
+
+A standby master is a little behind the root log, and a power cut takes its last writes. So its copy first gets the
+entries that this host's member of etcd has. quarkparsec/audit/salvaging.py does the rest.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory, mkdtemp
+
+import click
+
+from cluster.bus.identity import Identity
+from cluster.disk.checkpoint import copy_to_inspect, is_database, still
+from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.locating import candidates
+from cluster.etcd.alone import copy_alone
+from cluster.etcd.member import HOST_FOLDER, is_of_new_cluster
+from cluster.local.directory.etcd_member import has_data
+from cluster.local.directory.layout import DataDirectory
+from cluster.master.etcd import load_access
+from cluster.master.etcd_log import EtcdLog
+from quarkparsec.audit.salvaging import Salvaged, salvage
+from quarkparsec.codec.plurals import counted
+from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected
+from quarkparsec.interfaces.store import Store
+from quarkparsec.root.root_log import read_position
+from quarkparsec.root.store import RootStore
+from quarkparsec.root.topology import Topology
+from quarkparsec.state.stored import read_place
+from quarkparsec.types import ShardId
+
+
+@contextmanager
+def salvaged(identity: Identity, folder: Path) -> Iterator[tuple[Store, Salvaged]]:
+    """The root chain and the shards, in `folder` until the end. Raises QuarkparsecError, OSError."""
+    with TemporaryDirectory(dir=folder) as name, ExitStack() as opened:
+        copies, data_dir = Path(name), identity.folder
+        chains = [*_copied(DataDirectory(data_dir).chains, copies, opened)]
+        if not chains:
+            raise Rejected(f"{data_dir} has no root chain; run this on a host with a master")
+        root = max(chains, key=lambda store: RootStore(store).head_number())
+        _apply_log(identity, root, copies / "etcd")
+        topology = RootStore(root).topology()
+        replicas = {
+            shard_id: _replicas(data_dir, topology, shard_id, copies, opened)
+            for shard_id in map(ShardId, range(topology.shard_count))
+        }
+        if lacking := [_holders(topology, it) for it, here in replicas.items() if not here]:
+            raise Rejected(
+                f"a backup needs every shard, and this host lacks {'; '.join(lacking)}. Copy the folder of such a "
+                f"slave into {data_dir}, and run this again. If all are lost, use an earlier backup or a follower"
+            )
+        yield root, salvage(identity.genesis, root, replicas)
+
+
+def what_may_be_missing(found: Salvaged, leftovers: Path) -> Iterator[str]:
+    """The lines for the operator. `leftovers` is the file with the transactions of later blocks."""
+    last = found.head.number
+    made = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(found.head.header.timestamp))
+    if found.committed > last:
+        yield f"Missing: the blocks after {last:,} up to {found.committed:,}, of which this host has only parts."
+    yield (
+        f"May be missing: whatever the other hosts have committed after block {last:,}, of {made}, with its "
+        "receipts, and all waiting transactions. A follower or another surviving host may have later blocks."
+    )
+    if found.later:
+        yield f"{leftovers} has {counted(len(found.later), 'transaction')} of later blocks, to be sent again."
+
+
+def _copied(paths: list[Path], copies: Path, opened: ExitStack) -> Iterator[Store]:
+    """Open copies of those of these folders that are intact databases."""
+    for path in filter(is_database, paths):
+        copy = Path(mkdtemp(dir=copies)) / path.name
+        try:
+            with still(path) as is_locked:
+                copy_to_inspect(path, copy, is_locked=is_locked)
+            yield opened.enter_context(closing(LevelDBStore(copy)))
+        except Corrupt as error:
+            click.echo(f"Warning: {path} is left out: {error}", err=True)
+
+
+def _replicas(
+    data_dir: Path, topology: Topology, shard_id: ShardId, copies: Path, opened: ExitStack
+) -> list[Store]:
+    """Copies of the databases that hold a shard: of each slave its own, or its parent's from before a split."""
+    paths = []
+    for slave in topology.slaves:
+        possible = (data_dir / it for it in candidates(topology, shard_id, slave.name, data_dir))
+        paths += [*filter(is_database, possible)][:1]
+    places = [(store, read_place(store)) for store in _copied(paths, copies, opened)]
+    return [store for store, place in places if shard_id % place.shard_count == place.shard_id]
+
+
+def _holders(topology: Topology, shard_id: ShardId) -> str:
+    slaves = (it for it in topology.slaves if it.name in topology.groups[shard_id].replicas)
+    return f"shard {shard_id} ({', '.join(f'{it.name} on {it.host}' for it in slaves)})"
+
+
+def _apply_log(identity: Identity, root: Store, folder: Path) -> None:
+    config, member = identity.config.etcd, identity.folder / HOST_FOLDER
+    if config is None or not is_of_new_cluster(config) or not has_data(member):
+        return
+    try:
+        with copy_alone(member, load_access(identity.folder, config), folder) as etcd:
+            log = EtcdLog(etcd, identity.genesis.hash)
+            position = read_position(root)
+            while position is not None and (entries := [*log.batches_after(position)]):
+                for _, batch in entries:
+                    root.write(batch, sync=False)
+                position = entries[-1][0]
+    except (QuarkparsecError, OSError) as error:
+        click.echo(
+            f"Warning: {member} may have later blocks, but can't be read: {error}", err=True
+        )
