@@ -20,6 +20,7 @@ COMMANDS: Final = {
     "distant": "distant.command:distant",
     "gas": "gas.command:gas",
     "growth": "scale.growth:growth",
+    "handover": "distant.handover:handover",
     "index": "index:index",
     "network": "network:network",
     "members": "members:members",

@@ -94,7 +94,7 @@ def distant(
     results.show(f"three hosts, bursts of {transactions:,}", headings, rows)
 
 
-def _start(network: Network, folder: Path) -> _Gateway:
+def _start(network: Network, folder: Path) -> Node:
     """Take the steps of docs/how-to/three-hosts.md, with the devnet. Raises Unavailable."""
     homes = {host: folder / address(host) for host in network.hosts}
     output = folder / "output"
@@ -105,7 +105,7 @@ def _start(network: Network, folder: Path) -> _Gateway:
 
         homes[1].mkdir()
         creating = start(1, *COMMAND, "new-cluster", "--genesis", "devnet", *map(address, homes))
-        _finish(creating, output)
+        finish(creating, output)
         for host in network.hosts[1:]:
             shutil.copytree(homes[1], homes[host])
         for host in homes:
@@ -116,10 +116,16 @@ def _start(network: Network, folder: Path) -> _Gateway:
             *("--cacert=cert.pem", "--cert=cert.pem", "--key=key.pem"),
         )
         for words in (("user", "add", f"root:{password}"), ("auth", "enable")):
-            _finish(start(1, *etcdctl, *words, within="data/etcd"), output)
+            finish(start(1, *etcdctl, *words, within="data/etcd"), output)
         for host in homes:
             start(host, *COMMAND, "run-host")
-    gateways = [_Gateway(f"http://{address(host)}:8545", 0, funded_wallets()) for host in homes]
+    return until_whole(output)
+
+
+def until_whole(output: Path) -> Node:
+    """The first host's port, once all three take part. Raises Unavailable with the end of their `output`."""
+    hosts = range(1, HOSTS + 1)
+    gateways = [_Gateway(f"http://{address(host)}:8545", 0, funded_wallets()) for host in hosts]
     deadline_s = time.monotonic() + TIMEOUT_S
     while time.monotonic() < deadline_s:
         with suppress(Rejected, Unavailable):
@@ -129,7 +135,7 @@ def _start(network: Network, folder: Path) -> _Gateway:
     raise _failure(output)
 
 
-def _finish(process: subprocess.Popen[bytes], output: Path) -> None:
+def finish(process: subprocess.Popen[bytes], output: Path) -> None:
     if process.wait():
         raise _failure(output)
 

@@ -43,6 +43,7 @@ SOURCES: Final = {
     "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),
     "gas": Source("--slowest 8", {"gas": PagePart(without=("", "ns/gas", "error"))}),
     "distant": Source("--transactions 300", {"distant": PagePart()}),
+    "handover": Source("", {"handover": PagePart()}),
     "cross-shard": Source(
         "--probes 0 --only shares --only hot-spots",
         {
