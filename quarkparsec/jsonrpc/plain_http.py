@@ -124,3 +124,15 @@ def unavailable(reason: str, date: bytes) -> bytes:
     text = reason.encode()
     start = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: text/plain; charset=utf-8\r\n"
     return b"%bDate: %b\r\nContent-Length: %d\r\n\r\n%b" % (start, date, len(text), text)
+
+
+def timed_out(head: PlainHead, answer: bytes, date: bytes) -> bytes:
+    """A whole answer in JSON with the status 503, after which the connection closes."""
+    start = b"HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close\r\n"
+    return b"%b%bDate: %b\r\nContent-Length: %d\r\n\r\n%b" % (
+        start,
+        head.granted,
+        date,
+        len(answer),
+        answer,
+    )

@@ -23,7 +23,7 @@ from quarkparsec.jsonrpc.limits import (
     RPC_DEPTH_MAX,
     RPC_PUNCTUATION_MAX,
 )
-from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, RpcError
+from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, UNAVAILABLE, RpcError
 from quarkparsec.jsonrpc.streams import Reply, Stream, joined
 
 Id = Union[int, float, str, None]
@@ -127,6 +127,12 @@ def encode_refusal(body: bytes, error: RpcError) -> bytes:
         if isinstance(request, InvalidRequest) or not request.is_notification
     ]
     return encode_batch(answers) if is_batch and answers else b"".join(answers)
+
+
+def encode_timeout(body: bytes | None) -> bytes:
+    """Answer the requests of a body whose time is over, as geth does. None: the body hasn't arrived in time."""
+    error = RpcError(UNAVAILABLE, "request timed out")
+    return (body and encode_refusal(body, error)) or encode_error(None, error)
 
 
 def invalid_request(reason: str = "invalid request") -> RpcError:

@@ -37,12 +37,11 @@ from cluster.limits import (
 )
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import SMALL_RESPONSE_BYTES_MAX
-from quarkparsec.jsonrpc.plain_http import END_OF_HEAD, PlainHead, chunk, unavailable
+from quarkparsec.jsonrpc.plain_http import END_OF_HEAD, PlainHead, chunk, timed_out, unavailable
+from quarkparsec.jsonrpc.protocol import encode_timeout
 from quarkparsec.jsonrpc.streams import Stream
 from quarkparsec.jsonrpc.users import Caller
 from quarkparsec.wire.connection_limiter import network_of
-
-TIMED_OUT: Final = "request timed out"
 
 _IDLE_ITERATIONS: Final = 8
 """Iterations of the event loop after which a connection counts as idle. aiohttp doesn't tell whether it has a request
@@ -347,7 +346,8 @@ class HttpConnection(asyncio.BufferedProtocol):
         elif self._head is None or self.transport.is_closing():
             self.transport.abort()  # closing it would wait for the client
         else:
-            self.transport.write(unavailable(TIMED_OUT, http_date()))
+            answer = encode_timeout(self._work[1] if self._work else None)
+            self.transport.write(timed_out(self._head, answer, http_date()))
             self.transport.close()
             self._cancel_timer()
             self._allow(HTTP_PIECE_TIMEOUT_MS)

@@ -31,7 +31,7 @@ from cluster.gateway.port import tokens
 from cluster.gateway.port.acceptor import Acceptor
 from cluster.gateway.port.compression import compressed, is_long
 from cluster.gateway.port.encryption import TlsLayer
-from cluster.gateway.port.http_connection import TIMED_OUT, HttpConnection, http_date
+from cluster.gateway.port.http_connection import HttpConnection, http_date
 from cluster.gateway.port.outbox import Outbox
 from cluster.gateway.port.pacing import paced
 from cluster.gateway.port.publisher import Publisher
@@ -72,7 +72,7 @@ from quarkparsec.jsonrpc.policy import (
     refuse,
     refuse_socket,
 )
-from quarkparsec.jsonrpc.protocol import encode_error
+from quarkparsec.jsonrpc.protocol import encode_error, encode_timeout
 from quarkparsec.jsonrpc.quotas import MemoryBudget, RateLimiter, ResponseBytes
 from quarkparsec.jsonrpc.streams import Reply
 from quarkparsec.jsonrpc.users import is_unauthorized, unauthorized
@@ -316,17 +316,20 @@ class HttpServer:
         content_type: str = "application/json",
     ) -> web.StreamResponse:
         """Read a body, answer it, and send the answer. `held` counts the bytes of both."""
+        headers, body = cors_headers(request.headers.get("Origin"), self._policy), None
         try:
             await _meet_expectation(request)
             body = await _read(request, held)
             answer = await self._work_in_time(_connection_of(request), answer_at, body, held)
         except TimeoutError:
-            return web.Response(status=503, text=TIMED_OUT)
+            headers["Content-Type"] = "application/json"
+            return await _send(
+                request, encode_timeout(body), headers, HTTPStatus.SERVICE_UNAVAILABLE
+            )
         except Unavailable as error:
             return web.Response(status=503, text=str(error))
         except web.HTTPClientError as error:
             return web.Response(status=error.status, text=error.text)
-        headers = cors_headers(request.headers.get("Origin"), self._policy)
         headers["Content-Type"] = content_type
         if self._users and is_unauthorized(answer):
             return await _send(

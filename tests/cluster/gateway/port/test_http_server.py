@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import io
+import json
 import re
 import time
 from collections.abc import AsyncIterator
@@ -95,6 +96,14 @@ def test_a_client_has_a_network_address() -> None:
     run(scene)
 
 
+def timeout_of(request_id):
+    return {
+        "jsonrpc": "2.0",
+        "id": request_id,
+        "error": {"code": -32002, "message": "request timed out"},
+    }
+
+
 def test_an_answer_that_takes_too_long_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     shorten(monkeypatch, "HTTP_RESPONSE_TIMEOUT_MS", 30)
 
@@ -104,7 +113,9 @@ def test_an_answer_that_takes_too_long_times_out(monkeypatch: pytest.MonkeyPatch
 
     async def scene() -> None:
         async with serving(never) as url:
-            assert await post(url, b"{}") == (503, b"request timed out")
+            for padding in (b"", 100_000 * b" "):  # large bodies take another way
+                status, answer = await post(url, b'[{"id":7},{"id":"a"}]' + padding)
+                assert (status, json.loads(answer)) == (503, [timeout_of(7), timeout_of("a")])
 
     run(scene)
 
@@ -119,7 +130,8 @@ def test_a_body_that_takes_too_long_times_out(monkeypatch: pytest.MonkeyPatch) -
 
     async def scene() -> None:
         async with serving() as url:
-            assert (await post(url, slow_body()))[0] == 503
+            status, answer = await post(url, slow_body())
+            assert (status, json.loads(answer)) == (503, timeout_of(None))
 
     run(scene)
 
@@ -355,7 +367,9 @@ def test_a_body_that_stays_shorter_than_stated_times_out(monkeypatch: pytest.Mon
 
     async def scene() -> None:
         async with serving() as url:
-            assert (await talk(url, plain(b"{}")[:-1])).startswith(b"HTTP/1.1 503 ")
+            head, answer = (await talk(url, plain(b"{}")[:-1])).split(b"\r\n\r\n")
+            assert head.startswith(b"HTTP/1.1 503 ")
+            assert json.loads(answer) == timeout_of(None)
 
     run(scene)
 
