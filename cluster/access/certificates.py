@@ -22,13 +22,20 @@ _CERTIFICATE: Final = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTI
 _KEY: Final = re.compile(rb"-----END [A-Z ]*PRIVATE KEY-----")
 
 
-def watch_certificate(folder: Path, settings: Tls) -> Watched[ssl.SSLContext]:
+class ServerContext(ssl.SSLContext):
+    """The settings of a server, which know how long clients accept them."""
+
+    valid_until_s: int | None = None
+    """The earliest expiry in the chain of certificates, in seconds since 1970."""
+
+
+def watch_certificate(folder: Path, settings: Tls) -> Watched[ServerContext]:
     """The settings of a server, also after a renewal. `folder` is the data directory. Raises InvalidInput."""
     files = folder / settings.cert, folder / settings.key
     return Watched(files, partial(server_context, *files))
 
 
-def server_context(cert: Path, key: Path) -> ssl.SSLContext:
+def server_context(cert: Path, key: Path) -> ServerContext:
     """The settings of a server with these PEM files. Raises InvalidInput."""
     chain, private = _read(cert), _read(key)
     if not 0 < len(_CERTIFICATE.findall(chain)) == chain.count(b"-----BEGIN CERT"):
@@ -40,7 +47,7 @@ def server_context(cert: Path, key: Path) -> ssl.SSLContext:
         """OpenSSL would ask at the terminal."""
         raise InvalidInput(f"{key} has a password; `openssl pkey` writes the key without one")
 
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context = ServerContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.options |= ssl.OP_NO_RENEGOTIATION  # so writing never has to wait for the client
     context.set_alpn_protocols(["http/1.1"])
@@ -49,7 +56,18 @@ def server_context(cert: Path, key: Path) -> ssl.SSLContext:
             context.load_cert_chain(chain_path, key_path, refuse_password)
     except OSError as error:
         raise InvalidInput(f"TLS can't use {cert} and {key}: {_fault(chain, private)}") from error
+    context.valid_until_s = _valid_until_s(chain)
     return context
+
+
+def _valid_until_s(chain: bytes) -> int | None:
+    from cryptography import x509
+
+    try:
+        certificates = x509.load_pem_x509_certificates(chain)
+    except (ValueError, x509.InvalidVersion):  # OpenSSL is more lenient
+        return None
+    return max(1, min(int(each.not_valid_after_utc.timestamp()) for each in certificates))
 
 
 def _fault(chain: bytes, private: bytes) -> str:

@@ -13,7 +13,6 @@ import asyncio
 import contextlib
 import logging
 import os
-import ssl
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -23,9 +22,10 @@ from typing import Any, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from cluster.access.certificates import watch_certificate
+from cluster.access.certificates import ServerContext, watch_certificate
 from cluster.access.users import Users
 from cluster.bus.identity import Identity
+from cluster.bus.upkeep import read_upkeep
 from cluster.command_line.private_keys import exposure_of
 from cluster.configuration.cluster_file import GatewayConfig
 from cluster.configuration.genesis_file import DEVNET_CHAIN_ID
@@ -125,8 +125,12 @@ async def serve(
         publisher = Publisher(node)
         scrapes = Scrapes(router, meter, node.network, config.name)
         faucet = _faucet(identity, config, node, is_first=name == config.name)
-        public = _public_server(identity, config, node, publisher, meter, scrapes, faucet, share)
+        tls = _certificate(identity)
+        public = _public_server(
+            identity, config, node, publisher, meter, scrapes, faucet, share, tls
+        )
         admin = _admin_server(identity, config, node, faucet) if has_admin else None
+        reporting = asyncio.create_task(_keep_reporting(identity, router, tls))
         try:
             if share:
                 await _until_connected(router, stop)
@@ -141,6 +145,7 @@ async def serve(
                 )
             await (_report_followers(node, share.scoreboard, stop) if share else stop.wait())
         finally:
+            reporting.cancel()
             await asyncio.gather(*(each.stop() for each in (public, admin) if each))
             publisher.close()
 
@@ -228,6 +233,7 @@ def _public_server(
     scrapes: Scrapes,
     faucet: Method | None,
     share: PortShare | None,
+    tls: Callable[[], ServerContext] | None,
 ) -> HttpServer:
     """The server for wallets and tools, and for the user of a development chain. Raises InvalidInput."""
     further: dict[str, Method] = {}
@@ -265,11 +271,20 @@ def _public_server(
         extra_wait_ms=node.limits.extra_wait_ms,
         of_sockets=None if of_sockets == of_http else handlers(of_sockets),
         users=Users(identity.folder, users) if users else None,
-        tls=_certificate(identity),
+        tls=tls,
     )
 
 
-def _certificate(identity: Identity) -> Callable[[], ssl.SSLContext] | None:
+async def _keep_reporting(
+    identity: Identity, router: Router, tls: Callable[[], ServerContext] | None
+) -> None:
+    while True:
+        until_s = tls().valid_until_s if tls else None
+        router.root.report(read_upkeep(identity.folder, certificate_until_s=until_s))
+        await asyncio.sleep(REPORT_MS / 1000)
+
+
+def _certificate(identity: Identity) -> Callable[[], ServerContext] | None:
     """Returns the present settings of TLS, if the ports speak it. Raises InvalidInput."""
     tls = identity.config.tls
     return watch_certificate(identity.folder, tls) if tls else None

@@ -18,10 +18,13 @@ import logging
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.bus.address_book import Place
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.lease_tracker import LeaseTracker
 from cluster.bus.masters import LeadingMaster
+from cluster.bus.upkeep import tell_upkeep
 from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.limits import MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
@@ -40,6 +43,7 @@ from quarkparsec.wire.member_status import (
     Measurements,
     MemberStatus,
     ReadMeasurements,
+    Upkeep,
 )
 from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.operations import PoolsCleared
@@ -108,8 +112,8 @@ class RootTracker:
         """The shards that are away, if the master has said so since it was connected."""
         self.network = NetworkStatus()
         """The cluster's role and sources, according to the master's last report."""
-        self.member_status = NOBODY
-        """Who is there, according to the master's last report."""
+        self._member_status = NOBODY
+        self._upkeep = Upkeep()
         self._is_connected: Final = asyncio.Event()
         self._lease: Final = LeaseTracker(has_single_master=len(masters) == 1)
         self._head: RootBlock | None = None
@@ -129,6 +133,21 @@ class RootTracker:
         """Set when the trouble or the topology changes."""
         self.heard_ms: Final[Cache[Epoch, int]] = Cache(ROOT_BLOCK_CACHE_MAX)
         """When the latest blocks arrived. The first one is left out, because it may be old."""
+
+    @property
+    def member_status(self) -> MemberStatus:
+        """Who is there, according to the master's last report. This process knows its own upkeep better."""
+        own = self._credentials.me.name
+        processes = [
+            replace(each, upkeep=self._upkeep) if each.name == own else each
+            for each in self._member_status.processes
+        ]
+        return replace(self._member_status, processes=processes)
+
+    def report(self, upkeep: Upkeep) -> None:
+        """Tell the master what an operator must look after here."""
+        self._upkeep = upkeep
+        tell_upkeep(self._connection, upkeep)
 
     async def run(self) -> None:
         """Stay connected to the leading master until the task is cancelled."""
@@ -282,7 +301,7 @@ class RootTracker:
             self._take_trouble(message)
             self.upheaval.set()
         elif isinstance(message, MemberStatus):
-            self.member_status = message
+            self._member_status = message
         elif isinstance(message, PoolsCleared):
             self._notices.on_cleared(message)
         elif isinstance(message, NetworkStatus):

@@ -91,6 +91,7 @@ class Scrapes:
         yield Metric.CHAIN_UP.at(is_led and not self._root.trouble.chain)
         if is_led:
             yield from _of_member_status(self._root.member_status, is_up)
+            yield from measure_upkeep(self._root.member_status, self._root.network)
         if self._root.master:
             yield Metric.PROCESS_UP.at(is_led, self._root.master, "master")
         yield Metric.PROCESS_UP.at(1, self._meter.name, "gateway")
@@ -133,6 +134,18 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
             if member.is_missing is not None:
                 yield Metric.MEMBER_SIGNING.at(not member.is_missing, member.label)
             yield Metric.MEMBER_LIED.at(member.is_accused, member.label)
+
+
+def measure_upkeep(status: MemberStatus, network: NetworkStatus) -> Iterator[Measurement]:
+    """The last backup, the gateways' certificates, and the masters' keys."""
+    yield Metric.BACKUP_TIMESTAMP_SECONDS.at(status.backed_up_s)
+    for each in status.processes:
+        if each.kind == "gateway":
+            yield Metric.CERTIFICATE_EXPIRY_SECONDS.at(
+                each.upkeep.certificate_until_s or 0, each.name
+            )
+        elif each.kind == "master":
+            yield Metric.PRODUCER_KEY_MISSING.at(each.lacks_key(network.signs_as), each.name)
 
 
 def _of_member_status(

@@ -66,6 +66,7 @@ class HealthMonitor:
         self._reporters: Final[dict[Connection, ProcessId]] = {}
         """Who has reported over each connection. A replaced host that returns has the names of its successor."""
         self.hear_of_links: Final = self._tracker.hear_of_links
+        self.hear_of_upkeep: Final = self._tracker.hear_of_upkeep
         self._host: Final = config.master(master).host
         self._watch: Final = watch or LossWatch()
         self._own_member = ""

@@ -38,6 +38,7 @@ from cluster.master.rule_orders import RuleOrders
 from cluster.master.shard_failover import ShardFailover
 from cluster.master.splits import MasterSplits
 from cluster.master.timekeeping import Timekeeping
+from cluster.master.upkeep import master_upkeep
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import Driver, now_ms
@@ -77,6 +78,7 @@ from quarkparsec.wire.member_status import (
     ReadMeasurements,
     SlaveReport,
     StandbyReport,
+    Upkeep,
 )
 from quarkparsec.wire.members import BeginAttesting, MemberQuery, ShareLandmarkSignatures
 from quarkparsec.wire.moves import MoveReport
@@ -250,6 +252,9 @@ class Master:
             time_ms = self.machine.clock.trusted_ms(now_ms())
             self._health.hear(connection, message, self.machine.head.number, time_ms)
             return
+        if isinstance(message, Upkeep):
+            self._health.hear_of_upkeep(peer.name, message)
+            return
         if peer.role is Role.GATEWAY and isinstance(message, Hurry):
             if self._left_ms():
                 self.driver.step(message)
@@ -401,6 +406,7 @@ class Master:
         self._rule_orders.tick()
         self._signing.tick()
         self._poller.tick()
+        self._health.hear_of_upkeep(self._folder.name, master_upkeep(self._folder))
         self._health.avoid(self._topology, self._eligibility.lossy)
         self._tell_health()
         self._autopilot.tick(self._health.latest, self._eligibility)

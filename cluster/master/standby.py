@@ -29,6 +29,7 @@ from typing import Final, TypeVar
 from cluster.bus.connection import Connection
 from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
+from cluster.bus.upkeep import tell_upkeep
 from cluster.disk.free_space import shortage
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import REPORT_MS
@@ -37,6 +38,7 @@ from cluster.master.etcd_log import EtcdLog
 from cluster.master.leadership import Leadership
 from cluster.master.loss_watch import LossWatch
 from cluster.master.slave_probe import SlaveProbe
+from cluster.master.upkeep import master_upkeep
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
 from quarkparsec.errors import DiskFull, InvalidInput, Rejected, Unavailable, answer_of
@@ -218,6 +220,7 @@ class StandbyLink:
         """When the first report without an answer was sent."""
         self._masters: Final = identity.masters(without=name)
         self._credentials: Final = identity.credentials(Role.MASTER, name)
+        self._folder: Final = identity.folder / name
         self._head: Final = head
         self._meter: Final = meter
         self._master: Connection | None = None
@@ -268,3 +271,4 @@ class StandbyLink:
         if self._master is not None:
             self._asked_ms = self._asked_ms or awake_or_asleep_ms()
             self._master.notify(StandbyReport(self._head()))
+            tell_upkeep(self._master, master_upkeep(self._folder))

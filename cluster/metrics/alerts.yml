@@ -265,6 +265,41 @@ groups:
           description: >-
             Enlarge the disk, or move shards to another host with admin_moveShard.
 
+      - alert: CertificateExpiresSoon
+        expr: (max without (instance) (quarkparsec_certificate_expiry_seconds) > 0) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The TLS certificate of {{ $labels.process }} has less than 14 days left"
+          description: >-
+            Renew it, and replace its files on that host. The gateway needs no restart.
+
+      - alert: CertificateExpired
+        expr: (max without (instance) (quarkparsec_certificate_expiry_seconds) > 0) < time()
+        labels: {severity: critical}
+        annotations:
+          summary: "The TLS certificate of {{ $labels.process }} has expired"
+          description: >-
+            Wallets refuse this gateway. Replace the files of its certificate and key. If you have, its log says
+            what is wrong with them.
+
+      - alert: ProducerKeyMissing
+        expr: max without (instance) (quarkparsec_producer_key_missing) == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.process }} lacks the producer's key"
+          description: >-
+            Whenever it leads, no block is signed. Run `quarkparsec add-key producer` on its host, or copy
+            producer.key there. A backup doesn't have the key.
+
+      - alert: BackupOld
+        expr: time() - (max without (instance) (quarkparsec_backup_timestamp_seconds) > 0) > 2 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup is {{ $value | humanizeDuration }} old"
+          description: >-
+            Run `quarkparsec backup`, and check the job that should have.
+
       - alert: PoolNearlyFull
         expr: max by (job, shard) (quarkparsec_pool_full_ratio) > 0.8
         for: 2m

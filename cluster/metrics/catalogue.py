@@ -104,6 +104,11 @@ class Metric(Enum):
     DISK_FREE_BYTES = "gauge", "process", "Free space on the disk with the data of a process."
     DISK_SIZE_BYTES = "gauge", "process", "Size of that disk."
 
+    # --- upkeep
+    BACKUP_TIMESTAMP_SECONDS = "gauge", "", "When the last backup was made; 0 if none was."
+    CERTIFICATE_EXPIRY_SECONDS = "gauge", "process", "When its certificate expires; 0 without TLS."
+    PRODUCER_KEY_MISSING = "gauge", "process", "1 if a master lacks the key of the producer."
+
     # --- processes
     ENGINE_INFO = "gauge", "process engine", "1, with the interpreter of a slave: native or plain."
     PROCESS_UP = "gauge", "process kind", "1 if a process answers. Missing if nobody can tell."

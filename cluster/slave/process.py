@@ -23,6 +23,7 @@ from typing import Any, Final
 from cluster.bus.connection import Connection, listen
 from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
+from cluster.bus.upkeep import read_upkeep, tell_upkeep
 from cluster.disk.free_space import check_room, free_bytes, shortage
 from cluster.limits import REPORT_MS
 from cluster.runtime.core_meter import CoreMeter
@@ -260,6 +261,7 @@ class Slave:
             log.warning("%s; make room, and it accepts transactions again", condition.shortage)
         self._shortage = condition.shortage
         replicas, cores = self.registry.report(), self._core_meter.read()
+        tell_upkeep(master, read_upkeep(self.registry.folders.path.parent, self._name))
         free = free_bytes(self.registry.folders.path)
         self.tell_master(SlaveReport(replicas, condition, self._address, cores, self._zone, free))
 

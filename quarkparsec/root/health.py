@@ -25,6 +25,7 @@ from quarkparsec.wire.member_status import (
     ReplicaReport,
     ReplicaStage,
     ReplicaView,
+    Upkeep,
 )
 
 NOBODY: Final = MemberStatus([], [])
@@ -76,6 +77,7 @@ class HealthTracker:
                 if view.stage is not ReplicaStage.AWAY:
                     slave = self._present[ProcessId("slave", view.slave)]
                     slave.replicas[ShardId(shard_id)] = view
+        self._upkeep: Final = {each.name: each.upkeep for each in before.processes}
         self._awaited: Final = set(self._present)
         """The processes that haven't connected to this master yet."""
 
@@ -117,6 +119,10 @@ class HealthTracker:
         """A process that has just reported has this much free space."""
         self._present[process].free_bytes = free_bytes
 
+    def hear_of_upkeep(self, name: str, upkeep: Upkeep) -> None:
+        """A process has said what an operator must look after."""
+        self._upkeep[name] = upkeep
+
     def lose(self, process: ProcessId) -> None:
         """The connection to a process was lost."""
         self._present.pop(process, None)
@@ -134,7 +140,12 @@ class HealthTracker:
                 self.lose(self._awaited.pop())
         before = {(each.kind, each.name): each for each in self.latest.processes}
         views = [
-            replace(self._process(now_s, each, before.get(each)), host=host, zone=zone)
+            replace(
+                self._process(now_s, each, before.get(each)),
+                host=host,
+                zone=zone,
+                upkeep=self._upkeep.get(each.name, Upkeep()),
+            )
             for each, (host, zone) in processes.items()
         ]
         slaves = {each.name: each for each in views if each.kind == "slave"}

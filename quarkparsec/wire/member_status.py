@@ -103,6 +103,19 @@ class StandbyReport(Struct, frozen=True, tag=True):
     epoch: CountField
 
 
+class Upkeep(Struct, frozen=True, tag=True):
+    """From every process to the leading master: what an operator must look after. Times are seconds since 1970."""
+
+    low_disk_bytes: CountField | None = None
+    """The free space on its disk, if that is little."""
+    backed_up_s: CountField = 0
+    """When the last backup was made from its data directory; 0 if none was."""
+    certificate_until_s: int | None = None
+    """For a gateway with TLS: when the certificate that it serves expires."""
+    producers: tuple[bytes, ...] | None = None
+    """For a master: the addresses in its `producer.key`."""
+
+
 class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words"}):
     """A replica, as the leading master sees it."""
 
@@ -138,6 +151,13 @@ class ProcessView(Struct, frozen=True, array_like=True):
     zone: str = ""
     free_bytes: int | None = None
     """For a slave: the free space on its disk."""
+    upkeep: Upkeep = Upkeep()
+    """What it has said last, even if it is away."""
+
+    def lacks_key(self, producer: bytes | None) -> bool:
+        """Whether it is a master that is there, and couldn't sign for this producer."""
+        keys = self.upkeep.producers
+        return bool(producer) and not (self.away_since_s or keys is None or producer in keys)
 
 
 class Survival(Struct, frozen=True, array_like=True):
@@ -160,6 +180,19 @@ class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
     survival: Survival | None = None
     autopilot: AutopilotView | None = None
     """A master of release 0.9.0 tells neither."""
+
+    @property
+    def backed_up_s(self) -> int:
+        """When the last backup was made on any host; 0 if none was."""
+        return max((each.upkeep.backed_up_s for each in self.processes), default=0)
+
+    def low_disk_bytes(self, process: ProcessView) -> int | None:
+        """The free space of a process, if that is little. For one that is away, others on its host know better."""
+        if process.away_since_s is not None:
+            for each in self.processes:
+                if each.host == process.host and each.kind != "etcd" and each.away_since_s is None:
+                    return each.upkeep.low_disk_bytes
+        return process.upkeep.low_disk_bytes
 
     @property
     def unfinalized_bytes(self) -> int:
@@ -188,4 +221,6 @@ class Measurements(BusMessage, frozen=True):
     values: list[Measurement]
 
 
-MemberStatusMessage = SlaveReport | StandbyReport | MemberStatus | ReadMeasurements | Measurements
+MemberStatusMessage = (
+    SlaveReport | StandbyReport | Upkeep | MemberStatus | ReadMeasurements | Measurements
+)

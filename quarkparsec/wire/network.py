@@ -68,6 +68,11 @@ class NetworkStatus(BusMessage, frozen=True):
     """Whether the follower has still to reach the block that its operator trusts."""
 
     @property
+    def signs_as(self) -> bytes | None:
+        """The producer whose key each of this cluster's masters needs, if there is one."""
+        return None if self.follows or self.tenure is None else self.tenure.producer
+
+    @property
     def hides_blocks(self) -> bool:
         """Whether the cluster can't tell which of its blocks count."""
         return bool(self.lost_from) or self.lacks_anchor

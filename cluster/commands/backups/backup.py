@@ -31,6 +31,7 @@ from cluster.commands.backups.salvaging import salvaged, what_may_be_missing
 from cluster.commands.backups.unpacking import describe, genesis_of, unpack
 from cluster.configuration.genesis_file import load_summary
 from cluster.disk.durable import rename, write_file
+from cluster.disk.last_backup import note_backup
 from cluster.disk.workspace import interruptible
 from cluster.local.directory.hosts import other_hosts
 from cluster.local.directory.layout import DataDirectory
@@ -129,6 +130,7 @@ def back_up(
         if salvage:
             _keep_leftovers(found, path)
         rename(draft, path, replace=False)
+    note_backup(directory.path)
     return path, made
 
 

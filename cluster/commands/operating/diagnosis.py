@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from cluster.commands.operating.surveying import topology_of
+from cluster.disk.free_space import DISK_RESERVE_BYTES
 from quarkparsec.following.urls import shown_url
 from quarkparsec.placement.planner import separations
 from quarkparsec.placement.survey import Survey
@@ -17,6 +18,18 @@ LAG_MIN: Final = 20
 
 WORKING: Final = ("leading", "following", None)
 """States of a replica that is well. None is one that the master hasn't heard of yet."""
+
+DISK_FULL_BYTES: Final = DISK_RESERVE_BYTES * 3 // 2
+"""A disk with less room is a problem, and no mere warning: its processes are about to refuse new work."""
+
+CERTIFICATE_NOTICE_S: Final = 14 * 86_400
+"""How long before its end a certificate is warned of. Automatic renewals usually come earlier."""
+
+BACKUP_AGE_S: Final = 2 * 86_400
+"""An older backup is warned of: a daily job has failed."""
+
+_RENEW: Final = "Replace the files of the certificate and its key; that needs no restart."
+_MAKE_ROOM: Final = "Make room there, enlarge the disk, or prune with --keep-blocks."
 
 _UNITS: Final = ((86_400, "d"), (3_600, "h"), (60, "min"))
 
@@ -41,9 +54,12 @@ def weigh(views: Mapping[str, View]) -> tuple[str, dict[str, Any]]:
 def diagnose(view: View, now_s: float) -> list[str]:
     """One sentence or two for each problem, the worst first. Empty if everything works."""
     if isolation := _isolation(view):
-        return [isolation]
+        return [*_full_disks(view), isolation]
     return [
         *_standstills(view),
+        *_full_disks(view),
+        *_expired_certificates(view, now_s),
+        *_signing(view),
         *_following(view),
         *_members(view),
         *_clock(view),
@@ -57,6 +73,20 @@ def diagnose(view: View, now_s: float) -> list[str]:
         *_risks(view),
         *_shared_hosts(view),
     ]
+
+
+def warnings(view: View, now_s: float) -> list[str]:
+    """What works now, but needs an operator soon."""
+    found = [
+        f"The TLS certificate of {joined(names)} expires in {_duration(until_s - int(now_s))}. {_RENEW}"
+        for until_s, names in _by_value(view, "certificateExpires").items()
+        if 0 < until_s - now_s < CERTIFICATE_NOTICE_S
+    ]
+    if low := {it: free for it, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
+        found.append(f"{_room_left(low)}. {_MAKE_ROOM}")
+    if (backup := view.get("lastBackup")) and now_s - int(backup, 16) > BACKUP_AGE_S:
+        found.append(f"The last backup is {since(backup, now_s)} old. Run quarkparsec backup.")
+    return found
 
 
 def since(moment: str | None, now_s: float) -> str:
@@ -75,6 +105,56 @@ def joined(items: Iterable[Any]) -> str:
     """A list in a sentence: "1, 2 and 3"."""
     *first, last = map(str, items)
     return f"{', '.join(first)} and {last}" if first else last
+
+
+def _by_value(view: View, field: str) -> dict[int, list[str]]:
+    """The names of the processes that have a number in a field. A gateway of release 0.9.0 tells none."""
+    found: dict[int, list[str]] = {}
+    for each in view["processes"]:
+        if each.get(field):
+            found.setdefault(int(each[field], 16), []).append(each["name"])
+    return found
+
+
+def _low_disks(view: View) -> dict[str, int]:
+    return {it: free for free, names in _by_value(view, "lowDiskBytes").items() for it in names}
+
+
+def _without_room(view: View) -> dict[str, int]:
+    return {it: free for it, free in _low_disks(view).items() if free < DISK_FULL_BYTES}
+
+
+def _room_left(free_bytes: Mapping[str, int]) -> str:
+    return f"The disk of {joined(free_bytes)} has {min(free_bytes.values()) // 2**20:,} MB left"
+
+
+def _full_disks(view: View) -> Iterator[str]:
+    if full := _without_room(view):
+        yield (
+            f"{_room_left(full)}. Under {DISK_RESERVE_BYTES // 2**20} MB it counts as full, "
+            f"and its processes take no new work. {_MAKE_ROOM}"
+        )
+
+
+def _expired_certificates(view: View, now_s: float) -> Iterator[str]:
+    for until_s, names in _by_value(view, "certificateExpires").items():
+        if until_s <= now_s:
+            yield (
+                f"The TLS certificate of {joined(names)} expired {since(hex(until_s), now_s)} ago, "
+                f"so wallets can't connect. {_RENEW}"
+            )
+
+
+def _signing(view: View) -> Iterator[str]:
+    """A producer that doesn't sign, or wouldn't with another leading master."""
+    network = view.get("network", {})
+    if network.get("role") == "producer" and network["trouble"]:
+        yield f"This producer signs no blocks, so no follower gets them: {network['trouble']}"
+    if names := [each["name"] for each in view["processes"] if each.get("lacksProducerKey")]:
+        yield (
+            f"The producer's key is missing at {joined(names)}. Each master needs it, and no backup has it. "
+            f"Copy producer.key into the data directory there, or run quarkparsec add-key producer."
+        )
 
 
 def _missing_replicas(view: View) -> Iterator[str]:
@@ -235,6 +315,11 @@ def _bad_links(view: View) -> Iterator[str]:
 def _absences(view: View, now_s: float) -> Iterator[str]:
     """Who is away, what that means, and what to do. A lost host has several processes, and gets one advice."""
     away = [each for each in view["processes"] if each["awaySince"]]
+    full = _without_room(view)
+    for process in away:
+        if process["name"] in full:
+            yield f"{_absence(view, process, now_s)} Its disk is full."
+    away = [each for each in away if each["name"] not in full]
     for process in away:
         remedy = "" if _has_hosts(view) else " Start it again, unless the launcher does."
         if remedy and process["kind"] == "etcd":

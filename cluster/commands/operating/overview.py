@@ -14,7 +14,7 @@ from cluster.commands.allow_lists import EVERYBODY, NOBODY, how_many
 from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
 from cluster.commands.operating.busiest import busiest
-from cluster.commands.operating.diagnosis import View, since
+from cluster.commands.operating.diagnosis import View, since, warnings
 from cluster.commands.operating.fee_options import FEE_RULES, shown_fee_rule
 from quarkparsec.chain.rules import (
     LATEST_REVISION,
@@ -76,6 +76,7 @@ def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableTyp
         *busiest(view.get("load")),
         *verdict,
         *(Text.assemble(("! ", "bold red"), problem) for problem in problems),
+        *(Text.assemble(("! ", "bold yellow"), each) for each in warnings(view, now_s)),
     )
 
 

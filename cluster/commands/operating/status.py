@@ -20,9 +20,10 @@ from rich.live import Live
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
 from cluster.command_line.options import Url, data_dir_option
-from cluster.commands.operating.diagnosis import diagnose, weigh
+from cluster.commands.operating.diagnosis import diagnose, warnings, weigh
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
+from cluster.disk.free_space import shortage
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.own_urls import public_url
@@ -72,17 +73,18 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
 
     If there were calls in the last minute, it shows the busiest contracts, and says whether more slaves would help.
 
-    Exits with status 1 if something is wrong.
+    Exits with status 1 if something is wrong. Warnings of what will be, such as an old backup, don't count.
     """
     urls = [url] if url else _gateways(data_dir)
     if watch:
         with contextlib.suppress(KeyboardInterrupt):
             asyncio.run(_watch(urls, None if url else data_dir))
         return
-    view = asyncio.run(_read_once(urls))
+    view = asyncio.run(_read_once(urls, None if url else data_dir))
     problems = diagnose(view, time.time())
     if is_json:
-        click.echo(orjson.dumps({**view, "problems": problems}, option=orjson.OPT_INDENT_2))
+        found = {"problems": problems, "warnings": warnings(view, time.time())}
+        click.echo(orjson.dumps(view | found, option=orjson.OPT_INDENT_2))
     else:
         Console(highlight=False).print(overview(view, problems, time.time()))
     if problems:
@@ -97,24 +99,26 @@ def _gateways(data_dir: Path) -> list[str]:
     return [public_url(directory.path, config, one) for one in config.gateways]
 
 
-async def _read_once(urls: Sequence[str]) -> dict[str, Any]:
+async def _read_once(urls: Sequence[str], data_dir: Path | None) -> dict[str, Any]:
     async with aiohttp.ClientSession() as session:
-        return await _read(session, urls)
+        return await _read(session, urls, data_dir)
 
 
 async def _watch(urls: Sequence[str], data_dir: Path | None) -> None:
     async with aiohttp.ClientSession() as session:
         with Live(console=Console(highlight=False), screen=True, auto_refresh=False) as live:
             while True:
-                live.update(await _draw(session, urls), refresh=True)
+                live.update(await _draw(session, urls, data_dir), refresh=True)
                 await asyncio.sleep(REFRESH_S)
                 with contextlib.suppress(QuarkparsecError):  # their tokens would expire
                     urls = _gateways(data_dir) if data_dir else urls
 
 
-async def _draw(session: aiohttp.ClientSession, urls: Sequence[str]) -> RenderableType:
+async def _draw(
+    session: aiohttp.ClientSession, urls: Sequence[str], data_dir: Path | None
+) -> RenderableType:
     try:
-        view = await _read(session, urls)
+        view = await _read(session, urls, data_dir)
     except Unavailable as error:
         return f"[red]{error}[/red]"
     return overview(view, diagnose(view, time.time()), time.time())
@@ -137,15 +141,21 @@ async def _read_load(gateway: RpcClient) -> Any:
     return None
 
 
-async def _read(session: aiohttp.ClientSession, urls: Sequence[str]) -> dict[str, Any]:
+def _if_silent(urls: Sequence[str], data_dir: Path | None) -> str:
+    """What to do if no gateway answers."""
+    if data_dir and data_dir.exists() and shortage(data_dir):
+        return f"The disk of {data_dir} is full: make room, and start the cluster again"
+    is_local = all(is_loopback(urlsplit(url).hostname or "") for url in urls)
+    return _IF_SILENT if is_local else _IF_REMOTE
+
+
+async def _read(
+    session: aiohttp.ClientSession, urls: Sequence[str], data_dir: Path | None = None
+) -> dict[str, Any]:
     """The cluster as its gateways see it. Raises Unavailable if none answers."""
     views: dict[str, Any] = {}
     reason = f"it didn't answer within {PATIENCE_S:g} s"
-    advice = (
-        _IF_SILENT
-        if all(is_loopback(urlsplit(url).hostname or "") for url in urls)
-        else _IF_REMOTE
-    )
+    advice = _if_silent(urls, data_dir)
 
     async def ask(url: str, patience: asyncio.Timeout) -> None:
         nonlocal reason, advice

@@ -10,6 +10,7 @@
     token.key       signs the tokens of JSON-RPC's users, mode 0600; beside it withdrawn-tokens.txt
     faucet.key      the private key of the live page's faucet, if it has one; mode 0600
     producer.key    the keys with which it signs blocks, or would as a follower that takes over; mode 0600
+    last-backup.txt when `backup` last succeeded here
     evidence/       a follower's proof that the producer has lied
     follower-1/ …   with --clusters, the data directories of the other clusters
     logs/           one file per process

@@ -98,6 +98,9 @@ _PROCESS: Final = record(
         "release": or_null(TEXT),
         "unreachable": list_of(TEXT),
         "lossy": list_of(TEXT),
+        "lowDiskBytes": or_null(QUANTITY),
+        "certificateExpires": or_null(QUANTITY),
+        "lacksProducerKey": BOOLEAN,
     }
 )
 
@@ -192,6 +195,7 @@ _CLUSTER: Final = record(
         "feesPending": QUANTITY,
         "sweptPercent": QUANTITY,
         "trouble": or_null(TEXT),
+        "lastBackup": or_null(QUANTITY),
         "clockWarning": or_null(TEXT),
         "master": TEXT,
         "replicaCount": QUANTITY,

@@ -16,7 +16,7 @@ from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
 from quarkparsec.wire.autopilot import AutopilotView
-from quarkparsec.wire.member_status import ProcessView, ReplicaView, Starving
+from quarkparsec.wire.member_status import MemberStatus, ProcessView, ReplicaView, Starving
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import TenureStatus
 from quarkparsec.wire.operations import ClockStatus, DrainView, Moves, MoveView
@@ -61,7 +61,8 @@ def cluster_view(
         "slaves": [
             {"name": slave.name, "connected": slave.is_connected} for slave in cluster.slaves
         ],
-        "processes": processes_view(cluster.member_status.processes),
+        "processes": processes_view(cluster.member_status, cluster.network.signs_as),
+        "lastBackup": _moment(cluster.member_status.backed_up_s or None),
         "rules": rules_view(head, first_rules),
         "network": network_view(head, cluster, first_rules),
     }
@@ -173,7 +174,7 @@ def address_view(address: Address, shard_count: int) -> dict[str, str]:
     return {"address": data(address.encode()), **shard_key_view(address.shard_key, shard_count)}
 
 
-def processes_view(processes: Iterable[ProcessView]) -> list[dict[str, Any]]:
+def processes_view(status: MemberStatus, producer: bytes | None) -> list[dict[str, Any]]:
     """All processes that the leading master knows of, the members of etcd included."""
     return [
         {
@@ -185,8 +186,13 @@ def processes_view(processes: Iterable[ProcessView]) -> list[dict[str, Any]]:
             "release": each.release or None,
             "unreachable": list(each.unreachable),
             "lossy": list(each.lossy),
+            "lowDiskBytes": None
+            if (low := status.low_disk_bytes(each)) is None
+            else quantity(low),
+            "certificateExpires": _moment(each.upkeep.certificate_until_s),
+            "lacksProducerKey": each.lacks_key(producer),
         }
-        for each in processes
+        for each in status.processes
     ]
 
 

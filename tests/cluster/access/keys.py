@@ -59,14 +59,14 @@ def foreign_token(algorithm="RS256", key=None, **claims):
     return f"{signed}.{encoded(signature)}"
 
 
-def write_certificate(folder: Path, name="localhost") -> Tls:
+def write_certificate(folder: Path, name="localhost", days=1) -> Tls:
     """Write a new certificate that has signed itself, and its key."""
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
     certificate = (
         x509.CertificateBuilder(subject, subject, key.public_key(), x509.random_serial_number())
-        .not_valid_before(now - timedelta(1))
-        .not_valid_after(now + timedelta(1))
+        .not_valid_before(now - timedelta(2))
+        .not_valid_after(now + timedelta(days))
         .add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), critical=False)
         .sign(key, hashes.SHA256())
     )

@@ -7,7 +7,7 @@ from typing import Any, Final
 import pytest
 from rich.console import Console
 
-from cluster.commands.operating.diagnosis import diagnose, since, weigh
+from cluster.commands.operating.diagnosis import diagnose, since, warnings, weigh
 from cluster.commands.operating.overview import overview
 
 NOW_S: Final = 1_700_000_000
@@ -275,3 +275,30 @@ def test_replicas_on_one_host_are_named_if_there_are_hosts_enough(hosts, host_co
     }
     said = f"Replicas of shards 0 and 1 share a host, whose loss can lose receipts. {remedy} quarkparsec rebalance."
     assert diagnose(view, NOW_S) == ([said] if remedy else [])
+
+
+@pytest.mark.parametrize(
+    ("field", "value", "problem", "warning"),
+    [
+        ("lowDiskBytes", hex(900 * 2**20), "", "gateway-0 has 900 MB left"),
+        ("lowDiskBytes", hex(100 * 2**20), "gateway-0 has 100 MB left", ""),
+        ("lowDiskBytes", "0x0", "gateway-0 has 0 MB left", ""),
+        ("certificateExpires", hex(NOW_S + 15 * 86_400), "", ""),
+        ("certificateExpires", hex(NOW_S + 13 * 86_400), "", "gateway-0 expires in 13 d"),
+        ("certificateExpires", hex(NOW_S - 60), "gateway-0 expired 1 min ago", ""),
+    ],
+)
+def test_what_runs_out_is_first_a_warning_and_then_a_problem(field, value, problem, warning):
+    view = cluster()
+    view["processes"][-1][field] = value
+    for found, words in ((diagnose(view, NOW_S), problem), (warnings(view, NOW_S), warning)):
+        assert [words in each for each in found] == [True] * bool(words)
+
+
+def test_a_full_disk_is_not_blamed_on_the_network():
+    view = cluster() | {"hostCount": "0x3"}
+    view["processes"].append(away := process("etcd", "etcd-1", 5))
+    assert "network" in " ".join(diagnose(view, NOW_S))
+    away["lowDiskBytes"] = "0x0"
+    said = " ".join(diagnose(view, NOW_S))
+    assert ("network" in said, "Its disk is full" in said) == (False, True)

@@ -1,0 +1,26 @@
+"""A master's part in `cluster.bus.upkeep`: it also says for which producers it could sign."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from pathlib import Path
+
+from cluster.bus.upkeep import read_upkeep
+from cluster.disk.watched import version_of
+from cluster.following.keys import KEY_FILE, read_keys
+from quarkparsec.errors import InvalidInput
+from quarkparsec.wire.member_status import Upkeep
+
+
+def master_upkeep(folder: Path) -> Upkeep:
+    """The notice of the master with this folder in its data directory."""
+    keys = folder.parent / KEY_FILE
+    return read_upkeep(folder.parent, folder.name, producers=_addresses(keys, *version_of([keys])))
+
+
+@lru_cache(maxsize=1)
+def _addresses(keys: Path, _version: object) -> tuple[bytes, ...]:
+    try:
+        return tuple(read_keys(keys))
+    except InvalidInput:
+        return ()
