@@ -409,9 +409,7 @@ class Admission:
                 verdicts[position] = acknowledged[transaction.hash]
                 accepted.append((transaction, submissions[position]))
         if answer.hindrance:
-            batch.in_doubt.update(
-                dict.fromkeys(returned, f"{answer.hindrance}, try again in a moment")
-            )
+            batch.in_doubt.update(dict.fromkeys(returned, answer.hindrance))
         self._remember(accepted, shard_count)
         batch.accepted_count += len(accepted)
         batch.decide(verdicts)

@@ -16,7 +16,7 @@ import asyncio
 import contextlib
 import logging
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from inspect import isawaitable
 from typing import Any, Final
 
@@ -364,8 +364,10 @@ class Slave:
         for position, submission in enumerate(submissions):
             by_shard[submission.shard_id].append(position)
         shards = [await self._shard_for_some(each, message.shard_count) for each in by_shard]
+        pools = self.registry.pools
+        hindrance = await self._complete_pools(filter(None, shards))
         verdicts: list[str | None] = [None] * len(submissions)
-        pools, acks, admitted, ahead_ms = self.registry.pools, [], [], clock_ahead_ms()
+        acks, admitted, ahead_ms = [], [], clock_ahead_ms()
         for shard, positions in zip(shards, by_shard.values(), strict=True):
             if shard is None or not self._is_here(shard, message.shard_count):
                 continue
@@ -380,14 +382,20 @@ class Slave:
                 acks.append(acknowledge(shard.machine, tuple(hashes), ahead_ms))
         pairs = zip(submissions, verdicts, strict=True)
         self._arrivals.note(_wall_clock_ms(), [each for each, verdict in pairs if verdict == ""])
-        hindrance = ""
         for each, is_safe in zip(admitted, await pools.confirm(admitted), strict=True):
             for position in () if is_safe else by_shard[each.shard_id]:
                 verdicts[position] = None
-                hindrance = (
-                    f"no other replica of shard {each.shard_id} has confirmed the transaction"
-                )
+                hindrance = f"no other replica of shard {each.shard_id} has confirmed it, try again in a moment"
         return queries.Admitted(verdicts, acks, hindrance)
+
+    async def _complete_pools(self, shards: Iterable[LeaderShard]) -> str:
+        """Wait for pools. Returns why one stays incomplete, or "": the others can be used anyway."""
+        try:
+            for shard in shards:
+                await self.registry.pools.complete(shard)
+        except Unavailable as error:
+            return str(error)
+        return ""
 
     async def _shard_for_some(self, shard_id: ShardId, shard_count: int) -> LeaderShard | None:
         """The shard, if there are still `shard_count` shards and it is still here. Otherwise None."""
@@ -395,7 +403,6 @@ class Slave:
             shard = await self.registry.led_shard(shard_id)
             await shard.split_into(shard_count)
             await shard.takes_transactions()
-            await self.registry.pools.complete(shard)
             return shard
         return None
 

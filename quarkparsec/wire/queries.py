@@ -143,7 +143,7 @@ class Admitted(BusMessage, frozen=True):
     acks: list[TransactionAck]
     """One acknowledgement for each shard that has admitted any."""
     hindrance: str = ""
-    """Why some have no verdict although their shard was here. They are in its pool, and may get into a block."""
+    """Why some have no verdict although their shard was here. They may be in its pool all the same."""
 
 
 class ReadArrivals(BusMessage, frozen=True):

@@ -409,6 +409,22 @@ async def test_a_transaction_without_a_second_copy_gets_no_verdict(scene):
     assert await scene.send(FIRST) == [None]
 
 
+@played()
+async def test_a_pool_that_waits_for_its_replicas_takes_nothing_but_lets_other_shards_answer(
+    scene,
+):
+    await with_replica(scene)
+    scene.stop("slave-1")
+    scene.stop()
+    slave = await scene.start()
+    scene.patch.setattr(pool_keeper, "CATCH_UP_TIMEOUT_MS", 50)
+    both = [Submission(each, FIRST, recipient_of(ALICE), 0, False) for each in (SHARD, 0)]
+    answer = await slave.handle(GATEWAY, Admit(4, both))
+    assert (answer.verdicts[0], scene.pool()) == (None, set())
+    assert "is in another shard" in answer.verdicts[1]
+    assert "shard 2 is waiting for its other replicas" in answer.hindrance
+
+
 def read(scene, query, name="slave-1"):
     """Ask a slave as its port does: at once if that is possible."""
 
