@@ -278,7 +278,8 @@ def _isolation(view: View) -> str:
     return (
         f"The gateway that answers reaches no leading master, and not {joined(sorted(unreached))}. "
         f"If its network is cut, the other hosts go on: run quarkparsec status on one of them. "
-        f"If they are down, the chain has stopped: start them with quarkparsec run-host."
+        f"If they are down, the chain has stopped: start them with quarkparsec run-host. "
+        f"If they are lost for good, quarkparsec backup --salvage saves what this host has."
     )
 
 
@@ -330,7 +331,8 @@ def _absences(view: View, now_s: float) -> Iterator[str]:
     if away and _has_hosts(view) and not view.get("cutOff"):
         yield (
             "Check the network of that host, and that quarkparsec run-host and any etcd of your own run there. "
-            "If it is lost for good, start a new machine with quarkparsec run-host --replace."
+            "If it is lost for good, start a new machine with quarkparsec run-host --replace, "
+            "or remove it with quarkparsec retire-host."
         )
 
 
