@@ -25,7 +25,7 @@ from cluster.disk.free_space import shortage
 from cluster.following.keys import KEY_FILE, read_keys
 from cluster.following.polling import SourcePoller
 from cluster.following.signing import Signing
-from cluster.limits import DISK_LOOK_MS
+from cluster.limits import DISK_LOOK_MS, REPORT_MS
 from cluster.master.addresses import SlaveAddresses
 from cluster.master.autopilot import MasterAutopilot
 from cluster.master.copy_stamp import copied_term
@@ -184,7 +184,7 @@ class Master:
             identity, machine, driver, self.moves, self._splits, self._health.latest.autopilot
         )
         self._addresses: Final = SlaveAddresses(machine, driver, asking)
-        self._eligibility: Final = Eligibility()
+        self._eligibility: Final = Eligibility(REPORT_MS)
         self._failover: Final = ShardFailover(
             machine, driver, self.moves, self._slaves, self._eligibility, config.replicas
         )
@@ -379,7 +379,7 @@ class Master:
         name, me, eligibility = connection.peer.name, self._folder.name, self._eligibility
         is_lossy = self._health.is_lossy(connection)
         lossy = {*report.condition.lossy, *([me] if is_lossy else [])}
-        eligibility.hear(name, report.condition, is_lossy=me in lossy)
+        eligibility.hear(now_ms(), name, report.condition, is_lossy=me in lossy)
         self._health.hear(connection, report, self.machine.head.number)
         self._health.hear_of_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
         self._autopilot.hear(name, report)

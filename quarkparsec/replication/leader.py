@@ -20,7 +20,7 @@ from quarkparsec.errors import Unavailable, invariant
 from quarkparsec.interfaces.effects import Machine, Persist, Persisted
 from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.stream import Progress, WriteStream
+from quarkparsec.replication.stream import REPLICA_SILENCE_MS, Progress, WriteStream
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.rows import SEALED
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
@@ -33,7 +33,7 @@ REPLICA_ABSENT_MS: Final = 1_500
 """A backup replica that has missed three reports may be cut off."""
 
 MAJORITY_TIMEOUT_MS: Final = 2_000
-"""A leader that can't make its block durable on a majority for this long stops, and another replica can lead."""
+"""A leader that hasn't heard from a majority for this long stops, and another replica can lead."""
 
 _ALONE: Final = "it can't reach a majority of its replicas"
 
@@ -169,8 +169,8 @@ class Leader:
         return 1 + self._stream.confirmed(number) > len(self._replicas) // 2
 
     def _check_writes(self, now_ms: int) -> None:
-        """The master repeats a Seal that isn't answered (rule 2)."""
-        if self._waiting and now_ms - self._waiting[0].since_ms >= MAJORITY_TIMEOUT_MS:
+        """The master repeats a Seal that isn't answered (rule 2). Replicas that report may only have slow disks."""
+        if self._waiting and now_ms - self._waiting[0].since_ms >= REPLICA_SILENCE_MS:
             raise Unavailable(_ALONE)
 
     def _check_company(self, now_ms: int) -> None:

@@ -183,6 +183,10 @@ _BY_SCENARIO: Final = (
         "a master writes without the fence",
     ),
     (replicas.the_request_that_began_the_log_comes_again, "a master begins the log again"),
+    (
+        replicas.a_slave_dies_in_a_split_while_databases_take_seconds_to_open,
+        "a slow leader counts as lost",
+    ),
     (replicas.both_backups_are_slow, "a leader counts itself only"),
     (
         replicas.the_leader_dies_while_a_backup_lacks_the_last_block,

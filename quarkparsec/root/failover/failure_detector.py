@@ -3,6 +3,9 @@
 A connection that broke is usually back at once, so a leader that is away has some time to return. If it doesn't join
 for long, it counts as stuck: perhaps it can't reach its backup replicas. When the master starts, all slaves have to
 connect first, which takes longer.
+
+No fixed time suits every host, and leaders that are always a little too late would replace each other for ever. So
+the time to join doubles with each appointment, until the shard has joined.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from quarkparsec.root.membership import Member
+from quarkparsec.root.membership import DOUBLINGS_MAX, Member
 from quarkparsec.types import ShardId
 
 LEADER_GRACE_MS: Final = 300
@@ -23,7 +26,7 @@ FIRST_LEADER_GRACE_MS: Final = 1_500
 """How long a leader may be away after the start of the master, when all slaves connect."""
 
 CALM_MS: Final = 3_000
-"""Once all shards have taken part in the epochs for this long, leaders hand over to the first replicas."""
+"""Once all shards have taken part in the epochs for this long, the first replicas lead again."""
 
 
 class FailureDetector:
@@ -33,17 +36,21 @@ class FailureDetector:
         at_first_ms = now_ms + FIRST_LEADER_GRACE_MS - LEADER_GRACE_MS
         self._since = {member.shard_id: at_first_ms for member in members}
         """Since when each shard has been away."""
+        self._could_join_ms: Final[dict[ShardId, int]] = {}
+        """When the leader of each shard that is away first had a quorum of open replicas."""
+        self._appointments: Final[dict[ShardId, int]] = {}
+        """The leaders that each shard has got since it last took part."""
         self._calm_since_ms = now_ms
         """Since when no shard has been away."""
 
-    @property
-    def shards(self) -> frozenset[ShardId]:
-        """The shards that were away at the last look."""
-        return frozenset(self._since)
-
     def tick(self, now_ms: int, members: Iterable[Member]) -> list[ShardId]:
         """Note which shards are away now. Returns those that have been away for long enough to get another leader."""
-        away = [member.shard_id for member in members if not (member.joined or member.is_held)]
+        absent = {member.shard_id: member for member in members if not member.joined}
+        for shard_id in self._appointments.keys() - absent.keys():
+            del self._appointments[shard_id]
+        for shard_id in self._could_join_ms.keys() - absent.keys():
+            del self._could_join_ms[shard_id]
+        away = [shard_id for shard_id, member in absent.items() if not member.is_held]
         self._since = {shard_id: self._since.get(shard_id, now_ms) for shard_id in away}
         if away:
             self._calm_since_ms = now_ms
@@ -51,10 +58,18 @@ class FailureDetector:
 
     def is_stuck(self, now_ms: int, shard_id: ShardId) -> bool:
         """Whether the leader of a shard that is away has had enough time to join."""
-        return now_ms >= self._since.get(shard_id, now_ms) + LEADER_STUCK_MS
+        since_ms = self._could_join_ms.get(shard_id, now_ms)
+        doublings = min(self._appointments.get(shard_id, 0), DOUBLINGS_MAX)
+        return now_ms >= since_ms + (LEADER_STUCK_MS << doublings)
+
+    def note_quorum(self, now_ms: int, shard_id: ShardId) -> None:
+        """Enough replicas are open for a leader to join. Until then, no other one could do better."""
+        self._could_join_ms.setdefault(shard_id, now_ms)
 
     def appoint(self, now_ms: int, shard_id: ShardId) -> None:
-        """A shard has a new leader, which gets as much time as the last one."""
+        """A shard has a new leader."""
+        self._could_join_ms.pop(shard_id, None)
+        self._appointments[shard_id] = self._appointments.get(shard_id, 0) + 1
         self._since[shard_id] = self._calm_since_ms = now_ms
 
     def is_calm(self, now_ms: int) -> bool:

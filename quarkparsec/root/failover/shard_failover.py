@@ -75,9 +75,12 @@ def with_unable_leaders(groups: Sequence[ShardGroup], able: Container[str]) -> l
     ]
 
 
-def misplaced(groups: Sequence[ShardGroup], able: Container[str]) -> tuple[ShardId, str] | None:
-    """A shard whose first replica is able but doesn't lead, with the slave of that replica. None if there is none."""
-    for shard_id, group in enumerate(groups):
+def misplaced(
+    groups: Sequence[ShardGroup], able: Container[str], start: int = 0
+) -> tuple[ShardId, str] | None:
+    """The next shard from `start` on whose first replica is able but doesn't lead, with that replica's slave."""
+    numbered = list(enumerate(groups))
+    for shard_id, group in numbered[start:] + numbered[:start]:
         if (first := group.replicas[0]) != group.leader and first in able:
             return ShardId(shard_id), first
     return None

@@ -222,13 +222,10 @@ def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatc
                 patch.setattr(moves, "hear", lambda _, report: held_back.append(type(report)))
                 moves.begin(Move(2, NEW))
                 await until(lambda: CopyCaughtUp in held_back)
-            changes = master._failover._changes
             monkeypatch.setattr(master._eligibility, "able", lambda _: {"slave-1"})
-            async with asyncio.timeout(PATIENCE_S):
-                while cluster.holders[2] == "slave-0":
-                    for inquiry in changes.inquiries(now_ms()):
-                        await master._failover._care_for(inquiry)
-                    await asyncio.sleep(0.01)
+            monkeypatch.setattr(moves, "fill_up", lambda _: False)
+            master._failover._look_around()  # it had stopped, for lack of replicas
+            await until(lambda: cluster.holders[2] != "slave-0")
             await until(lambda: not moves.mover.under_way)
             assert [each.stage for each in moves.mover.statuses] == [MoveStage.DONE] * 2
             assert moves.mover.statuses[-1].move.source == "slave-1"

@@ -1,9 +1,12 @@
 """Which slaves can lead shards, by their reports."""
 
-from quarkparsec.root.failover.eligibility import BROKEN_REPORTS, Eligibility
+import pytest
+
+from quarkparsec.root.failover.eligibility import BROKEN_REPORTS, SLOW_REPORTS, Eligibility
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.wire.member_status import Condition
 
+REPORT_MS = 1_000
 NAMES = ("ann", "bob", "cat")
 GROUPS = [ShardGroup(1, "ann", NAMES)]
 WHOLE = Condition()
@@ -12,17 +15,17 @@ FULL = Condition("no room")
 
 def after(conditions, names=NAMES, lossy=""):
     """Everybody has reported often enough. Those without a condition are well."""
-    eligibility = Eligibility()
+    eligibility = Eligibility(REPORT_MS)
     for _ in range(1 + BROKEN_REPORTS):
         for name in names:
-            eligibility.hear(name, conditions.get(name, WHOLE), is_lossy=name == lossy)
+            eligibility.hear(0, name, conditions.get(name, WHOLE), is_lossy=name == lossy)
     return eligibility
 
 
 def test_a_leader_has_room():
     assert after({}).able(GROUPS) == set(NAMES)
     assert after({"ann": FULL}).able(GROUPS) == {"bob", "cat"}
-    assert Eligibility().able(GROUPS) == set()
+    assert Eligibility(REPORT_MS).able(GROUPS) == set()
 
 
 def test_a_slave_that_reaches_no_other_is_left_out():
@@ -54,9 +57,9 @@ def test_of_two_slaves_with_a_lossy_link_the_one_with_a_good_link_to_the_master_
 def test_a_slave_that_is_away_breaks_no_link_and_begins_anew_when_it_returns():
     eligibility = after({name: Condition("", ("ann",)) for name in ("bob", "cat")})
     eligibility.lose("ann")
-    eligibility.hear("bob", Condition("", ("ann",)))
+    eligibility.hear(0, "bob", Condition("", ("ann",)))
     assert (eligibility.able(GROUPS), eligibility.unreachable("bob")) == ({"bob", "cat"}, ())
-    eligibility.hear("ann", WHOLE)
+    eligibility.hear(0, "ann", WHOLE)
     assert eligibility.able(GROUPS) == set(NAMES)
 
 
@@ -64,7 +67,20 @@ def test_a_link_is_broken_only_after_several_reports_in_a_row():
     eligibility, cut = after({}), Condition("", ("bob",))
     for condition in [*[cut] * (BROKEN_REPORTS - 1), WHOLE, *[cut] * BROKEN_REPORTS]:
         assert eligibility.are_linked("bob", "ann")
-        eligibility.hear("ann", condition)
+        eligibility.hear(0, "ann", condition)
     assert not eligibility.are_linked("bob", "ann")
-    eligibility.hear("ann", WHOLE)
+    eligibility.hear(0, "ann", WHOLE)
     assert eligibility.able(GROUPS) == set(NAMES)
+
+
+@pytest.mark.parametrize("witness", ["ann", "bob"])
+def test_a_slow_slave_deposes_no_healthy_leader_unless_its_link_stays_broken(witness):
+    eligibility, reports = after({}), 0
+    for second in range(1, 100):
+        for name in NAMES:
+            if name != "bob" or second % 2 == 0:
+                misses = name == witness and second > 2
+                reports += misses
+                condition = Condition("", tuple({"ann", "bob"} - {name})) if misses else WHOLE
+                eligibility.hear(second * REPORT_MS, name, condition)
+        assert ("ann" in eligibility.able(GROUPS)) == (reports < BROKEN_REPORTS * SLOW_REPORTS)

@@ -79,6 +79,8 @@ class LivenessWorld(ReplicatedWorld):
     """One run."""
 
     wires = BrokenWires
+    small_limits = ()
+    """The times that it checks are promised for the real limits."""
     min_epochs_ms = (50,)
     has_waits = False
 

@@ -1,6 +1,6 @@
 """One of the masters: a standby, or the leading one with the root machine. It stands in for `cluster/master/`.
 
-The copy of the chain, the log, the lease, its transfer and the choice of leaders are the real ones.
+The copy of the chain, the log, the lease, its transfer and the appointments are the real ones.
 """
 
 from __future__ import annotations
@@ -11,30 +11,31 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from cluster.limits import COPIED_BLOCKS_BYTES_MAX, LEASE_RENEWAL_MS
+from cluster.limits import COPIED_BLOCKS_BYTES_MAX, LEASE_RENEWAL_MS, REPORT_MS
 from cluster.master.etcd_log import STANDBY_WAIT_MS, Deposed, EtcdLog, LogStore
 from cluster.master.leadership import LeaderLease
-from cluster.master.shard_failover import (
-    FAILOVER_POLL_MS,
-    HANDOVER_MS,
-    HANDOVER_POLL_MS,
-    REPLICA_RESPONSE_MS,
-)
 from cluster.master.standby import STANDBY_POLL_MS
-from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.interfaces.effects import Persist, Persisted
+from quarkparsec.errors import Unavailable
+from quarkparsec.interfaces.effects import Persist, Persisted, WakeAt
+from quarkparsec.limits import RESPONSE_TIMEOUT_MS
+from quarkparsec.root.failover.appointments import (
+    Appointments,
+    AskReplica,
+    Event,
+    LeaderAppointed,
+    LookAround,
+    ReplicaAnswered,
+    RootStepped,
+)
 from quarkparsec.root.failover.eligibility import Eligibility
-from quarkparsec.root.failover.leader_change import Inquiry, LeaderChanges
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee, reach_of
 from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait
-from quarkparsec.root.failover.shard_failover import is_close, misplaced
 from quarkparsec.root.log_replayer import LogReplayer, chain_after
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import LinkDown, LinkUp, Starting
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
-from quarkparsec.wire.replication import ReplicaState
 from tests.simulation.disk import Disk
 from tests.simulation.replicas.etcd import Link
 from tests.simulation.replicas.host import Activity, BusyProcess
@@ -54,7 +55,7 @@ class Master(BusyProcess):
         self.slaves: Final[dict[str, Slave]] = {}
         """The connected ones."""
         self.is_up = False
-        self.eligibility = Eligibility()
+        self.eligibility = Eligibility(REPORT_MS)
         self._transfer = LeaderTransfer(name)
         self._link: Final = link
         self._log: Final = EtcdLog(link, world.genesis.hash)
@@ -87,7 +88,7 @@ class Master(BusyProcess):
         for slave in list(self.slaves.values()):
             slave.lose(self)
         self.slaves.clear()
-        self.eligibility = Eligibility()
+        self.eligibility = Eligibility(REPORT_MS)
         self._lease = self._store = None
 
     # --- a standby
@@ -152,7 +153,8 @@ class Master(BusyProcess):
         world.master = self
         self._begin(machine, machine)
         self.live(self._keep_lease(lease, machine))
-        self.live(self._appoint(machine, LeaderChanges(world.now_ms, machine, self.eligibility)))
+        self._appointments = Appointments(world.now_ms, machine, self.eligibility)
+        self._appoint(LookAround())
 
     def _keep_lease(self, lease: LeaderLease, machine: RootMachine) -> Activity:
         self._transfer.begin(self._now_ms())
@@ -241,65 +243,32 @@ class Master(BusyProcess):
 
     # --- leaders of shards
 
-    def _appoint(self, machine: RootMachine, changes: LeaderChanges) -> Activity:
-        """Find new leaders for shards that need them, and let the first replicas lead again."""
-        while True:
-            yield FAILOVER_POLL_MS
-            if inquiries := changes.inquiries(self._now_ms()):
-                yield from self._care_for(machine, changes, inquiries)
-            if changes.detector.is_calm(self._now_ms()):
-                found = misplaced(machine.topology.groups, changes.able)
-                if found is not None:
-                    yield from self._hand_over(machine, *found)
-                    changes.detector.disturb(self._now_ms())
-
-    def _care_for(
-        self, machine: RootMachine, changes: LeaderChanges, inquiries: list[Inquiry]
-    ) -> Activity:
-        """Each slave answers for all its replicas, and one that is cut off lets the master wait."""
-        replicas: dict[ShardId, dict[str, ReplicaState]] = {it.shard_id: {} for it in inquiries}
-        asked = sorted({name for each in inquiries for name in each.slaves} & self.slaves.keys())
-        for name in asked:
-            yield self._world.random.randint(0, self._world.faults.delay_ms_max)
-            for each in inquiries:
-                if name in each.slaves and (state := self._ask(name, each.shard_id)):
-                    replicas[each.shard_id][name] = state
-        if not all(self._world.network.answers(self.name, name) for name in asked):
-            yield REPLICA_RESPONSE_MS
-        for each in inquiries:
-            shard_id, answers = each.shard_id, replicas[each.shard_id]
-            if leader := changes.choose(self._now_ms(), each, answers):
-                lead = partial(machine.lead, self._now_ms(), shard_id, leader, answers[leader])
-                if self._try(partial(lead, each.deposes)):
-                    changes.detector.appoint(self._now_ms(), shard_id)
+    def _appoint(self, event: Event) -> None:
+        for effect in self._appointments.step(self._now_ms(), event):
+            match effect:
+                case RootStepped():
+                    self._carry_out(effect.effects)
+                case AskReplica():
+                    self.live(self._ask(effect))
+                case WakeAt():
+                    self._timer = effect
+                    self.at(effect.at_ms, self._look_around, effect)
+                case LeaderAppointed() if effect.instead_of:
                     self._world.appointments += 1
 
-    def _hand_over(self, machine: RootMachine, shard_id: ShardId, slave: str) -> Activity:
-        """Let another replica lead a shard that works."""
-        if not is_close(self._ask(slave, shard_id), machine.head.number):
-            return
-        if not self._try(lambda: machine.hold(self._now_ms(), shard_id)):
-            return
-        for _ in range(HANDOVER_MS // HANDOVER_POLL_MS):
-            yield HANDOVER_POLL_MS
-            state = self._ask(slave, shard_id) if machine.members[shard_id].is_held else None
-            if state is not None and self._try(
-                partial(machine.lead, self._now_ms(), shard_id, slave, state)
-            ):
-                return
-        self._try(lambda: machine.release(self._now_ms(), shard_id))
+    def _look_around(self, timer: WakeAt) -> None:
+        if self.paused_until_ms > self._now_ms():
+            self.at(self.paused_until_ms, self._look_around, timer)
+        elif timer is self._timer:
+            self._appoint(LookAround())
 
-    def _ask(self, name: str, shard_id: ShardId) -> ReplicaState | None:
-        """What a replica has, if its slave is connected and answers."""
-        slave = self.slaves.get(name)
-        if slave is None or not self._world.network.answers(self.name, name):
-            return None
-        return slave.replica_state(shard_id)
-
-    def _try(self, ask: Callable[[], list[Any]]) -> bool:
-        """Ask the root machine for something. Returns False if it refuses."""
-        try:
-            self._carry_out(ask())
-        except Rejected:
-            return False
-        return True
+    def _ask(self, question: AskReplica) -> Activity:
+        """A slave that is cut off lets the master wait, and so does a leader that is about to open."""
+        world, slave, state = self._world, self.slaves.get(question.slave), None
+        if slave is not None:
+            if world.network.answers(self.name, slave.name) and not slave.opens(question.shard_id):
+                state = slave.replica_state(question.shard_id)
+                yield world.random.randint(0, world.faults.delay_ms_max)
+            else:
+                yield RESPONSE_TIMEOUT_MS
+        self._appoint(ReplicaAnswered(question, state))

@@ -13,7 +13,7 @@ from quarkparsec.interfaces.store import Reader, Store, WriteBatch
 from quarkparsec.replication import leader
 from quarkparsec.replication.leader import Leader
 from quarkparsec.root import machine as root_machine
-from quarkparsec.root.failover import leader_change
+from quarkparsec.root.failover import appointments
 from quarkparsec.root.log_replayer import LogReplayer, RootLog
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.root_log import FIRST, LAST, LEADER, Position
@@ -86,9 +86,12 @@ REPLICA_PATCHES: Final = {
     "a master writes without the fence": Patch(etcd_log, "was_created", _is_never_fenced),
     "a master begins the log again": Patch(EtcdLog, "begin", _begins_whatever_there_is),
     "a replica without the last block is appointed": [
-        Patch(leader_change, "next_leader", _anybody),
+        Patch(appointments, "next_leader", _anybody),
         Patch(root_machine, "has_block", _always),
     ],
+    "a slow leader counts as lost": Patch(
+        appointments.Appointments, "_spares_leader", lambda *_: False
+    ),
     "a leader counts itself only": [Patch(Leader, "_is_safe", _always), _UNCHECKED],
     "a backup replica attaches to a leader of an older topology": Patch(
         Topology, "is_older", lambda *_: False

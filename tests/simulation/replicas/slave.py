@@ -130,7 +130,7 @@ class Slave(BusyProcess):
     def _report(self, master: Master) -> None:
         others = self._world.slaves.values()
         unreachable = tuple(each.name for each in others if not each.reaches(self.name))
-        master.eligibility.hear(self.name, Condition("", unreachable))
+        master.eligibility.hear(self._world.now_ms, self.name, Condition("", unreachable))
 
     def reaches(self, name: str) -> bool:
         """Whether it has a connection with another process, if that one runs."""
@@ -204,6 +204,11 @@ class Slave(BusyProcess):
 
     def has_room(self) -> bool:
         return True
+
+    def opens(self, shard_id: ShardId) -> bool:
+        """Whether it is about to lead a shard."""
+        is_closed = self.replica(shard_id).runner is None and not self.lifecycle.is_down(shard_id)
+        return is_closed and self.topology.is_led_by(shard_id, self.name)
 
     def replica_state(self, shard_id: ShardId) -> ReplicaState | None:
         """What a replica has, if it is open."""

@@ -32,6 +32,7 @@ class Wires(Network):
 
     def __init__(self, world: ReplicatedWorld) -> None:
         super().__init__(world)
+        self._reorders: Final = world.chance.random() < 0.25
         self._last_ms: Final[dict[tuple[str, str], int]] = {}
         """When the last message from one replica to another arrives."""
 
@@ -51,9 +52,10 @@ class Wires(Network):
         return True
 
     def _arrival_ms(self, sender: Process, receiver: Process) -> int:
-        """Between replicas, messages can be lost or late, but they keep their order."""
+        """Between replicas, messages can be lost or late, and in most runs they keep their order, as on the bus."""
         arrives_ms = super()._arrival_ms(sender, receiver)
-        if not (isinstance(sender, Replica) and isinstance(receiver, Replica)):
+        are_replicas = isinstance(sender, Replica) and isinstance(receiver, Replica)
+        if not are_replicas or (self._reorders and self._world.faults.late):
             return arrives_ms
         link = sender.name, receiver.name
         self._last_ms[link] = max(arrives_ms, self._last_ms.get(link, 0))

@@ -4,6 +4,7 @@ Transactions, clients, splits, changes of rules and checkers are those of `tests
 
 - Slaves and masters die with all that they hold, and disks are emptied, but only one replica of a shard at a time.
 - Masters are paused for longer than their lease lasts. Their writes reach etcd late, twice, or without an answer.
+- The seed shrinks the limits, so that rare paths are common.
 - A committed block must be on a majority of its shard's disks.
 - In the end, all replicas of a shard have the same rows, and all masters the same chain.
 """
@@ -11,18 +12,24 @@ Transactions, clients, splits, changes of rules and checkers are those of `tests
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import replace
 from random import Random
 from typing import Any, Final, NamedTuple
+from unittest.mock import patch
 
+from cluster.master import etcd_log
 from cluster.master.etcd_log import EtcdLog
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.replication import lifecycle, stream
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.stream import ToReplica
+from quarkparsec.root import root_log
 from quarkparsec.root import states as root_states
+from quarkparsec.root.failover import appointments, failure_detector
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import read_position
@@ -37,6 +44,7 @@ from tests.simulation.checker import Checker
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults, draw_faults
 from tests.simulation.process import Process
+from tests.simulation.replicas import master as simulated_master
 from tests.simulation.replicas.disasters import Disasters
 from tests.simulation.replicas.etcd import NOBODY, EtcdWrite, Link, Members
 from tests.simulation.replicas.master import Master
@@ -46,7 +54,7 @@ from tests.simulation.replicas.wires import Wires
 from tests.simulation.scenery import contents_of
 from tests.simulation.traffic import NO_SPLITS, Splits, Traffic, draw_traffic
 from tests.simulation.waits import Waits
-from tests.simulation.world import Machines, World
+from tests.simulation.world import Machines, Outcome, World
 
 TRANSACTIONS_PER_WALLET: Final = 4
 """Half as many as without replicas, because each event costs more."""
@@ -56,6 +64,25 @@ SAFETY_EVENTS: Final = 3_000
 
 OWN_ROWS: Final = (rows.INCARNATION, rows.SEALED, rows.BORN, rows.RULES)
 """What may differ between replicas. Any epoch between a split and the first block afterwards will do for BORN."""
+
+SMALL_LIMITS: Final = (
+    (stream, "KEPT_WRITES_MAX", (1, 2, 4, 16)),
+    (stream, "KEPT_WRITES_BYTES_MAX", (100, 20_000)),
+    (stream, "UNCONFIRMED_BYTES_MAX", (1, 5_000)),
+    (stream, "WRITE_PART_BYTES", (1_000, 4_000)),
+    (stream, "REPLICA_SILENCE_MS", (600,)),
+    (lifecycle, "REPLICA_RETRY_MS", (1,)),
+    (appointments, "REPLICA_RESPONSE_MS", (100,)),
+    (appointments, "TRANSFER_MS", (30, 300)),
+    (failure_detector, "LEADER_GRACE_MS", (0,)),
+    (failure_detector, "LEADER_STUCK_MS", (200, 1_000)),
+    (root_log, "LOG_ENTRIES_MAX", (4,)),
+    (root_log, "TRIM_INTERVAL", (2,)),
+    (root_log, "LOG_PART_BYTES", (500,)),
+    (etcd_log, "LOG_READ_MAX", (1,)),
+    (simulated_master, "COPIED_BLOCKS_BYTES_MAX", (1,)),
+)
+"""A run has a small value for each of these limits with even odds."""
 
 
 class Agreed(NamedTuple):
@@ -70,6 +97,7 @@ class ReplicatedWorld(World):
     replicas = 3
     """How many there are of everything."""
     wires = Wires
+    small_limits = SMALL_LIMITS
     has_lookups = False
     sends_every_ms = (300, 1_000)
     checker: GroupChecker
@@ -100,6 +128,13 @@ class ReplicatedWorld(World):
         traffic = traffic or _short(seed, splits)
         super().__init__(seed, self.machines, drawn, traffic, may_change_rules=may_change_rules)
         self._safety_events = SAFETY_EVENTS * (1 + splits.times)
+
+    def run(self) -> Outcome:
+        with ExitStack() as patches:
+            for module, name, values in self.small_limits:
+                if self.chance.random() < 0.5:
+                    patches.enter_context(patch.object(module, name, self.chance.choice(values)))
+            return super().run()
 
     def _build(self, traffic: Traffic) -> None:
         _, contents = contents_of(traffic.shard_count, traffic.groups, self.genesis.shuffle)

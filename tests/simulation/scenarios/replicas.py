@@ -10,6 +10,7 @@ from quarkparsec.replication.leader import ReplicaSaid
 from quarkparsec.shard.states import Idle
 from quarkparsec.wire.epoch import Commit, Sealed
 from quarkparsec.wire.replication import FromLeader, Write
+from tests.serializability.violation import require
 from tests.simulation.replicas.etcd import EtcdWrite
 from tests.simulation.scenarios.scene import ReplicatedScene, scenario
 from tests.simulation.scenery import GAS_LIMIT
@@ -173,4 +174,18 @@ def a_backup_that_has_missed_more_than_its_leader_keeps_counts_again(scene):
     scene.kill(scene.slaves["slave-1"])
     _commit_a_payment(scene)
     assert leader.machine is machine, "the leader has given up for lack of a majority"
+    scene.restart(scene.slaves["slave-1"])
+
+
+@scenario(shards=2, splits=1, stage=ReplicatedScene)
+def a_slave_dies_in_a_split_while_databases_take_seconds_to_open(scene):
+    with patch.object(
+        scene, "task_ms", lambda replica: 1_500 if replica.slave.opens(replica.shard_id) else 10
+    ):
+        scene.split()
+        scene.until(lambda: len(scene.shards) == 4, "the split")
+        scene.kill(scene.slaves["slave-1"])
+        scene.wait(20_000)
+    require(scene.appointments <= 2, "a healthy leader is replaced")
+    assert not scene.master.machine.members.away
     scene.restart(scene.slaves["slave-1"])

@@ -1,0 +1,309 @@
+"""Appointments: how the leading master gives shards other leaders: step(now, event) → effects.
+
+1. *Failover.* The replicas of a shard that is away, or whose leader is unable, are asked what they have, and the best
+   one is appointed (`shard_failover`). Each shard has its own inquiry, so none waits for another.
+2. A change closes all replicas of the shard, which makes slow slaves slower. So a leader on an able slave isn't
+   replaced for answering late, but only once it is stuck (`failure_detector`). If it has stopped, it is replaced
+   sooner, provided that the others are a quorum without it.
+3. *Leader transfer.* While all shards have been calm, the first replica of a group leads again, one shard at a time.
+   The shard is held until that replica has its last block. Moves come first, because only one shard can be held.
+
+The root machine checks each appointment against its head, so an outdated answer does no harm.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple
+
+from quarkparsec.errors import Rejected
+from quarkparsec.interfaces.effects import WakeAt
+from quarkparsec.root.failover.eligibility import Eligibility
+from quarkparsec.root.failover.failure_detector import FailureDetector
+from quarkparsec.root.failover.shard_failover import (
+    is_close,
+    misplaced,
+    next_leader,
+    with_unable_leaders,
+)
+from quarkparsec.root.machine import RootMachine
+from quarkparsec.root.membership import Hold
+from quarkparsec.root.topology import ShardGroup
+from quarkparsec.types import ShardId
+from quarkparsec.wire.replication import ReplicaState
+
+FAILOVER_POLL_MS: Final = 100
+"""How often the master looks for shards without a leader."""
+
+REPLICA_RESPONSE_MS: Final = 1_000
+"""How long an inquiry waits for all replicas. A later answer counts in the next one."""
+
+TRANSFER_MS: Final = 5_000
+"""A shard is held for at most this long for a leader transfer. That usually takes 0.1 seconds."""
+
+TRANSFER_POLL_MS: Final = 10
+"""How often the master looks whether the shard is held, and then whether the new leader has its last block."""
+
+RESIZE_PAUSE_MS: Final = 500
+"""The time between two changes to the number of replicas, so that the shards have joined again by then."""
+
+# --- effects, besides `WakeAt`
+
+
+class AskReplica(NamedTuple):
+    """Send `ReadReplica`, and answer with `ReplicaAnswered` whatever happens."""
+
+    shard_id: ShardId
+    slave: str
+    term: int
+    at_ms: int
+
+
+class RootStepped(NamedTuple):
+    """The root machine has taken a step. Carry out its effects."""
+
+    effects: list[Any]
+
+
+class Resize(NamedTuple):
+    """A group with too few or too many replicas may change now. If one does or can't, answer with `Resized`."""
+
+
+class LeaderAppointed(NamedTuple):
+    """The topology with a new leader is being written."""
+
+    shard_id: ShardId
+    slave: str
+    instead_of: str
+    """The leader that has failed; "" after a leader transfer."""
+
+
+class TransferFailed(NamedTuple):
+    """A shard keeps its leader for now."""
+
+    shard_id: ShardId
+    slave: str
+    reason: str
+
+
+Effect = AskReplica | RootStepped | Resize | LeaderAppointed | TransferFailed | WakeAt
+
+# --- events
+
+
+class LookAround(NamedTuple):
+    """The first event, and the answer to `WakeAt`."""
+
+    is_moving: bool = False
+    """Whether a move is under way."""
+
+
+class ReplicaAnswered(NamedTuple):
+    """What a replica has; None if it isn't open, or its slave can't be reached."""
+
+    question: AskReplica
+    state: ReplicaState | None
+
+
+class Resized(NamedTuple):
+    """A group begins to get its number of replicas, or can't."""
+
+    has_failed: bool
+
+
+Event = LookAround | ReplicaAnswered | Resized
+
+
+@dataclass(slots=True)
+class _Inquiry:
+    group: ShardGroup
+    deposes: bool
+    """Whether the shard takes part in the epochs, with a leader that is unable."""
+    ends_ms: int
+    silent: set[str]
+    replicas: dict[str, ReplicaState] = field(default_factory=dict)
+
+
+@dataclass(slots=True)
+class _Transfer:
+    shard_id: ShardId
+    slave: str
+    term: int
+    question: AskReplica | None
+    """The question that the replica hasn't answered yet."""
+    held_until_ms: int | None = None
+
+
+class Appointments:
+    """The changes of leaders that one leading master has under way."""
+
+    def __init__(self, now_ms: int, root: RootMachine, eligibility: Eligibility) -> None:
+        self._root: Final = root
+        self._eligibility: Final = eligibility
+        self._detector: Final = FailureDetector(now_ms, root.members)
+        self._inquiries: Final[dict[ShardId, _Inquiry]] = {}
+        self._transfer: _Transfer | None = None
+        self._next_to_transfer = 0
+        """Shards take turns, so that a replica which can't lead holds up no other."""
+        self._now_ms = now_ms
+        self._effects: list[Effect] = []
+
+    def step(self, now_ms: int, event: Event) -> list[Effect]:
+        """Handle one event."""
+        self._now_ms = now_ms
+        match event:
+            case LookAround():
+                self._inquire()
+                self._tend_transfer(is_moving=event.is_moving)
+                pause_ms = FAILOVER_POLL_MS if self._transfer is None else TRANSFER_POLL_MS
+                self._effects.append(WakeAt(now_ms + pause_ms))
+            case ReplicaAnswered() if self._transfer and event.question == self._transfer.question:
+                self._hear_transferee(self._transfer, event.state)
+            case ReplicaAnswered():
+                self._hear(*event)
+            case Resized(has_failed=True):
+                self._detector.disturb(now_ms)
+            case Resized():
+                self._detector.disturb(now_ms, RESIZE_PAUSE_MS)
+        taken, self._effects = self._effects, []
+        return taken
+
+    # --- failover
+
+    def _inquire(self) -> None:
+        """End the inquiries whose time is up, and begin those that are due."""
+        members, groups, able = self._root.members, self._root.topology.groups, self._able
+        for shard_id, inquiry in list(self._inquiries.items()):
+            if self._now_ms >= inquiry.ends_ms:
+                self._conclude(shard_id)
+        away = self._detector.tick(self._now_ms, members)
+        unable = [each for each in with_unable_leaders(groups, able) if members[each].joined]
+        for shard_id in (*away, *unable):
+            group, deposes = groups[shard_id], members[shard_id].joined
+            if shard_id in self._inquiries or len(group.replicas) == 1:
+                continue
+            # Unable slaves may be slow, and the answers about a shard that works are soon outdated.
+            slaves = [name for name in group.replicas if name in able or not deposes]
+            ends_ms = self._now_ms + REPLICA_RESPONSE_MS
+            self._inquiries[shard_id] = _Inquiry(group, deposes, ends_ms, set(slaves))
+            for slave in slaves:
+                self._ask(shard_id, slave)
+
+    def _hear(self, question: AskReplica, state: ReplicaState | None) -> None:
+        inquiry = self._inquiries.get(question.shard_id)
+        is_timeout = state is None and self._now_ms >= question.at_ms + REPLICA_RESPONSE_MS
+        if inquiry is None or inquiry.group.term != question.term or is_timeout:
+            return
+        if state is not None and question.slave in inquiry.silent:
+            inquiry.replicas[question.slave] = state
+        inquiry.silent.discard(question.slave)
+        if not inquiry.silent:
+            self._conclude(question.shard_id)
+
+    def _conclude(self, shard_id: ShardId) -> None:
+        """Appoint a better leader, if there is one. If the root machine refuses, another inquiry follows."""
+        inquiry = self._inquiries.pop(shard_id)
+        group, replicas = inquiry.group, inquiry.replicas
+        if group != self._root.topology.groups[shard_id] or self._root.members[shard_id].is_held:
+            return
+        if 2 * len({group.leader, *replicas}) > len(group.replicas):
+            self._detector.note_quorum(self._now_ms, shard_id)
+        is_stuck = self._detector.is_stuck(self._now_ms, shard_id)
+        if not is_stuck and self._spares_leader(inquiry):
+            return
+        block_hash, are_linked = (
+            self._root.head.summaries[shard_id].block_hash,
+            self._eligibility.are_linked,
+        )
+        slave = next_leader(
+            group, block_hash, replicas, self._able, are_linked=are_linked, is_stuck=is_stuck
+        )
+        if slave and self._try(self._root.lead, shard_id, slave, replicas[slave], inquiry.deposes):
+            self._detector.appoint(self._now_ms, shard_id)
+            self._effects.append(LeaderAppointed(shard_id, slave, group.leader))
+
+    def _spares_leader(self, inquiry: _Inquiry) -> bool:
+        """Whether a leader stays although it hasn't said what it has; rule 2."""
+        group = inquiry.group
+        if group.leader in inquiry.replicas or group.leader not in self._able:
+            return False
+        has_stopped = not (inquiry.deposes or group.leader in inquiry.silent)
+        return not (has_stopped and 2 * len(inquiry.replicas) > len(group.replicas))
+
+    # --- leader transfer
+
+    def _tend_transfer(self, *, is_moving: bool) -> None:
+        transfer, is_calm = self._transfer, self._detector.is_calm(self._now_ms)
+        if transfer is None:
+            if is_calm:
+                self._transfer = None if is_moving else self._next_transfer()
+                self._effects.append(Resize())
+        elif self._is_overtaken(transfer):
+            self._transfer = None
+        elif transfer.held_until_ms is not None:
+            self._await_last_block(transfer, is_late=self._now_ms >= transfer.held_until_ms)
+        elif is_moving or not is_calm:
+            self._transfer = None
+        elif transfer.question is None:
+            transfer.held_until_ms = self._now_ms + TRANSFER_MS
+            if not self._try(self._root.hold, transfer.shard_id):
+                self._transfer = None
+
+    def _next_transfer(self) -> _Transfer | None:
+        found = misplaced(self._root.topology.groups, self._able, self._next_to_transfer)
+        if found is None:
+            return None
+        question = self._ask(*found)
+        self._next_to_transfer = question.shard_id + 1
+        return _Transfer(*found, question.term, question)
+
+    def _is_overtaken(self, transfer: _Transfer) -> bool:
+        """Whether a failover has ended the hold. The next one may be a move's."""
+        term = self._root.topology.groups[transfer.shard_id].term
+        return term != transfer.term or self._root.members[transfer.shard_id].hold is Hold.MOVED
+
+    def _await_last_block(self, transfer: _Transfer, *, is_late: bool) -> None:
+        member = self._root.members[transfer.shard_id]
+        if is_late or not (member.joined or member.is_held):
+            reason = "the leader transfer took too long" if is_late else member.absence
+            self._effects.append(TransferFailed(transfer.shard_id, transfer.slave, reason))
+            self._try(self._root.release, transfer.shard_id)
+            self._put_off_transfer()
+        elif member.is_held and transfer.question is None:
+            transfer.question = self._ask(transfer.shard_id, transfer.slave)
+
+    def _hear_transferee(self, transfer: _Transfer, state: ReplicaState | None) -> None:
+        shard_id, slave, transfer.question = transfer.shard_id, transfer.slave, None
+        if transfer.held_until_ms is None:
+            if not is_close(state, self._root.head.number):  # it is being copied, or catches up
+                self._put_off_transfer()
+        elif state is not None and self._try(self._root.lead, shard_id, slave, state):
+            self._effects.append(LeaderAppointed(shard_id, slave, ""))
+            self._effects.append(WakeAt(self._now_ms + FAILOVER_POLL_MS))
+            self._transfer = None
+
+    def _put_off_transfer(self) -> None:
+        self._transfer = None
+        self._detector.disturb(self._now_ms)
+
+    # --- within
+
+    @property
+    def _able(self) -> frozenset[str]:
+        return self._eligibility.able(self._root.topology.groups)
+
+    def _ask(self, shard_id: ShardId, slave: str) -> AskReplica:
+        question = AskReplica(
+            shard_id, slave, self._root.topology.groups[shard_id].term, self._now_ms
+        )
+        self._effects.append(question)
+        return question
+
+    def _try(self, request: Callable[..., list[Any]], *arguments: Any) -> bool:
+        """Ask the root machine for something. Returns False if it refuses."""
+        try:
+            self._effects.append(RootStepped(request(self._now_ms, *arguments)))
+        except Rejected:
+            return False
+        return True
