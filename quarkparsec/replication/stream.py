@@ -15,10 +15,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from quarkparsec.errors import invariant
 from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.limits import RESEND_MS
-from quarkparsec.replication.applied_position import applied_position_after
+from quarkparsec.replication.applied_position import ZERO_HASH, applied_position_after
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.replication import (
     AppliedPosition,
@@ -150,6 +152,10 @@ class WriteStream:
         """A backup replica comes from another stream, from a restart, or from a long silence."""
         self.backups.pop(slave, None)
         number = self._applied_positions.get(applied_position)
+        if (
+            number is None and not applied_position.epoch
+        ):  # a leader before block 0 has the same state
+            number = self._applied_positions.get(replace(applied_position, root_hash=ZERO_HASH))
         if number is not None:
             self._outbox.append(
                 ToReplica(slave, Attached(self._shard_id, self._id, number, applied_position))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quarkparsec.replication.applied_position import ZERO_HASH
-from quarkparsec.replication.stream import ToReplica, WriteStream
+from quarkparsec.replication.stream import REPLICA_SILENCE_MS, ToReplica, WriteStream
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.replication import (
     AppliedPosition,
@@ -59,3 +59,19 @@ def test_a_backup_replica_gets_a_write_again_that_a_power_cut_has_cost_it() -> N
     assert [each.message.number for each in stream.take() if isinstance(each.message, Write)] == [
         0
     ]
+
+
+def test_a_backup_replica_at_block_0_attaches_to_a_leader_that_has_lost_that_block() -> None:
+    assert answer(AppliedPosition(0, ZERO_HASH, 2), AppliedPosition(0, ROOT, 2)) is Attached
+
+
+def test_a_backup_replica_at_the_leaders_position_attaches_although_writes_are_gone(
+    monkeypatch,
+) -> None:
+    monkeypatch.setattr("quarkparsec.replication.stream.KEPT_WRITES_BYTES_MAX", 1)
+    stream = WriteStream(SHARD, STREAM, LEADER)
+    for _ in range(3):
+        stream.write(0, {b"row": b"value"}, sync=True)
+    stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
+    assert [(type(it), it.number) for _, it in stream.take()] == [(Attached, 2), (Write, 2)]
+    assert (stream.attached(0), stream.attached(REPLICA_SILENCE_MS + 1)) == (("ann",), ())

@@ -115,3 +115,12 @@ def test_a_process_that_nobody_has_seen_yet_is_away_since_the_first_look() -> No
     scene.look(after_ms=3_000)
     assert scene.process(ONE).away_since_s == START_S + 3
     assert scene.replica(0, ONE).stage is ReplicaStage.AWAY
+
+
+@pytest.mark.parametrize(("attached", "works"), [(("two",), True), ((), False), (None, True)])
+def test_a_replica_follows_only_while_its_leader_counts_it(scene, attached, works) -> None:
+    scene.calls.hear_of_replicas(
+        "one", HEAD, [ReplicaReport(0, ReplicaStage.LEADING, HEAD, attached=attached)]
+    )
+    scene.look()
+    assert scene.replica(0, TWO).stage.is_working == works
