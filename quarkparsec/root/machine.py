@@ -379,7 +379,7 @@ class RootMachine:
             member.begin_join_attempt(event.join_attempt)
             now = self._lose_place(now, member, sealed)
         if sealed is None or not is_undecided(now, sealed):
-            self._members.include(member)
+            self._members.include(member, self.last_block.number)
             self._orders.welcome(self._now_ms, member, event)
         return now
 

@@ -70,6 +70,8 @@ class Member:
     """Why it doesn't take part, if it doesn't."""
     applied: Epoch | None = None
     """The last root block that it reported as applied in this join attempt."""
+    joined_at: int = 0
+    """The last root block when it joined, even if that was still being written."""
     was_dormant: bool = False
     """Whether it may have been left out of Commits since it joined. Then each has all hashes after `applied`."""
     work: wire.Work = wire.Work.NONE
@@ -109,6 +111,11 @@ class Member:
     def is_ready(self) -> bool:
         """Whether it has joined, and has transactions that can run, or may be able to."""
         return self.joined and self.work >= wire.Work.STUCK
+
+    @property
+    def has_all_blocks(self) -> bool:
+        """Whether its leader has applied the blocks from before it joined. It has sealed the later ones itself."""
+        return self.joined and self.applied is not None and self.applied >= self.joined_at
 
     def is_caught_up(self, head: Epoch) -> bool:
         """Whether it may take part in the epoch after `head`."""
@@ -239,11 +246,11 @@ class Membership:
             self._effects.announce(Excluded(member.shard_id, reason))
         member.joined, member.absence = False, reason
 
-    def include(self, member: Member) -> None:
-        """A shard has joined."""
+    def include(self, member: Member, last: Epoch) -> None:
+        """A shard has joined, while `last` is the head or is being written."""
         if not member.joined:
             self._effects.announce(Joined(member.shard_id))
-        member.joined = True
+        member.joined, member.joined_at = True, last
 
     # --- messages to the shards
 

@@ -44,6 +44,8 @@ class Rearrangement:
         """The last one, durable or being written."""
         self._writing: Final[dict[int, Topology]] = {}
         """The topologies that are being written, by token."""
+        self._moved: Final[dict[int, Member]] = {}
+        """The shards whose holds end with these writes. An earlier change of the same group must not end one."""
         self._members: Final = members
         self._effects: Final = effects
 
@@ -116,7 +118,7 @@ class Rearrangement:
         if member.hold is not Hold.TAKEN:
             raise Rejected(f"shard {move.shard_id} isn't held for a move")
         member.hold = Hold.MOVED
-        self._write(topology)
+        self._moved[self._write(topology)] = member
 
     # --- a new leader
 
@@ -127,7 +129,7 @@ class Rearrangement:
         if member.joined or member.hold is Hold.MOVED:
             raise Rejected(f"shard {shard_id} takes part in the epochs")
         member.hold = Hold.MOVED
-        self._write(topology)
+        self._moved[self._write(topology)] = member
 
     def prefer(self, shard_id: ShardId, slave: str) -> None:
         """Choose the replica that should lead a shard. The master lets it lead when it can. Raises Rejected."""
@@ -144,6 +146,10 @@ class Rearrangement:
     def leave_alone(self, shard_id: ShardId) -> None:
         """Give up all replicas of a shard but the leader's. Raises Rejected."""
         self._check_nothing_is_under_way()
+        if not self._member(shard_id).has_all_blocks:
+            raise Rejected(
+                f"the leader of shard {shard_id} hasn't shown that it has the last block"
+            )
         self._write(self._latest.alone(shard_id))
 
     # --- writing
@@ -157,11 +163,9 @@ class Rearrangement:
         self._effects.announce(Rearranged(topology))
         if topology.shard_count != before.shard_count:
             self.splits = False
-        for shard_id, group in enumerate(before.groups):
-            member = self._members[ShardId(shard_id)]
-            if member.hold is Hold.MOVED and topology.groups[shard_id] != group:
-                has_new_leader = topology.groups[shard_id].term != group.term
-                self._settle(now_ms, member, has_new_leader=has_new_leader)
+        if (member := self._moved.pop(token, None)) is not None:
+            was, group = before.groups[member.shard_id], topology.groups[member.shard_id]
+            self._settle(now_ms, member, has_new_leader=group.term != was.term)
 
     def _settle(self, now_ms: int, member: Member, *, has_new_leader: bool) -> None:
         """The change is done: invite the shard. A new leader counts its join attempts from the beginning."""

@@ -76,7 +76,7 @@ class WelcomesTooEarly(Root):
         member = self._members[event.shard_id]
         if event.join_attempt > member.join_attempt:
             member.begin_join_attempt(event.join_attempt)
-        self._members.include(member)
+        self._members.include(member, self.last_block.number)
         self._orders.welcome(self._now_ms, member, event)
         return now
 
