@@ -17,6 +17,10 @@ TABLES = {
 }
 """The files of tests that have named forgeries of their own, and the dictionary of those."""
 
+CASES = {"tests/simulation/test_scenarios.py": "tests/simulation/symptoms.py"}
+"""The files of tests whose cases are named in another file."""
+
+CLAIM = re.compile(r"^(?:\*\*|- \*)(.*?)(?=^\*\*|^- \*|^#)", re.MULTILINE | re.DOTALL)
 RULE = re.compile(r"^- \*\*V(\d+)\.\*\* (.*(?:\n  .*)*)", re.MULTILINE)
 TEST = re.compile(r"`(tests/[\w/]+\.py)::(\w+)(?:\[(.+?)\])?`")
 FORGERY = re.compile(r"\*(.+?)\*")
@@ -42,6 +46,7 @@ def named_forgeries():
 def exists(path, test, case):
     """A case is a string or a function in the file of its test."""
     nodes = nodes_of(path) if (ROOT / path).exists() else []
+    nodes = [*nodes, *(nodes_of(CASES[path]) if path in CASES else ())]
     functions = {each.name for each in nodes if isinstance(each, ast.FunctionDef)}
     constants = {each.value for each in nodes if isinstance(each, ast.Constant)}
     return test.startswith("test_") and test in functions and case in {"", *functions, *constants}
@@ -70,6 +75,15 @@ def test_every_rule_names_a_test_or_a_forgery_and_all_of_those_exist():
         assert len(tests) == text.count("`") // 2, f"V{number} misspells a test"
         assert [each for each in tests if not exists(*each)] == [], f"V{number}"
         assert set(forgeries) - set(named_forgeries()) == set(), f"V{number}"
+
+
+@pytest.mark.parametrize("page", ["commit.md", "replication.md", "failover.md"])
+def test_every_safety_claim_names_a_test_that_exists(page):
+    text = (FOLDER / page).read_text()
+    claims = CLAIM.findall(text.partition("# Why it is safe")[2])
+    assert len(claims) >= 4
+    assert [each for each in claims if not TEST.search(each.partition("Broken by ")[2])] == []
+    assert [each for each in TEST.findall(text) if not exists(*each)] == []
 
 
 def test_every_named_forgery_is_claimed_by_a_rule():
