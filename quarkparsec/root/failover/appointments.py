@@ -6,7 +6,7 @@
    replaced for answering late, but only once it is stuck (`failure_detector`). If it has stopped, it is replaced
    sooner, provided that the others are a quorum without it.
 3. *Leader transfer.* While all shards have been calm, the first replica of a group leads again, one shard at a time.
-   The shard is held until that replica has its last block. Moves come first, because only one shard can be held.
+   The shard is held until that replica has applied as much. Moves come first, because only one shard can be held.
 
 The root machine checks each appointment against its head, so an outdated answer does no harm.
 """
@@ -275,10 +275,12 @@ class Appointments:
 
     def _hear_transferee(self, transfer: _Transfer, state: ReplicaState | None) -> None:
         shard_id, slave, transfer.question = transfer.shard_id, transfer.slave, None
+        # A sealed block isn't enough: the replicas that have applied it couldn't follow.
+        is_level = state is not None and state.epoch >= (self._root.members[shard_id].applied or 0)
         if transfer.held_until_ms is None:
             if not is_close(state, self._root.head.number):  # it is being copied, or catches up
                 self._put_off_transfer()
-        elif state is not None and self._try(self._root.lead, shard_id, slave, state):
+        elif is_level and self._try(self._root.lead, shard_id, slave, state):
             self._effects.append(LeaderAppointed(shard_id, slave, ""))
             self._effects.append(WakeAt(self._now_ms + FAILOVER_POLL_MS))
             self._transfer = None

@@ -29,6 +29,7 @@ class Scene(Driven):
     def __init__(self):
         super().__init__(replicas=2)
         self.join_all()
+        self.epoch = 0
         self.eligibility, self.appointed, self._questions = Eligibility(1), [], []
         self.delays_ms, self.closed = defaultdict(int), set()
         """Both by shard and slave."""
@@ -48,7 +49,7 @@ class Scene(Driven):
             ]:
                 self._questions.remove(each)
                 state = ReplicaState(
-                    0, 2, (self.machine.head.summaries[each.shard_id].block_hash,)
+                    self.epoch, 2, (self.machine.head.summaries[each.shard_id].block_hash,)
                 )
                 self._step(ReplicaAnswered(each, None if each[:2] in self.closed else state))
         return self.appointed
@@ -121,3 +122,15 @@ def test_a_transfer_waits_for_a_move_but_not_for_another_shards_replica():
     scene.closed = {(HOME, "right")}
     assert scene.within(3 * CALM_MS, is_moving=True) == []
     assert scene.within(2 * CALM_MS) == [(OTHER, "left")]
+
+
+def test_a_transfer_waits_until_the_replica_has_applied_as_much_as_the_leader():
+    scene = Scene()
+    scene.prefer(HOME, "right")
+    (opened,) = scene.work(HOME)
+    scene.lane_ended(opened)
+    scene.give(scene.sealed(opened))
+    scene.catch_up(HOME)
+    assert scene.within(2 * CALM_MS) == []
+    scene.epoch = 1
+    assert scene.within(FAILOVER_POLL_MS) == [(HOME, "right")]

@@ -80,7 +80,7 @@ SMALL = {
     "a lost leader": Scope(((pay(), lose("ann")),), "1 bob: ann bob cat", has_late_answers=True),
     "a deposed leader": Scope((BLOCK, (fill_disk("ann"),)), "1 bob: ann bob cat"),
     "a leader transfer": Scope(
-        (BLOCK, (prefer("bob"),)), "1 bob: bob ann cat", has_transfers=True, slow="cat"
+        (BLOCK, (prefer("bob"),)), "1 bob: bob ann cat", has_transfers=True
     ),
     "a short stream": Scope(
         ((pay(), pay(1)), (crash("bob"),)), "2 ann: ann bob cat", kept_writes=1
@@ -116,10 +116,10 @@ SMALL = {
 
 LARGE = {
     "a crash and a failover, late messages": Scope(
-        ((pay(), crash("ann")),), "1 bob: ann bob cat", has_late_messages=True
+        ((pay(), crash("ann")),), "1 bob: ann bob cat", slow="cat", has_late_messages=True
     ),
     **{
         f"{name}, no slow replica": SMALL[name]._replace(slow="")
-        for name in ("a leader transfer", "an emptied disk")
+        for name in ("a crash", "an emptied disk", "shrinking")
     },
 }
