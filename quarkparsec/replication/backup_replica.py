@@ -41,6 +41,10 @@ from quarkparsec.wire.replication import (
 FOLLOW_REPORT_MS: Final = 500
 """How often a backup replica reports to its leader, besides after each write. So the leader notices what was lost."""
 
+FIRST_REPORT_MS: Final = 25
+"""A new leader opens at about the same time, and may miss the first report. So the next comes after this time, which
+doubles until the replica is attached."""
+
 
 class FellBehind(NamedTuple):
     """The leader doesn't keep the writes that this replica lacks."""
@@ -71,6 +75,7 @@ class BackupReplica:
         """The first parts of a large write."""
         self._split_write: int | None = None
         """The number of a split that isn't finished. Writes that come after it wait for it on the disk."""
+        self._started_ms = 0
         self._effects: Final = Effects[SplitDatabase | FellBehind]()
 
     @property
@@ -80,6 +85,7 @@ class BackupReplica:
 
     def start(self, now_ms: int) -> list[Any]:
         """The first step."""
+        self._started_ms = now_ms
         return self.step(now_ms, Tick())
 
     def step(self, now_ms: int, event: FromLeader | Persisted | DatabaseSplit | Tick) -> list[Any]:
@@ -87,7 +93,8 @@ class BackupReplica:
         match event:
             case Tick():
                 self._report()
-                self._effects.wake_at(now_ms + FOLLOW_REPORT_MS)
+                soon_ms = min(FOLLOW_REPORT_MS, FIRST_REPORT_MS + now_ms - self._started_ms)
+                self._effects.wake_at(now_ms + (FOLLOW_REPORT_MS if self.is_attached else soon_ms))
             case Persisted():
                 invariant(
                     event.token == next(iter(self._writing)),

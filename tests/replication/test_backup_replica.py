@@ -6,7 +6,7 @@ from itertools import product
 
 import pytest
 
-from quarkparsec.interfaces.effects import Persist, Persisted, Send
+from quarkparsec.interfaces.effects import Persist, Persisted, Send, Tick
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication.applied_position import read_applied_position
 from quarkparsec.replication.backup_replica import BackupReplica
@@ -107,6 +107,16 @@ def test_a_write_of_any_size_is_synced_if_the_leader_syncs_it(parts, sync) -> No
     assert earlier == [[]] * (parts - 1)
     assert write.sync == sync
     assert write.batch[b"key"] == value
+
+
+def test_a_replica_reports_sooner_until_it_is_attached() -> None:
+    store = MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()})
+    backup = BackupReplica(SHARD, store, 1)
+    times_ms = [backup.start(1_000)[-1].at_ms]
+    for _ in range(5):
+        times_ms.append(backup.step(times_ms[-1], Tick())[-1].at_ms)
+    assert times_ms == [1_025, 1_075, 1_175, 1_375, 1_775, 2_275]
+    assert attached(store).step(0, Tick())[-1].at_ms == 500
 
 
 def attached(store: MemoryStore) -> BackupReplica:
