@@ -60,7 +60,7 @@ def _begins_whatever_there_is(
 def _anybody(
     group: ShardGroup, _: Hash32, replicas: Collection[str], *__: Any, **___: Any
 ) -> str | None:
-    return next((name for name in replicas if name != group.leader), None)
+    return next((name for name in sorted(replicas) if name != group.leader), None)
 
 
 def _counts_from_one(
