@@ -25,11 +25,11 @@ AT_IDLE = b"\x77" * 19 + bytes([IDLE])
 @pytest.fixture
 def shards(monkeypatch):
     """The shards of all slaves, by id."""
-    found, start = {}, ShardRegistry._leader_shard
+    found, start = {}, ShardRegistry.bring_up
     monkeypatch.setattr(
         ShardRegistry,
-        "_leader_shard",
-        lambda self, shard_id, store: found.setdefault(shard_id, start(self, shard_id, store)),
+        "bring_up",
+        lambda self, shard_id, *rest: found.setdefault(shard_id, start(self, shard_id, *rest)),
     )
     return found
 
