@@ -86,7 +86,7 @@ def warnings(view: View, now_s: float) -> list[str]:
         found.append(f"{_room_left(low)}. {_MAKE_ROOM}")
     if (backup := view.get("lastBackup")) and now_s - int(backup, 16) > BACKUP_AGE_S:
         found.append(f"The last backup is {since(backup, now_s)} old. Run quarkparsec backup.")
-    return found
+    return [*_unsigned(view, is_awaited=False), *found]
 
 
 def since(moment: str | None, now_s: float) -> str:
@@ -145,11 +145,17 @@ def _expired_certificates(view: View, now_s: float) -> Iterator[str]:
             )
 
 
+def _unsigned(view: View, *, is_awaited: bool) -> Iterator[str]:
+    """A producer that doesn't sign. That harms nobody until followers or members await its blocks."""
+    network = view.get("network", {})
+    has_others = bool(int(network.get("followers", "0x0"), 16) or network.get("certification"))
+    if network.get("role") == "producer" and network["trouble"] and has_others == is_awaited:
+        yield f"This producer signs no blocks, so no follower gets them: {network['trouble']}"
+
+
 def _signing(view: View) -> Iterator[str]:
     """A producer that doesn't sign, or wouldn't with another leading master."""
-    network = view.get("network", {})
-    if network.get("role") == "producer" and network["trouble"]:
-        yield f"This producer signs no blocks, so no follower gets them: {network['trouble']}"
+    yield from _unsigned(view, is_awaited=True)
     if names := [each["name"] for each in view["processes"] if each.get("lacksProducerKey")]:
         yield (
             f"The producer's key is missing at {joined(names)}. Each master needs it, and no backup has it. "

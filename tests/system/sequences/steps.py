@@ -187,16 +187,11 @@ class Steps:
         path, chain = self._random.choice(self._backups)
         self._expect(NO, "restore", str(path))
         self.stop()
-        key = self._data / "producer.key"
         self._data = self._folder / f"restored-{next(self._numbers)}"
         self._expect(DONE, "restore", str(path))
         self.chain, self.shape = deepcopy(chain), Shape(slaves=2)
         self.start()
-        wait_for(lambda: "key is missing" in self._run("status").output, "the key isn't missed")
-        self._expect(NO, "status")
-        shutil.copy(key, self._data)
-        wait_for(lambda: "handover --resume" in self._run("status", "--json").output, "no advice")
-        self._expect(DONE, "handover", "--resume", "--yes")
+        wait_for(lambda: "handover --resume" in self._run("status", "--json").output, "no warning")
 
     def repair(self) -> None:
         shard = self._random.randrange(2)

@@ -302,3 +302,10 @@ def test_a_full_disk_is_not_blamed_on_the_network():
     away["lowDiskBytes"] = "0x0"
     said = " ".join(diagnose(view, NOW_S))
     assert ("network" in said, "Its disk is full" in said) == (False, True)
+
+
+@pytest.mark.parametrize(("followers", "counts"), [("0x0", (0, 1)), ("0x1", (1, 0))])
+def test_a_producer_that_does_not_sign_is_a_problem_once_it_has_followers(followers, counts):
+    network = {"role": "producer", "trouble": "it was restored", "followers": followers}
+    view = cluster() | {"network": network}
+    assert (len(diagnose(view, NOW_S)), len(warnings(view, NOW_S))) == counts
