@@ -174,12 +174,11 @@ class PoolKeeper:
         return not is_plain and decode_query(asked.query).reads_pool
 
     async def read(self, shard: LeaderShard, asked: QueryRequest) -> Response:
-        """Answer a query. A pool shows nothing that the loss of this host would take back. Raises Unavailable."""
-        if not decode_query(asked.query).reads_pool:
-            return await shard.handle(asked)
+        """Answer from a pool. It shows nothing that the loss of this host would take back. Raises Unavailable."""
+        await shard.split_into(asked.shard_count)
         await self.complete(shard)
         answer = await shard.handle(asked)
-        await shard.split_into(asked.shard_count)
+        await shard.split_into(asked.shard_count)  # it may have been split meanwhile
         shown = [each for each in self._unconfirmed if each.shard_id == shard.shard_id]
         await self._until(
             lambda: all(map(self.machine.is_safe, shown)),

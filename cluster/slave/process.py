@@ -47,6 +47,7 @@ from quarkparsec.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
 from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.gateway.pointers import PointerStore
+from quarkparsec.queries.table import decode_query
 from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.topology import Topology
 from quarkparsec.runners.dispatch import the_evm
@@ -321,10 +322,12 @@ class Slave:
         return queries.Nothing()
 
     async def _handle_for_shard(self, message: queries.AtShard) -> Message:
+        if isinstance(message, queries.QueryRequest) and decode_query(message.query).reads_pool:
+            leader = await self.registry.led_shard(ShardId(message.shard_id))
+            with leader.in_use():
+                return await self.registry.pools.read(leader, message)
         shard = await self._shard_for(message)
         with shard.in_use():
-            if isinstance(message, queries.QueryRequest) and isinstance(shard, LeaderShard):
-                return await self.registry.pools.read(shard, message)
             if isinstance(message, queries.QueryRequest):
                 return await shard.handle(message)
             if isinstance(message, queries.SearchQuery):

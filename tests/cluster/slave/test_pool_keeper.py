@@ -16,7 +16,7 @@ from cluster.slave.journal_file import CRASHES_MAX, JOURNAL_FILE
 from cluster.slave.process import Slave
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
-from quarkparsec.errors import DiskFull, InvariantBroken, Rejected, Unavailable
+from quarkparsec.errors import DiskFull, Elsewhere, InvariantBroken, Rejected, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
@@ -423,6 +423,14 @@ async def test_a_pool_that_waits_for_its_replicas_takes_nothing_but_lets_other_s
     assert (answer.verdicts[0], scene.pool()) == (None, set())
     assert "is in another shard" in answer.verdicts[1]
     assert "shard 2 is waiting for its other replicas" in answer.hindrance
+
+
+@played()
+async def test_a_replica_that_is_not_open_refers_a_read_of_the_pool_to_the_leader(scene):
+    await with_replica(scene)
+    scene.patch.setattr(scene.slaves["slave-1"].registry.replicas, "shard", lambda _: None)
+    with pytest.raises(Elsewhere):
+        await read(scene, ReadPoolSize(SHARD))
 
 
 def read(scene, query, name="slave-1"):
