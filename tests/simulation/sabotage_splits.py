@@ -16,12 +16,12 @@ from quarkparsec.shard import states as shard_states
 from quarkparsec.shard.blocks.building import BuiltBlock, seal_block
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.shard.lanes import run as lane_run
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.shard_chain import RootHead, ShardChain
 from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state import shard_state, sweeping
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
@@ -139,16 +139,14 @@ def _shows_everything(self: BlockStore, epoch: Epoch) -> bool:
     return True
 
 
-def _loses_other_half(self: Pool, shard_id: ShardId, shard_count: int) -> tuple[Candidate, ...]:
+def _loses_other_half(self: Pool, shard_id: ShardId, shard_count: int) -> tuple[Pooled, ...]:
     _TAKE_OTHER_HALF(self, shard_id, shard_count)
     return ()
 
 
-def _keeps_other_half(self: Pool, shard_id: ShardId, shard_count: int) -> tuple[Candidate, ...]:
+def _keeps_other_half(self: Pool, shard_id: ShardId, shard_count: int) -> tuple[Pooled, ...]:
     return tuple(
-        item.candidate
-        for item in self
-        if shard_of(item.transaction.origin_key, shard_count) != shard_id
+        item for item in self if shard_of(item.transaction.origin_key, shard_count) != shard_id
     )
 
 

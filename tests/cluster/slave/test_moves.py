@@ -160,11 +160,11 @@ def test_only_one_move_or_split_runs_at_a_time(tmp_path: Path) -> None:
             master = cluster.master
             master.moves.begin(Move(ShardId(2), "slave-1"))
             with pytest.raises(Rejected, match="shard 2 is moving to slave-1"):
-                await master._reshard(8)
+                await master._splits.split(8)
             with pytest.raises(Rejected, match="wait until that is done"):
                 master.moves.dismiss("slave-0")
             await until(lambda: not master.moves.mover.under_way)
-            split = asyncio.create_task(master._reshard(8))
+            split = asyncio.create_task(master._splits.split(8))
             await until(lambda: master.machine.splits or split.done())
             if not split.done():
                 with pytest.raises(Rejected, match="the shards are being split"):

@@ -57,7 +57,7 @@ def test_the_first_answer_of_a_new_half_has_its_waiting_transactions(tmp_path, s
     async def scene():
         async with running(make_identity(tmp_path)) as cluster:
             await send_once(cluster)
-            await cluster.master._reshard(8)
+            await cluster.master._splits.split(8)
             await until(lambda: cluster.router.root.head().shard_count == 8)
             query = ReadWaiting(HALF, None, 2**20)
             waiting = read_response(query, await cluster.router.request(query))
@@ -87,7 +87,7 @@ def test_a_search_that_arrives_together_with_a_step_of_a_split_finds_a_waiting_t
         async with running(make_identity(tmp_path)) as cluster:
             await send_once(cluster)
             monkeypatch.setattr(ShardRegistry, step, after_a_request)
-            await cluster.master._reshard(8)
+            await cluster.master._splits.split(8)
             await until(lambda: len(searches) == 4)  # its slave has two new halves
             assert None not in [answer.found for answer in await asyncio.gather(*searches)]
 
