@@ -219,8 +219,8 @@ groups:
         annotations:
           summary: "The replica of shard {{ $labels.shard }} on {{ $labels.slave }} doesn't work"
           description: >-
-            The next failure may stop the shard. `quarkparsec status` shows whether it is being copied. If its slave
-            is lost for good, add another one, and remove this one with `quarkparsec rebalance --remove`.
+            The next failure may stop the shard. `quarkparsec status` shows whether it is being copied. If its host
+            is lost for good, add one with `quarkparsec run-host --join`, and then run `quarkparsec retire-host`.
 
       # Replicas and standbys report once a second, and a follower that catches up imports hundreds of blocks meanwhile.
       # Here and for standbys: 100 blocks behind, or on a slow chain, more than the last five minutes have made.

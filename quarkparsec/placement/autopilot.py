@@ -251,9 +251,9 @@ class Autopilot:
             (ShardId(at), it) for at, one in enumerate(topology.groups) for it in one.replicas
         }
         working = {
-            (each.shard_id, name)
-            for name, report in reports.items()
-            for each in report.replicas
+            (ShardId(shard_id), each.slave)
+            for shard_id, views in enumerate(situation.status.replicas)
+            for each in views
             if each.stage.is_working
         }
         fit = {it for it in situation.able if now_ms >= self._fit_from_ms.get(it, now_ms + 1)}

@@ -38,7 +38,6 @@ from types import MappingProxyType
 from typing import Final, NamedTuple
 
 import click
-import msgspec
 from msgspec.structs import replace
 
 from cluster.command_line.private_keys import PROMPT, Password
@@ -266,7 +265,7 @@ class DataDirectory:
             self._check_replaces_nothing(plan)
         config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
         if options.max_shards is not None:
-            config = msgspec.structs.replace(config, autopilot=True, max_shards=options.max_shards)
+            config = replace(config, autopilot=True, max_shards=options.max_shards)
         config = with_access(with_limits(config, options.limits), options.access, self.path)
         config = options.joining.applied_to(with_gateway_processes(config, options.gateways))
         if options.joining.anchor and not config.follow:
