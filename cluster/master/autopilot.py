@@ -109,7 +109,7 @@ class MasterAutopilot:
             await asyncio.wait([self._task], timeout=POLL_MS / 1000)
 
     async def _take(self, step: Step | Split) -> None:
-        log.info("%s, because %s", step.action, step.reason)
+        log.info("the autopilot will %s, because %s", step.action, step.reason)
         try:
             await (
                 self._move(step)
@@ -118,7 +118,9 @@ class MasterAutopilot:
             )
         except QuarkparsecError as error:
             log.warning(
-                "could not %s: %s; it tries again if that is still due", step.action, error
+                "the autopilot could not %s: %s; if this repeats, read the slaves' logs",
+                step.action,
+                error,
             )
             self._autopilot.ended(now_ms(), str(error))
         else:
