@@ -46,6 +46,7 @@ class MasterAutopilot:
         defaults = AutopilotSettings(bool(config.autopilot), config.max_shards or 0)
         self._autopilot: Final = Autopilot(now_ms(), defaults, machine.balancer.minute, before)
         self.hear: Final = self._autopilot.hear
+        moves.mover.lacking_room = lambda it: self._autopilot.lacking_room(machine.topology, it)
         self._genesis: Final = identity.genesis
         self._machine: Final = machine
         self._driver: Final = driver

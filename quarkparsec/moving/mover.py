@@ -25,7 +25,14 @@ from typing import Any, Final, get_args
 
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Tick, WakeAt
-from quarkparsec.moving.plan import Fleet, check_drain, check_move, move_to_lead, next_of_drain
+from quarkparsec.moving.plan import (
+    Fleet,
+    LackingRoom,
+    check_drain,
+    check_move,
+    move_to_lead,
+    next_of_drain,
+)
 from quarkparsec.moving.states import (
     AwaitingArrival,
     AwaitingClosedPool,
@@ -96,6 +103,8 @@ class Mover:
     """The current move, and how the last ones ended."""
 
     def __init__(self, term: int, topology: Topology) -> None:
+        self.lacking_room: LackingRoom | None = None
+        """Set by whoever knows the disks."""
         self._term: Final = term
         self._topology = topology
         self._connected: Final[set[str]] = set()
@@ -391,7 +400,7 @@ class Mover:
     @property
     def fleet(self) -> Fleet:
         """The topology, and the slaves that are connected."""
-        return Fleet(self._topology, frozenset(self._connected))
+        return Fleet(self._topology, frozenset(self._connected), self.lacking_room)
 
     def _check_rest(self) -> None:
         if self.under_way:

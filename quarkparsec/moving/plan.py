@@ -1,19 +1,24 @@
 """Which moves are possible, and where the replicas of a drained slave or of a growing group go.
 
-A host's loss takes all its replicas. So each new replica goes to a host and a zone that have fewest of its shard's,
+A host's loss takes all its replicas. So each new replica goes to a host that has fewest of its shard's,
 even if that means waiting for a slave. `quarkparsec.placement` chooses all other moves.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Container
 from typing import Final, NamedTuple
 
 from quarkparsec.errors import Rejected
-from quarkparsec.root.topology import Move, Sharing, Topology
+from quarkparsec.root.topology import Move, Topology
 from quarkparsec.types import ShardId
 
 SHARDS_PER_SLAVE_MAX: Final = 128
 """An active shard takes a thread, a database with about 60 MB of caches, and a few dozen open files."""
+
+
+LackingRoom = Callable[[ShardId], Container[str]]
+"""Finds the slaves whose disks have no room for a shard."""
 
 
 class Fleet(NamedTuple):
@@ -21,6 +26,7 @@ class Fleet(NamedTuple):
 
     topology: Topology
     connected: frozenset[str]
+    lacking_room: LackingRoom | None = None
 
     def load(self, name: str) -> int:
         """How many replicas a slave has."""
@@ -79,7 +85,8 @@ def next_of_drain(fleet: Fleet, name: str, host_leaves: bool = False) -> Move | 
 def best_target(fleet: Fleet, shard_id: ShardId, leaving: str = "") -> str | None:
     """Where another replica of a shard should go, perhaps instead of that on the slave `leaving`.
 
-    Of the slaves whose hosts and zones have fewest, it is the emptiest, and a connected one if there is any.
+    Its host has fewest. If possible, it is connected, has room, and is in a zone with fewest. Of those, it is
+    the emptiest.
     """
     topology = fleet.topology
     replicas = topology.groups[shard_id].replicas
@@ -89,9 +96,11 @@ def best_target(fleet: Fleet, shard_id: ShardId, leaving: str = "") -> str | Non
         (it for it in topology.hosts() if leaving in it and fleet.connected.isdisjoint(it)), ()
     )
 
-    def rank(name: str) -> tuple[Sharing, bool, int, str]:
-        is_away = name not in fleet.connected
-        return topology.sharing(staying | {name}), is_away, fleet.load(name), name
+    full = fleet.lacking_room(shard_id) if fleet.lacking_room else ()
+
+    def rank(name: str) -> tuple[list[int], bool, bool, list[int], int, str]:
+        hosts, zones = topology.sharing(staying | {name})
+        return hosts, name not in fleet.connected, name in full, zones, fleet.load(name), name
 
     free = (slave.name for slave in topology.slaves if slave.name not in (*replicas, *lost))
     return min(free, key=rank, default=None)

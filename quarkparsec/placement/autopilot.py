@@ -19,7 +19,14 @@ from msgspec.structs import replace
 
 from quarkparsec.moving.plan import SHARDS_PER_SLAVE_MAX
 from quarkparsec.placement.backlog import Backlog
-from quarkparsec.placement.planner import REPAIRS, RULES, Step, next_step, replace_lost
+from quarkparsec.placement.planner import (
+    HIGH_WATERMARK,
+    REPAIRS,
+    RULES,
+    Step,
+    next_step,
+    replace_lost,
+)
 from quarkparsec.placement.survey import Replica, Survey
 from quarkparsec.root.load.minute import WINDOW_MS, LastMinute
 from quarkparsec.root.topology import Topology
@@ -125,6 +132,11 @@ class Autopilot:
         waiting = self._waiting if settings.is_on else ""
         return AutopilotView(settings, tuple(self._steps), waiting, self._loads, self._vacated)
 
+    def lacking_room(self, topology: Topology, shard_id: ShardId) -> set[str]:
+        """The slaves that a drain should avoid, because this shard would have to leave their disks again."""
+        survey = Survey(topology, (), *self._disks(topology))
+        return {it for it in survey.places if survey.fullness(it, shard_id) > HIGH_WATERMARK}
+
     def hear(self, slave: str, report: SlaveReport) -> None:
         """A slave has reported."""
         self._reports[slave] = report
@@ -223,6 +235,17 @@ class Autopilot:
         replicas = (each for report in self._reports.values() for each in report.replicas)
         return [each for each in replicas if each.stage is ReplicaStage.LEADING]
 
+    def _disks(self, topology: Topology) -> tuple[dict[ShardId, int], dict[str, int]]:
+        """The size of each shard, and the least free space that a slave of each host reports."""
+        reports = self._reports
+        free = [
+            (free_bytes, each.host)
+            for each in topology.slaves
+            if each.name in reports and (free_bytes := reports[each.name].free_bytes) is not None
+        ]
+        sizes = {each.shard_id: each.size_bytes for each in self._leading()}
+        return sizes, {host: free_bytes for free_bytes, host in sorted(free, reverse=True)}
+
     # --- choosing
 
     def _choose(
@@ -242,11 +265,6 @@ class Autopilot:
 
     def _survey(self, now_ms: int, situation: Situation) -> Survey:
         topology, reports = situation.topology, self._reports
-        free = [
-            (free_bytes, each.host)
-            for each in topology.slaves
-            if each.name in reports and (free_bytes := reports[each.name].free_bytes) is not None
-        ]
         replicas = {
             (ShardId(at), it) for at, one in enumerate(topology.groups) for it in one.replicas
         }
@@ -261,8 +279,7 @@ class Autopilot:
         return Survey(
             topology,
             self._loads,
-            {each.shard_id: each.size_bytes for each in self._leading()},
-            {host: free_bytes for free_bytes, host in sorted(free, reverse=True)},
+            *self._disks(topology),
             away=names - reports.keys(),
             lost=names & self._lost & self._away_since_ms.keys(),
             unfit=names - fit,

@@ -56,6 +56,7 @@ def test_a_host_that_leaves_gets_nothing_of_its_own_slaves():
     assert next_of_drain(without(topology), "c0", host_leaves=True).slave == "d0"
 
 
-def test_a_drained_replica_goes_to_a_zone_that_has_none():
+def test_a_drained_replica_goes_to_a_zone_that_has_none_but_does_not_wait_for_one():
     topology = placed(on_hosts(1, 1, 1, 1, 1, zones="xyzxz"), ("a0", "b0", "c0"))
     assert next_of_drain(without(topology), "c0").slave == "e0"
+    assert next_of_drain(without(topology, "e0"), "c0").slave == "d0"

@@ -1,5 +1,7 @@
 """When the master replaces, levels and splits by itself, and what it says while it doesn't."""
 
+from functools import partial
+
 import pytest
 
 from quarkparsec.wire.autopilot import AutopilotSettings
@@ -127,3 +129,12 @@ def test_of_the_command_and_the_configuration_the_later_change_of_the_maximum_ho
     world = World(FOUR, 1, max_shards=configured)
     world.rearrange(world.topology.with_autopilot(AutopilotSettings(True, 16, configured_max=8)))
     assert world.view.settings.max_shards == in_force
+
+
+def test_a_drain_avoids_a_slave_that_is_empty_because_its_disk_is_full():
+    world = settled(on_hosts(1, 1, 1, 1, 1), 1)
+    world.disks["d"] = 200 * MB
+    world.run(10)
+    world.mover.lacking_room = partial(world.autopilot.lacking_room, world.topology)
+    world.mover.dismiss(0, "c0")
+    assert world.mover.state.move.target == "e0"

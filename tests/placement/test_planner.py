@@ -191,6 +191,7 @@ def test_large_replicas_are_spread_by_their_size():
     assert not {*done.groups[0].replicas} & {*done.groups[1].replicas}
 
 
+@pytest.mark.slow
 @given(st.integers().map(Random))
 def test_every_plan_ends_and_no_step_lets_a_loss_take_more_of_a_shard(chance):
     sizes = [chance.randint(1, 3) for _ in range(chance.randint(3, 6))]
