@@ -4,12 +4,13 @@ import pytest
 
 from quarkparsec.placement import autopilot, backlog, planner
 from quarkparsec.root.topology import Sharing
+from tests.settings import amount
 from tests.simulation.checker import Violation
 from tests.simulation.placement.days import Days
 
 pytestmark = pytest.mark.slow
 
-SEEDS = range(4)
+SEEDS = range(amount("PLACEMENT_SEEDS", 4))
 
 
 @pytest.mark.parametrize("seed", SEEDS)

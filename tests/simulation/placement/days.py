@@ -23,8 +23,10 @@ class Days(World):
         first = sum(sizes[:4])
         self._spare, self._left, self._since_s = slaves[first:], set(), {}
         super().__init__(slaves[:first], chance.choice([2, 4, 16]), 3, MAX_SHARDS, seed)
+        self.load = Load(is_backlog=True, hot_pool=True)  # while most slaves are still idle
 
     def live(self, days):
+        self.run(CALM_S)
         events = [self._change_load] * 6 + [
             self._reboot,
             self._reboot,
