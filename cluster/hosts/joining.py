@@ -126,6 +126,8 @@ def new_processes(
 
 def taken_over(config: ClusterConfig, own: str, view: Any) -> list[str]:
     """The master and the member of etcd that a new host gets, if any. Raises Rejected, Unavailable."""
+    if former := control_plane.names_on(replace(config, vacant=UNSET), own):
+        return former  # they have been vacant since a host at this address retired
     for host in lost_hosts(view):
         if names := control_plane.names_on(config, host):
             control_plane.check_others_are_a_majority(config, host)

@@ -18,7 +18,7 @@ from cluster.etcd.member import Member, is_of_new_cluster
 from cluster.etcd.password import set_password
 from cluster.hosts.roster import Roster
 from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data
-from cluster.local.directory.hosts import address_of, members_here
+from cluster.local.directory.hosts import address_of, answers, members_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
@@ -40,7 +40,7 @@ def own_members(directory: DataDirectory, config: ClusterConfig) -> list[Member]
 def enter(directory: DataDirectory, roster: Roster) -> None:
     """Have etcd take this machine's member in, if that has no data. Raises QuarkparsecError, OSError."""
     for member in own_members(directory, roster.config):
-        if not has_data(member.folder):
+        if not (has_data(member.folder) or answers(member.endpoint.host, member.endpoint.port)):
             delete_file(member.folder / NEW_MARK)  # from a start that has reached nobody
             member.write_configuration(member.join(roster.history.get(member.name, ())))
 

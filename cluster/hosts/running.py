@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 import aiohttp
 from rich.console import Console
 
+from cluster.access.former_secrets import former_marks
 from cluster.access.rpc_client import RpcClient
 from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import Authentication, ClusterConfig
@@ -121,7 +122,8 @@ async def _follow_roster(
     console: Console, host: Host, of_etcd: Watchdog, of_others: Watchdog
 ) -> None:
     """Keep this host's files and processes up to date, until it is retired. Raises Rejected if it is replaced."""
-    await _repack(console, host)
+    if host.roster.history or host.config.host_changes or former_marks(host.directory.path):
+        await _repack(console, host)  # these may have changed while this host was off
     staying = host.names - {each.name for each in host.config.masters}
     before = hosts_of(host.config)
     async for config in host.roster.follow(console, host.config):

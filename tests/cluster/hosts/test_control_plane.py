@@ -102,6 +102,13 @@ def test_a_new_host_takes_those_of_a_lost_host_or_a_crowded_zone(
     assert taken_over(config, "z", view) == taken
 
 
+def test_a_new_host_gets_vacant_ones_and_first_those_that_were_at_its_address(cluster):
+    config, view = cluster("---")
+    config = replace(config, vacant=("master-1", "etcd-1", "master-2", "etcd-2"))
+    assert taken_over(config, "z", view) == ["master-1", "etcd-1"]
+    assert taken_over(config, "c", view) == ["master-2", "etcd-2"]
+
+
 def test_no_working_member_moves_while_another_is_silent(cluster):
     config, view = cluster("xxy", new_zone="w")
     cluster("xxy", lost="c")

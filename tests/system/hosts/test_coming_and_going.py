@@ -90,6 +90,29 @@ def test_a_master_goes_to_a_new_zone_and_its_old_host_keeps_running(tmp_path):
         guide.interrupt()
 
 
+def test_a_host_joins_and_retires_without_replicas(tmp_path):
+    with Network(2) as network:
+        guide = Guide(network, tmp_path)
+        guide.enter(1, next(steps(MAIN_PART)).commands.splitlines()[0])
+        guide.enter(
+            1,
+            "quarkparsec new-cluster --genesis genesis.json --bundle cluster.tgz --replicas 1 10.0.0.1",
+        )
+        guide.enter(1, f"scp cluster.tgz 10.0.0.2:quarkparsec/; {RUN}", keeps_running=True)
+        wait_to_hear(guide, 1, "JSON-RPC")
+        guide.enter(2, f"{RUN} --join --slaves 1", keeps_running=True)
+        wait_until_paid(host=2)
+        wait_for(
+            lambda: "slave-1" in [it["slave"] for it in view(1)["shards"]], "it gets no shard"
+        )
+        guide.enter(1, "quarkparsec retire-host 10.0.0.1 2>&1 | grep 'has the only master'")
+        guide.enter(1, "quarkparsec retire-host 10.0.0.2")
+        network.switch_off(2)
+        wait_until_whole(1, [1])
+        wait_until_paid(host=1)
+        guide.interrupt()
+
+
 def test_a_chain_goes_from_one_machine_to_three_hosts_with_its_key(tmp_path):
     title, page = "From one machine to three hosts", ROOT / "docs/how-to/one-to-three-hosts.md"
     with Network(4) as network:
