@@ -17,6 +17,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, PrunedHistory, Rejected
 from quarkparsec.interfaces.store import Store
 from quarkparsec.root.blocks import is_swept
+from quarkparsec.root.members.certificates import last_certificate
 from quarkparsec.root.store import RootStore, forget_signatures_batch, head_batch
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.state.stored import read_head, read_place
@@ -46,6 +47,11 @@ def salvage(
     }
     ends = {shard_id: _last_committed(chain, store) for shard_id, store in best.items()}
     committed, head = max(chain.head_number(), *ends.values()), _last_whole(chain, ends)
+    if (certificate := last_certificate(root)) is not None and certificate.number > head.number:
+        raise Rejected(
+            f"this host has all blocks only up to {head.number}, but the members have certified those up to "
+            f"{certificate.number}; back up a member's cluster instead"
+        )
     later = [each for store in best.values() for each in _transactions_after(store, head.number)]
     later.sort(key=lambda each: each[0])
     root.write(head_batch(head.number) | forget_signatures_batch(root, head.number), sync=False)

@@ -1,9 +1,12 @@
 """A host's databases end at different blocks, and are brought to the last one that they all have."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from quarkparsec.audit.rewinding import Rewind
 from quarkparsec.audit.salvaging import salvage
+from quarkparsec.errors import Rejected
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.stored import read_head
 from tests.audit.books import books
@@ -46,3 +49,10 @@ def test_a_committed_block_that_is_only_sealed_is_saved():
     assert salvage(cut.genesis, cut.master, alone(cut.shards)).head.number == head
     assert read_head(cut.shard).epoch == head
     assert not cut.findings()
+
+
+def test_no_certified_block_is_dropped(monkeypatch):
+    monkeypatch.setattr("quarkparsec.audit.salvaging.last_certificate", lambda _: Mock(number=3))
+    assert salvage(*databases()[:2], alone(databases(3)[2])).head.number == 3
+    with pytest.raises(Rejected, match="back up a member's cluster"):
+        salvage(*databases()[:2], alone(databases(2)[2]))
