@@ -154,8 +154,8 @@ def _of_member_status(
     """What the leading master has said about the others."""
     if (survival := member_status.survival) is not None:
         yield Metric.SURVIVABLE_HOSTS.at(survival.hosts)
-        if survival.zones is not None:
-            yield Metric.SURVIVABLE_ZONES.at(survival.zones)
+        zones = survival.hosts if survival.zones is None else survival.zones
+        yield Metric.SURVIVABLE_ZONES.at(zones)
     for each in member_status.processes:
         is_there = each.away_since_s is None
         yield Metric.PROCESS_UP.at(is_there, each.name, each.kind)

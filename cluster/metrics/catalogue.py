@@ -42,7 +42,7 @@ class Metric(Enum):
     # --- the chain
     CHAIN_UP = "gauge", "", "1 if a master leads, answers, and accepts new work."
     SURVIVABLE_HOSTS = "gauge", "", "How many hosts may be lost now, whichever they are."
-    SURVIVABLE_ZONES = "gauge", "", "How many zones may be lost now, if hosts have zones."
+    SURVIVABLE_ZONES = "gauge", "", "How many zones may be lost. A host without one is its own."
     BLOCK_NUMBER = "gauge", "", "The latest block that this gateway has heard of."
     BLOCK_TIMESTAMP_SECONDS = "gauge", "", "Its time. An idle chain may make no blocks."
     BASE_FEE_WEI = "gauge", "", "Its base fee."
