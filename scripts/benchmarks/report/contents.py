@@ -31,7 +31,7 @@ SOURCES: Final = {
         {"scale": PagePart(without=("of linear", "master busy", "wait, p50, ms"))},
         pictures=("scale.svg",),
     ),
-    "growth": Source("", {"growth": PagePart()}),
+    "growth": Source("--load swaps --jobs 1", {"growth": PagePart()}),
     "against-anvil": Source(
         "--rounds 3 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
         {
@@ -91,8 +91,8 @@ SOURCES: Final = {
 }
 """In the order in which they run."""
 
-SLOW: Final = ("index", "aged")
-"""What the report runs only if it is asked to. Together they take almost as long as all others."""
+SLOW: Final = ("growth", "index", "aged")
+"""What the report runs only if it is asked to. Together they take longer than all others."""
 
 PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)
 
