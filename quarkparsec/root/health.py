@@ -161,7 +161,8 @@ class HealthTracker:
                 ]
             )
         status = replace(self.latest, processes=views, replicas=replicas, time_ms=0)
-        self.latest = replace(status, survival=present_survival(status, now_s))
+        unheard = {each.name for each in self._awaited}
+        self.latest = replace(status, survival=present_survival(status, now_s, unheard))
         return self.latest
 
     def _process(self, now_s: int, process: ProcessId, before: ProcessView | None) -> ProcessView:

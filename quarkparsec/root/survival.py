@@ -7,7 +7,7 @@ That takes one master, a majority of etcd's members, and a majority of each shar
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Final, NamedTuple
 
@@ -53,10 +53,13 @@ def survival(quorums: Sequence[Quorum], zones: Mapping[str, str]) -> Survival:
     )
 
 
-def present_survival(status: MemberStatus, now_s: int) -> Survival:
-    """What a cluster survives with the processes that are there, and the replicas that are attached."""
+def present_survival(status: MemberStatus, now_s: int, unheard: Container[str] = ()) -> Survival:
+    """What a cluster survives with the processes that are there, and the replicas that are attached.
+
+    `unheard`: the processes of which only the last leading master has said so. They may be lost with it.
+    """
     zones = {each.host: each.zone for each in status.processes if each.zone}
-    return survival(list(_quorums(status, now_s)), zones)
+    return survival(list(_quorums(status, now_s, unheard)), zones)
 
 
 def survival_text(hosts: int, zones: int | None) -> str:
@@ -75,19 +78,20 @@ def _losses(places: Iterable[Hashable], needed: int) -> int:
     return sum(sum(counts) - lost >= needed for lost in accumulate(counts))
 
 
-def _quorums(status: MemberStatus, now_s: int) -> Iterator[Quorum]:
-    hosts = {each.name: each.host for each in status.processes if each.kind == "slave"}
+def _quorums(status: MemberStatus, now_s: int, unheard: Container[str]) -> Iterator[Quorum]:
+    ready = [it for it in status.processes if _is_ready(it) and it.name not in unheard]
+    hosts = {each.name: each.host for each in ready if each.kind == "slave"}
     for shard_id, replicas in enumerate(status.replicas):
-        working = [hosts[each.slave] for each in replicas if _counts(each, now_s)]
+        working = [hosts[it.slave] for it in replicas if it.slave in hosts and _counts(it, now_s)]
         yield Quorum(f"the replicas of shard {shard_id}", working, majority(len(replicas)))
-    if members := [each for each in status.processes if each.kind == "etcd"]:
-        yield Quorum("the members of etcd", _present_hosts(members), majority(len(members)))
-    masters = [each for each in status.processes if each.kind == "master"]
-    yield Quorum("the masters", _present_hosts(masters), 1)
+    if members := sum(each.kind == "etcd" for each in status.processes):
+        working = [each.host for each in ready if each.kind == "etcd"]
+        yield Quorum("the members of etcd", working, majority(members))
+    yield Quorum("the masters", [each.host for each in ready if each.kind == "master"], 1)
 
 
-def _present_hosts(processes: Iterable[ProcessView]) -> list[str]:
-    return [it.host for it in processes if it.away_since_s is None and it.lag <= STANDBY_LAG_MAX]
+def _is_ready(process: ProcessView) -> bool:
+    return process.away_since_s is None and process.lag <= STANDBY_LAG_MAX
 
 
 def _counts(replica: ReplicaView, now_s: int) -> bool:

@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quarkparsec.root.health import HealthTracker, ProcessId, Site
 from quarkparsec.root.survival import Quorum, present_survival, survival, survival_text
 from quarkparsec.wire.member_status import MemberStatus, ProcessView, ReplicaStage, ReplicaView
 
@@ -74,3 +75,13 @@ def test_the_sentence_names_zones_only_if_hosts_have_them():
     assert survival_text(0, 0) == "No host may be lost"
     assert survival_text(2, None) == "Any 2 hosts may be lost"
     assert survival_text(1, 1) == "Any 1 host may be lost, or any 1 zone"
+
+
+def test_a_new_leading_master_counts_only_whom_it_has_heard_itself():
+    before = five_hosts()
+    sites = {ProcessId(each.kind, each.name): Site(each.host) for each in before.processes}
+    tracker = HealthTracker(0, before)
+    for process, site in sites.items():
+        if site.host != "a":
+            tracker.hear(process)
+    assert tracker.tick(1, 100, sites, []).survival.hosts == 1
