@@ -35,6 +35,7 @@ from quarkparsec.interfaces.store import Store
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer
 from quarkparsec.root.failover.master_failover import check_alone
 from quarkparsec.root.genesis import open_root_chain
+from quarkparsec.root.health import NOBODY
 from quarkparsec.root.retention.pruner import RootPruner
 from quarkparsec.root.store import RootStore
 from quarkparsec.wire.session import Role
@@ -153,9 +154,10 @@ async def _take_turns(
     watch: LossWatch,
 ) -> None:
     """Be a standby until this master leads, then lead until another one may. Raises all errors but Deposed."""
-    transfer = LeaderTransfer(name)
+    transfer, known = LeaderTransfer(name), NOBODY
     while True:
         with closing(Standby(identity, name, database, access, meter, transfer, watch)) as standby:
+            standby.link.heard = known  # it may lead again before any other master does
             leadership = await standby.until_leading()
         health = HealthMonitor(identity.present_config, name, access, standby.link.heard, watch)
         etcd = Etcd(standby.access)
@@ -170,6 +172,7 @@ async def _take_turns(
                 deposed,
             )
         finally:
+            known = health.latest
             leadership.close()
             etcd.close()
 

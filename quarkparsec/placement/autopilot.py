@@ -113,7 +113,7 @@ class Autopilot:
         self._backlog = Backlog(now_ms)
         self._loads = before.loads
         self._weighed_ms = now_ms
-        self._look_ms = now_ms + LOOK_MS
+        self._look_ms = now_ms + ARRIVAL_MS  # what the last master has told may be old
         self._operator_until_ms = 0
         self._retries: Final[dict[Replica, tuple[int, int]]] = {}
         """When each move has failed last, and the pause since."""
