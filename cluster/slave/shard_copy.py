@@ -112,6 +112,8 @@ class ShardCopy:
         """Replay up to the last block, and make everything durable. Raises Unavailable, Corrupt."""
         async with self._lock:
             replayer = self._opened_replayer()
+            # Also without a new block: replicas that have applied a later root block couldn't follow the copy.
+            await self._follow_some()
             while replayer.header.hash != block_hash:
                 if not await self._follow_some():
                     raise Corrupt("the copy's last block isn't the one on the root chain")
