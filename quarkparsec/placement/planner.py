@@ -166,11 +166,9 @@ def _by_gain(survey: Survey, levels: Levels, options: Iterable[_Option]) -> list
 def _uneven(levels: Levels, old: str, new: str, verb: str) -> str:
     more, fewer = levels.counts[old], levels.counts[new]
     if more > fewer + 1:
-        return f"{old} {verb} {counted(more, 'shard')}, and {new} {fewer or 'none'}"
+        return f"{old} {verb} {counted(more, 'shard')}, and {new} {verb} {fewer or 'none'}"
     if levels.carried(old)[0] > levels.carried(new)[0] + 1:
-        return (
-            f"{old} {verb} {levels.percent(old)} % of the load, and {new} {levels.percent(new)} %"
-        )
+        return f"{old} {verb} {levels.percent(old)} % of the load, and {new} {verb} {levels.percent(new)} %"
     return f"the host of {old} {verb} more than that of {new}"
 
 

@@ -338,7 +338,8 @@ def _absences(view: View, now_s: float) -> Iterator[str]:
         yield (
             "Check the network of that host, and that quarkparsec run-host and any etcd of your own run there. "
             "If it is lost for good, start a new machine with quarkparsec run-host --replace, "
-            "or remove it with quarkparsec retire-host."
+            "or remove it with quarkparsec retire-host, which gives its master and etcd to a host that has none. "
+            "Its address is in cluster.json."
         )
 
 
