@@ -15,10 +15,15 @@ from typing import Final, Protocol
 from cluster.bus.address_book import Place
 from cluster.bus.connection import Connection, Credentials, stay_connected
 from cluster.limits import REPORT_MS
+from cluster.runtime.driver import now_ms
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.root_queries import Leading
 from quarkparsec.wire.session import Role
+
+MOVED_MASTER_MS: Final = 15_000
+"""A leading master that has got another host is followed until its launcher stops it, but at most for this long.
+If its slaves left it one by one, it would take them for lost, and keep its lease meanwhile."""
 
 log = logging.getLogger("bus")
 
@@ -50,11 +55,15 @@ class LeadingMaster:
     async def follow(self, masters: Sequence[Place], credentials: Credentials) -> None:
         """Stay connected to the leading master until the task is cancelled. A master's host may change meanwhile."""
         links: dict[tuple[str, int], asyncio.Task[None]] = {}
+        unchanged_ms = now_ms()
         async with asyncio.TaskGroup() as tasks:
             while True:
                 wanted = [(master.host, master.port) for master in masters]
-                for gone in links.keys() - wanted:
-                    links.pop(gone).cancel()
+                if not (former := links.keys() - wanted):
+                    unchanged_ms = now_ms()
+                elif self._connection is None or now_ms() >= unchanged_ms + MOVED_MASTER_MS:
+                    for place in former:
+                        links.pop(place).cancel()
                 for place in wanted:
                     if place not in links:
                         links[place] = tasks.create_task(stay_connected(*place, credentials, self))

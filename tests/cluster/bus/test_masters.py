@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
+from cluster.bus import masters as following_masters
 from cluster.bus.connection import Connection, listen
 from cluster.bus.masters import LeadingMaster
 from cluster.configuration.cluster_file import MasterConfig
@@ -99,6 +100,27 @@ def test_the_highest_term_counts_however_often_others_are_found() -> None:
             await listener.until("lost new")
         async with old.leading(5):
             await listener.until("met old", "old")
+        following.cancel()
+        await asyncio.gather(following, return_exceptions=True)
+
+    run_steadily(scene())
+
+
+def test_a_leading_master_that_has_got_another_host_is_left_only_after_a_while(monkeypatch):
+    monkeypatch.setattr(following_masters, "REPORT_MS", 10)
+
+    async def scene():
+        old, listener = Master("old"), Listener()
+        places = [old.config]
+        following = asyncio.create_task(LeadingMaster(listener).follow(places, credentials(SLAVE)))
+        async with old.leading(3):
+            await listener.until("met old", "old")
+            monkeypatch.setattr(following_masters, "MOVED_MASTER_MS", 10**9)
+            places[0] = Master("old").config
+            await asyncio.sleep(0.1)
+            assert listener.heard[-1] == "old"
+            monkeypatch.setattr(following_masters, "MOVED_MASTER_MS", 0)
+            await listener.until("lost old")
         following.cancel()
         await asyncio.gather(following, return_exceptions=True)
 
