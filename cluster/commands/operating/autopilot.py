@@ -51,14 +51,16 @@ def main(
     and disks. Its settings hold for the whole cluster, also after a restart. Without arguments, this command shows
     them, and the last steps with their reasons.
     """
-    view = ask_admin(data_dir, "admin_status").get("autopilot")
-    if view is None:
+    status = ask_admin(data_dir, "admin_status")
+    if (view := status.get("autopilot")) is None:
         raise Rejected(NO_AUTOPILOT)
     change = None if switch is None else switch == "on", max_shards, replace_after_s
     if change != (None, None, None):
         view = ask_admin(data_dir, "admin_setAutopilot", *change)
     first, *others = autopilot_lines(view, time.time())
     click.echo("\n".join([f"The autopilot is {first}", *others]))
+    if max_shards and max_shards <= (count := len(status["shards"])):
+        click.echo(f"The chain has {count} shards already, and they never become fewer.")
     if not view["on"]:
         click.echo("Turn it on with: quarkparsec autopilot on")
 

@@ -76,7 +76,7 @@ def overview(view: View, problems: Sequence[str], now_s: float) -> RenderableTyp
         *busiest(view.get("load")),
         *verdict,
         *(Text.assemble(("! ", "bold red"), problem) for problem in problems),
-        *(Text.assemble(("! ", "bold yellow"), each) for each in warnings(view, now_s)),
+        *(Text.assemble(("Warning: ", "bold yellow"), each) for each in warnings(view, now_s)),
     )
 
 

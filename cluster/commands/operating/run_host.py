@@ -102,6 +102,8 @@ def main(
     new, is_new = _new_host(options, lost, joins=joins), joins or lost is not None
     directory, console = DataDirectory(data_dir), open_console(logs)
     if bundle is None:
+        if joins and not directory.config.exists():
+            raise InvalidInput("a new host needs the cluster's bundle; add --bundle cluster.tgz")
         directory.check_is_there()
     with ExitStack() as locks, Rollback() as rollback:
         lock = directory.lock_alone(locks, rollback)
