@@ -30,7 +30,8 @@ class Reservations:
         for _ in range(len(self._ports)):
             self._ports.rotate(-1)
             port = self._ports[0]
-            if all(_is_free(port + each) for each in self._offsets) and self._reserve(port):
+            # In this order, because a probe would count among the connections of another test's server.
+            if self._reserve(port) and all(_is_free(port + each) for each in self._offsets):
                 return port
         raise OSError("all ports of the tests are taken")
 
