@@ -61,11 +61,10 @@ LISTED_BLOCKS_MAX: Final = 256
 
 async def status(operator: Operator) -> dict[str, Any]:
     """The answer of qp_getCluster, the running version, where each process runs, and the shards that are moving."""
-    view = cluster_view(
-        operator.chain_id, operator.last_seen_head(), operator.cluster_view(), operator.first_rules
-    )
+    seen = operator.cluster_view()
+    view = cluster_view(operator.chain_id, operator.last_seen_head(), seen, operator.first_rules)
+    places = places_view(seen.member_status.processes)
     moves = moves_view(await operator.operate(ReadMoves()))
-    places = places_view(operator.cluster_view().member_status.processes)
     return {"version": operator.client_version, **view, "places": places, **moves}
 
 

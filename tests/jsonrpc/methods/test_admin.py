@@ -11,7 +11,7 @@ from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.types import ShardId
 from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView
-from quarkparsec.wire.member_status import MemberStatus
+from quarkparsec.wire.member_status import MemberStatus, ProcessView
 from quarkparsec.wire.members import BeginAttesting
 from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.network import Appoint, HandOverTo, Resume
@@ -63,6 +63,21 @@ def test_the_status_is_the_clusters_with_the_version_and_nothing_on_its_way(
         "leaving": None,
     }
     assert cluster.asked == [ReadMoves()]
+
+
+def test_a_process_that_retires_while_the_master_is_asked_still_has_its_place(
+    door: Door, cluster: OperatedCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    operate = cluster.operate
+
+    async def retire(operation):
+        cluster.member_status = MemberStatus([], [])
+        return await operate(operation)
+
+    cluster.member_status = MemberStatus([ProcessView("gateway", "gateway-2", False, 0, None)], [])
+    monkeypatch.setattr(cluster, "operate", retire)
+    status = door.request("admin_status")
+    assert [each["name"] for each in status["processes"]] == [*status["places"]] == ["gateway-2"]
 
 
 def test_the_latest_blocks_are_listed_with_their_sizes(
