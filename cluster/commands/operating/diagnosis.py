@@ -10,6 +10,7 @@ from cluster.disk.free_space import DISK_RESERVE_BYTES
 from quarkparsec.following.urls import shown_url
 from quarkparsec.placement.planner import separations
 from quarkparsec.placement.survey import Survey
+from quarkparsec.root.survival import REOPENING_S
 
 View = Mapping[str, Any]
 
@@ -68,9 +69,9 @@ def diagnose(view: View, now_s: float) -> list[str]:
         *_absences(view, now_s),
         *_starvation(view),
         *_missing_replicas(view),
-        *_idle_replicas(view),
+        *_idle_replicas(view, now_s),
         *_late_masters(view),
-        *_risks(view),
+        *_risks(view, now_s),
         *_shared_hosts(view),
     ]
 
@@ -362,7 +363,13 @@ def _only_here(view: View, slave: str) -> list[int]:
     ]
 
 
-def _idle_replicas(view: View) -> Iterator[str]:
+def _is_reopening(replica: View, now_s: float) -> bool:
+    """Whether a replica has only just closed its database. Each move causes that, so it must alarm no monitor."""
+    is_recent = int(now_s) - int(replica["since"] or "0x0", 16) <= REOPENING_S
+    return replica["state"] == "opening" and is_recent and not replica["reason"]
+
+
+def _idle_replicas(view: View, now_s: float) -> Iterator[str]:
     """Replicas that don't work, although their slave is there."""
     found: dict[tuple[str, str, str], list[int]] = {}
     for shard in view["shards"]:
@@ -374,7 +381,7 @@ def _idle_replicas(view: View) -> Iterator[str]:
             has_opened = (
                 state == "opening" and replica["name"] == shard["slave"] and not shard["trouble"]
             )
-            if state not in (*WORKING, "away") and not has_opened:
+            if state not in (*WORKING, "away") and not (has_opened or _is_reopening(replica, now_s)):
                 key = replica["name"], state, reason
                 found.setdefault(key, []).append(int(shard["shardId"], 16))
     for (slave, state, reason), numbers in found.items():
@@ -388,12 +395,12 @@ def _idle_replicas(view: View) -> Iterator[str]:
             yield f"{slave} is {doing} {shards}. There is nothing to do."
 
 
-def _risks(view: View) -> Iterator[str]:
+def _risks(view: View, now_s: float) -> Iterator[str]:
     """Shards that work, and wouldn't after one more loss."""
     numbers = []
     for shard in view["shards"]:
         replicas = shard["replicas"]
-        working = sum(each["state"] in WORKING for each in replicas)
+        working = sum(each["state"] in WORKING or _is_reopening(each, now_s) for each in replicas)
         if working < len(replicas) and working == len(replicas) // 2 + 1 and not shard["trouble"]:
             numbers.append(int(shard["shardId"], 16))
     if numbers:

@@ -172,6 +172,16 @@ def test_a_leader_that_has_joined_is_not_opening_any_more() -> None:
     assert "slave-0 is opening shard 0. There is nothing to do." in diagnose(view, NOW_S)
 
 
+def test_a_replica_that_reopens_after_a_move_is_a_problem_only_if_that_lasts() -> None:
+    view = cluster()
+    view["shards"][0]["replicas"][1] |= {"state": "opening", "since": hex(NOW_S)}
+    assert diagnose(view, NOW_S + 3) == []
+    assert diagnose(view, NOW_S + 4) == [
+        "slave-1 is opening shard 0. There is nothing to do.",
+        "Until then, shard 0 can't lose another replica.",
+    ]
+
+
 def test_the_rules_are_shown_with_their_changes_and_a_switch_that_waits() -> None:
     change = {"atBlock": "0x7d0", "gasLimit": hex(60_000_000)}
     rules = {"trueBlocks": True, "fork": "prague", "upcoming": [change]}
