@@ -36,6 +36,8 @@ class Eligibility:
         self._report_ms: Final = report_ms
         self._late_from_ms: Final[dict[str, int]] = {}
         """From when on each slave's next report is late."""
+        self._first_late_from_ms: int | None = None
+        """From when on a first report is late: its slave wasn't running with the others, and is starting."""
         self._slow_until_ms: Final[dict[str, int]] = {}
         self.lossy: Final[set[str]] = set()
         """The slaves whose link to the master loses packets."""
@@ -51,7 +53,9 @@ class Eligibility:
         self, now_ms: int, slave: str, condition: Condition, *, is_lossy: bool = False
     ) -> None:
         """A slave has reported. `is_lossy`: whether its link to the master loses packets."""
-        if now_ms > self._late_from_ms.get(slave, now_ms):
+        if self._first_late_from_ms is None:
+            self._first_late_from_ms = now_ms + SLOW_REPORTS * self._report_ms
+        if now_ms > self._late_from_ms.get(slave, self._first_late_from_ms):
             self._slow_until_ms[slave] = now_ms + SLOW_REPORTS * self._report_ms
         self._late_from_ms[slave] = now_ms + 3 * self._report_ms // 2
         before = self._misses.get(slave, Counter())

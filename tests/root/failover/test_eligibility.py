@@ -84,3 +84,13 @@ def test_a_slow_slave_deposes_no_healthy_leader_unless_its_link_stays_broken(wit
                 condition = Condition("", tuple({"ann", "bob"} - {name})) if misses else WHOLE
                 eligibility.hear(second * REPORT_MS, name, condition)
         assert ("ann" in eligibility.able(GROUPS)) == (reports < BROKEN_REPORTS * SLOW_REPORTS)
+
+
+def test_a_slave_that_is_added_has_some_seconds_to_reach_the_healthy_leaders():
+    eligibility, added = after({}), 60
+    for second in range(1, 2 * added):
+        for name in NAMES:
+            eligibility.hear(second * REPORT_MS, name, WHOLE)
+        if second >= added:
+            eligibility.hear(second * REPORT_MS, "dan", Condition("", ("ann",)))
+        assert ("ann" in eligibility.able(GROUPS)) == (second < added + SLOW_REPORTS)
