@@ -168,10 +168,11 @@ async def _repack(console: Console, host: Host) -> None:
         console.print(warning, style="yellow", markup=False)
 
 
-async def _finish_joining(console: Console, host: Host) -> None:
+async def _finish_joining(console: Console, host: Host) -> bool:
+    """Returns whether this host was joining."""
     while True:
         try:
-            if await add_slaves(host.directory):
+            if has_joined := await add_slaves(host.directory):
                 console.print(
                     "This host has joined. The autopilot fills it, or quarkparsec rebalance"
                 )
@@ -182,15 +183,16 @@ async def _finish_joining(console: Console, host: Host) -> None:
                 markup=False,
             )
         else:
-            return
+            return has_joined
 
 
 async def _tell(console: Console, host: Host, *, has_run: bool) -> None:
     """Print where everything is once all hosts take part, and what goes wrong.
 
-    At a host's first start, it is no trouble that others are missing.
+    At a host's first start, it is no trouble that others are missing. One that joins doesn't wait for them,
+    because it may have come for one that is lost.
     """
-    await _finish_joining(console, host)
+    awaited = host.names if await _finish_joining(console, host) else None
     directory, gateways = host.directory, host.config.gateways
     own = next((each for each in gateways if each.name in host.names), gateways[0])
     async with (
@@ -199,7 +201,9 @@ async def _tell(console: Console, host: Host, *, has_run: bool) -> None:
         asyncio.TaskGroup() as tasks,
     ):
         readiness = Readiness(
-            admin, RpcClient(session, public_url(directory.path, host.config, own))
+            admin,
+            RpcClient(session, public_url(directory.path, host.config, own)),
+            awaited=awaited,
         )
         said = ""
         while (missing := await readiness.wait(START_S)) and not has_run:

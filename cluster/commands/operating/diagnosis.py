@@ -381,7 +381,9 @@ def _idle_replicas(view: View, now_s: float) -> Iterator[str]:
             has_opened = (
                 state == "opening" and replica["name"] == shard["slave"] and not shard["trouble"]
             )
-            if state not in (*WORKING, "away") and not (has_opened or _is_reopening(replica, now_s)):
+            if state not in (*WORKING, "away") and not (
+                has_opened or _is_reopening(replica, now_s)
+            ):
                 key = replica["name"], state, reason
                 found.setdefault(key, []).append(int(shard["shardId"], 16))
     for (slave, state, reason), numbers in found.items():

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Container, Mapping
 from typing import Any, Final
 
 from cluster.access.rpc_client import RpcClient
@@ -64,8 +64,15 @@ class StartFailures:
 class Readiness:
     """What is known of a cluster that is starting."""
 
-    def __init__(self, admin: RpcClient, public: RpcClient, start_block: int = 0) -> None:
-        """`start_block`: the block that the chain must have reached."""
+    def __init__(
+        self,
+        admin: RpcClient,
+        public: RpcClient,
+        start_block: int = 0,
+        awaited: Container[str] | None = None,
+    ) -> None:
+        """`start_block`: the block that the chain must have reached. `awaited`: the slaves to await, if not all."""
+        self._awaited: Final = awaited
         self._start_block: Final = start_block
         self._block, self._block_s = 0, -math.inf
         """The latest block on the way there, and when it was seen first."""
@@ -111,7 +118,8 @@ class Readiness:
             return "the master is not responding"
         self.cluster = cluster
         for slave in cluster["slaves"]:
-            if not slave["connected"]:
+            is_awaited = self._awaited is None or slave["name"] in self._awaited
+            if is_awaited and not slave["connected"]:
                 return f"{slave['name']} is not connected"
         if any(
             map(cluster.get("network", {}).get, ("lostFrom", "lacksAnchor"))

@@ -53,6 +53,16 @@ def test_missing_parts_are_named(
     assert run_steadily(readiness.wait(0)) == missing
 
 
+@pytest.mark.parametrize(
+    ("own", "missing"), [("slave-0", ""), ("slave-1", "slave-1 is not connected")]
+)
+def test_a_host_that_joins_waits_only_for_its_own_slaves(own: str, missing: str) -> None:
+    slaves = [{"name": "slave-0", "connected": True}, {"name": "slave-1", "connected": False}]
+    admin = Port({"admin_status": ALL | {"slaves": slaves}})
+    readiness = Readiness(admin, Port(BALANCES), awaited={own})  # type: ignore[arg-type]
+    assert run_steadily(readiness.wait(0)) == missing
+
+
 def test_another_cluster_on_the_same_ports_is_not_mistaken_for_this_one() -> None:
     """The other cluster serves the same chain, but refuses this cluster's token."""
     other_cluster = Port({}, Rejected("malformed token"))
