@@ -103,6 +103,9 @@ class Slaves:
         try:
             return await self._ask(last, message, kind)
         except Unavailable:
+            if self.group(shard_id).term != group.term:
+                # A failover closes all replicas for a moment, and only the new leader lets requests wait.
+                return await self._ask(self.holder(shard_id), message, kind)
             if not self._has_just_resumed():
                 raise
         return await self._ask(last, message, kind)  # the pause may have cut the question off

@@ -1,6 +1,8 @@
 """A gateway that was paused waits for the slaves that have dropped it. Otherwise, one that is away fails at once."""
 
 import asyncio
+from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -8,7 +10,7 @@ from cluster.bus.lease_tracker import RECOVERY_MS
 from cluster.gateway.slaves import Slaves
 from cluster.gateway.start import Start
 from quarkparsec.errors import Unavailable
-from quarkparsec.root.topology import SlavePlace, first_topology
+from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology, first_topology
 from quarkparsec.wire.queries import Nothing
 from tests.cluster.steady_loop import run_steadily
 
@@ -61,3 +63,25 @@ def test_a_query_waits_for_a_slave_only_after_a_pause(
         )
 
     run_steadily(scene())
+
+
+@pytest.mark.slow
+def test_a_query_that_meets_a_failover_is_answered_by_the_new_leader():
+    names = ("ann", "bob", "cat")
+    places = tuple(SlavePlace(name, name, 1) for name in names)
+    topology = Topology(1, places, (ShardGroup(1, "ann", names),))
+
+    async def request(name, _):
+        if name == slaves.holder(0) == "bob":
+            return Nothing()
+        if name == "cat":
+            slaves.follow(topology.led(0, "bob"))
+        raise Unavailable("away, or being closed")
+
+    links = SimpleNamespace(
+        follow=lambda _: None,
+        link=lambda name: SimpleNamespace(connected=True, request=partial(request, name)),
+    )
+    slaves = Slaves(links, Start(), lambda: False)
+    slaves.follow(topology)
+    assert run_steadily(slaves.request_replica(0, Nothing(), Nothing)) == Nothing()
