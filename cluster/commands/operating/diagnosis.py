@@ -278,9 +278,13 @@ def _unreached_leaders(view: View) -> set[str]:
 
 
 def _isolation(view: View) -> str:
-    """A gateway that reaches only a minority can't tell whether the chain goes on, and its view is old."""
+    """A gateway that reaches a minority of the hosts can't tell whether the chain goes on, and its view is old."""
     unreached = _unreached(view)
-    if not (_has_hosts(view) and view["trouble"] and 2 * len(unreached) > len(view["slaves"])):
+    if not (_has_hosts(view) and view["trouble"]):
+        return ""
+    # A gateway of release 0.9.0 doesn't say which slaves share a host.
+    hosts = view.get("hosts") or [{"slaves": [each["name"]]} for each in view["slaves"]]
+    if 2 * sum(unreached.issuperset(each["slaves"]) for each in hosts) <= len(hosts):
         return ""
     return (
         f"The gateway that answers reaches no leading master, and not {joined(sorted(unreached))}. "

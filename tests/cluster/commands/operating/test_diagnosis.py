@@ -319,3 +319,12 @@ def test_a_producer_that_does_not_sign_is_a_problem_once_it_has_followers(follow
     network = {"role": "producer", "trouble": "it was restored", "followers": followers}
     view = cluster() | {"network": network}
     assert (len(diagnose(view, NOW_S)), len(warnings(view, NOW_S))) == counts
+
+
+@pytest.mark.parametrize(("reached", "is_alone"), [("cde", True), ("ab", False)])
+def test_the_last_host_is_told_to_salvage_however_many_slaves_it_has(reached, is_alone):
+    view = cluster() | {"hostCount": "0x3", "trouble": "no master leads"}
+    names = {letter: f"slave-{number}" for number, letter in enumerate("abcde")}
+    view["slaves"] = [{"name": names[it], "connected": it in reached} for it in names]
+    view["hosts"] = [{"slaves": [*map(names.get, it)], "zone": None} for it in ("a", "b", "cde")]
+    assert ("backup --salvage" in " ".join(diagnose(view, NOW_S))) == is_alone
