@@ -311,8 +311,12 @@ class Autopilot:
     ) -> Split | str:
         """Rule 5."""
         count, slaves = survey.topology.shard_count, len(survey.places) - len(survey.unfit)
-        if not (count < slaves and self._backlog.is_lasting and self._backlog.has_idle_slave):
+        if not (count < slaves and self._backlog.is_lasting):
             return ""
+        if not self._backlog.has_idle_slave:
+            return (
+                "there is a backlog, but no slave without a shard has had half a core for a minute"
+            )
         minute = self._minute.whole(now_ms)
         if reason := self._backlog.why_undivided(minute, count, calls_leave=situation.calls_leave):
             return f"slaves are idle under a backlog, but a split wouldn't help: {reason}"

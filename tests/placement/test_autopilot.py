@@ -112,7 +112,7 @@ def test_a_lasting_backlog_doubles_the_shards_until_each_slave_leads_one():
         (4, {"load": Load(True, one_sender=True)}, "senders that would stay in one shard"),
         (0, {}, "needs --max-shards 2"),
         (4, {"sizes": [60_000 * MB]}, "a disk lacks the room for it"),
-        (4, {"idle_cores": 0}, ""),
+        (4, {"idle_cores": 0}, "has had half a core for a minute"),
     ],
 )
 def test_a_split_that_would_not_help_or_is_not_allowed_is_left_undone(max_shards, change, waiting):
