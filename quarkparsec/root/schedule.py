@@ -413,7 +413,7 @@ class Schedule:
         count = sum(block.summaries[shard].transaction_count for shard in block.participants)
         has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
         self.pace.committed(now_ms, count, has_room=has_room)
-        self.balancer.minute.committed(count)
+        self.balancer.minute.committed(count, block.header.gas_used / block.header.gas_limit)
         # Older gateways never ask to hurry. And what a block had no room for mustn't wait.
         if count > 1 and has_room and block.revision >= RUNS_ANYWHERE:
             self.pace.linger(now_ms)

@@ -118,10 +118,7 @@ class _Analysis:
         share = self._share(max(self._peak_us, *self._home_us.values()))
         if share >= (BORROWING_SHARE if self._is_pressed else BUSY_SHARE):
             return self._slot() or self._prediction() or self._lender() or self._divisible()
-        fills = self._busy.fills
-        # One full block is no limit: the next one takes the rest.
-        if max(fills.values(), default=0) >= FULL_SHARE * max(2, self._busy.epochs):
-            reason = f"the blocks of shard {max(fills, key=fills.__getitem__)} are full"
+        if reason := self._full_blocks():
             return Limit.GAS, f"{_WONT}, but more gas would: there is time to spare, and {reason}"
         if self._busy.payments <= self._busy.calls:
             percent = max(1, round(100 * self._share(self._peak_us)))
@@ -129,6 +126,14 @@ class _Analysis:
         if not self._is_pressed:
             return Limit.NOTHING, f"{_WONT}: the load is mostly payments, and there is time for it"
         return self._more("the load is mostly payments, and those of different senders divide")
+
+    def _full_blocks(self) -> str:
+        """Which blocks are full, if any. One full block is no limit: the next one takes the rest."""
+        fills, full = self._busy.fills, FULL_SHARE * max(2, self._busy.epochs)
+        if max(fills.values(), default=0) >= full:
+            return f"the blocks of shard {max(fills, key=fills.__getitem__)} are full"
+        # Payments aren't timed, so only the cores say whether there is time for more.
+        return "the blocks are full" if self._busy.fill >= full and not self._is_pressed else ""
 
     def _slot(self) -> _Verdict | None:
         if not (slots_us := self._busy.slots_us):

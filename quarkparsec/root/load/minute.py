@@ -71,6 +71,8 @@ class Period:
     span_ms: int = 0
     epochs: int = 0
     transactions: int = 0
+    fill: float = 0
+    """How many of the whole cluster's blocks their gas would fill."""
     contracts: defaultdict[bytes, ContractSums] = field(
         default_factory=lambda: defaultdict(ContractSums)
     )
@@ -137,6 +139,7 @@ class Period:
         self.span_ms += other.span_ms
         self.epochs += other.epochs
         self.transactions += other.transactions
+        self.fill += other.fill
         for contract, sums in other.contracts.items():
             self.contracts[contract].add(sums)
         self.slots_us.update(other.slots_us)
@@ -209,10 +212,11 @@ class LastMinute:
         bucket.trim(CONTRACTS_MAX, SLOTS_MAX)
         self._heard_ms = now_ms
 
-    def committed(self, transactions: int) -> None:
-        """The last epoch has become a block with so many calls and payments."""
+    def committed(self, transactions: int, fill: float = 0) -> None:
+        """The last epoch has become a block with so many calls and payments, which use this share of its gas."""
         if self._buckets:
             self._buckets[-1][1].transactions += transactions
+            self._buckets[-1][1].fill += fill
 
     def whole(self, now_ms: int) -> Period:
         """The sums of the minute."""

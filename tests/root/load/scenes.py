@@ -33,13 +33,15 @@ class Scene:
         for slave in self.topology.slaves:
             self.balancer.cores.hear(slave.name, CoreUse(own, idle), self.topology)
 
-    def run(self, seconds, tallies, payments=0, epoch_ms=EPOCH_MS):
+    def run(self, seconds, tallies, payments=0, epoch_ms=EPOCH_MS, fill=0):
         """Epochs, each with these tallies by shard and so many payments."""
         for _ in range(int(1_000 * seconds) // epoch_ms):
             self.balancer.plan(self.now_ms, range(self.topology.shard_count), self.topology)
             self.now_ms += epoch_ms
             self.balancer.hear(self.now_ms, tallies)
-            self.minute.committed(payments + sum(t.calls for ts in tallies.values() for t in ts))
+            self.minute.committed(
+                payments + sum(t.calls for ts in tallies.values() for t in ts), fill
+            )
         return self
 
     def report(self):

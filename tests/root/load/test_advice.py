@@ -76,6 +76,11 @@ def test_payments_are_judged_by_the_cores_that_they_take(tallies, own, idle, lim
     says(scene.run(10, tallies, payments=500), limit, beginning)
 
 
+def test_blocks_that_are_full_of_payments_need_more_gas():
+    scene = Scene(slaves=2).run(10, {}, payments=50, fill=0.95)
+    says(scene, Limit.GAS, "More slaves wouldn't help, but more gas would", "the blocks are full")
+
+
 def test_one_shard_needs_more_shards_too():
     scene = Scene(slaves=1).run(10, {0: [calls(0.55)]})
     says(scene, Limit.SLAVES, "More slaves, with more shards, would help", "one slave runs all")
