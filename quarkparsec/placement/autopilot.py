@@ -115,6 +115,8 @@ class Autopilot:
         self._weighed_ms = now_ms
         self._look_ms = now_ms + ARRIVAL_MS  # what the last master has told may be old
         self._operator_until_ms = 0
+        self._split_from_ms = 0
+        """When the last load that didn't divide has left the minute, whose averages it distorts."""
         self._retries: Final[dict[Replica, tuple[int, int]]] = {}
         """When each move has failed last, and the pause since."""
         self._vacated = before.vacated
@@ -319,7 +321,10 @@ class Autopilot:
             )
         minute = self._minute.whole(now_ms)
         if reason := self._backlog.why_undivided(minute, count, calls_leave=situation.calls_leave):
+            self._split_from_ms = now_ms + WINDOW_MS
             return f"slaves are idle under a backlog, but a split wouldn't help: {reason}"
+        if now_ms < self._split_from_ms:
+            return "the backlog hasn't divided for a whole minute yet"
         if 2 * count > settings.max_shards:
             return f"a split would use idle slaves, but needs --max-shards {2 * count}"
         if 2 * max(survey.counts.values()) > SHARDS_PER_SLAVE_MAX:

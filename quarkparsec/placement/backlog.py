@@ -4,6 +4,9 @@ A split can't be undone, so what hasn't been seen to divide counts as if it didn
 
 - *The senders.* Each leader says which half of its shard would have the waiting transactions.
 - *The calls.* Those that change one slot run one after another, however many shards there are (`root.load`).
+
+A minute that has first one sender's payments and then many senders' calls of one pool passes both tests on average.
+So the senders must divide in every fifth of it.
 """
 
 from __future__ import annotations
@@ -105,11 +108,15 @@ class Backlog:
         if _WORK_PER_RUN * serial_us > SERIAL_SHARE_MAX * work_us / shard_count:
             return reason
         # Second by second, because two senders that take turns don't make two shards busy.
-        seconds = [each.waiting.values() for each in self._seconds if each.waiting]
-        before = sum(max(map(sum, each)) for each in seconds)
-        after = sum(max(map(max, each)) for each in seconds)
-        if after > HALF_SHARE_MAX * before:
-            return "most waiting transactions are from senders that would stay in one shard"
+        seconds = [
+            each.waiting.values() for each in self._seconds if each.waiting and each.is_backlog
+        ]
+        part = max(1, round((1 - LASTING_SHARE) * len(seconds)))
+        for some in (seconds[at : at + part] for at in range(len(seconds) - part + 1)):
+            before = sum(max(map(sum, each)) for each in some)
+            after = sum(max(map(max, each)) for each in some)
+            if after > HALF_SHARE_MAX * before:
+                return "most waiting transactions are from senders that would stay in one shard"
         return ""
 
     def _lasts(self, seconds: list[bool]) -> bool:

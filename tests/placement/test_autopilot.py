@@ -122,6 +122,16 @@ def test_a_split_that_would_not_help_or_is_not_allowed_is_left_undone(max_shards
     assert world.view.waiting.endswith(waiting)
 
 
+@pytest.mark.parametrize("turn_s", [20, 30, 45, 100])
+def test_one_sender_and_one_hot_pool_that_take_turns_cause_no_split(turn_s):
+    world = settled(FOUR, 1, max_shards=4)
+    for load in [Load(True, one_sender=True), Load(True, hot_pool=True)] * 3:
+        world.load = load
+        assert not world.run(turn_s)
+    world.load = Load(is_backlog=True)
+    assert world.run(150)
+
+
 @pytest.mark.parametrize(("configured", "in_force"), [(8, 16), (4, 4)])
 def test_of_the_command_and_the_configuration_the_later_change_of_the_maximum_holds(
     configured, in_force
