@@ -13,7 +13,7 @@ import msgspec
 import pytest
 
 from cluster.bus.identity import Identity
-from cluster.configuration.cluster_file import MasterConfig
+from cluster.configuration.cluster_file import CONFIG_FILE, MasterConfig, save_config
 from cluster.disk.leveldb import LevelDBStore
 from cluster.master.etcd import Etcd, delete, load_access
 from cluster.master.etcd_log import EtcdLog
@@ -54,7 +54,9 @@ def identity(in_etcd: tuple[Identity, RunningEtcd], tmp_path: Path) -> Identity:
     etcd = in_etcd[0].config.etcd
     made = make_identity(tmp_path, timestamp=hex(free_port()))
     masters = [MasterConfig(f"master-{n}", "127.0.0.1", free_port()) for n in range(2)]
-    return made._replace(config=msgspec.structs.replace(made.config, masters=masters, etcd=etcd))
+    config = msgspec.structs.replace(made.config, masters=masters, etcd=etcd)
+    save_config(made.folder / CONFIG_FILE, config)  # running masters follow the file
+    return made._replace(config=config)
 
 
 def extend(identity: Identity, name: str, count: int, extra: bytes = b"") -> None:
