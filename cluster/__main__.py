@@ -133,10 +133,10 @@ def gateway(
 @name_option
 def etcd(config: Path, logs: LogOptions, name: str) -> None:
     """Run a member of the etcd cluster that the launcher or new-cluster has set up."""
-    from cluster.etcd.member import run_member
+    from cluster.etcd.member import run_etcd_member
 
     with _reasons(config, logs, name):
-        run_member(config, name, logs.level)
+        run_etcd_member(config, name, logs.level)
 
 
 @main.group()

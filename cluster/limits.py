@@ -52,7 +52,7 @@ LEASE_RENEWAL_MS: Final = 500
 """How often a master renews its lease, and a gateway asks for how long it holds. Three failures in a row end it."""
 
 ETCD_ATTEMPT_MS: Final = 500
-"""A member of etcd that hasn't answered by then may be down, so the next one is asked."""
+"""An etcd member that hasn't answered by then may be down, so the next one is asked."""
 
 ETCD_TIMEOUT_MS: Final = 2_000
 """How long a master that doesn't lead waits for any of them. etcd chooses a new leader within a second."""

@@ -1,4 +1,4 @@
-"""The masters, gateways and members of etcd, as cluster.json has them now.
+"""The masters, gateways and etcd members, as cluster.json has them now.
 
 Hosts come and go, and the launchers write that into their cluster.json (cluster/hosts/roster.py). Running processes
 take only from the changed file which of these there are, and where. Slaves are in the topology.
@@ -63,7 +63,7 @@ class PresentPlace:
 
 
 def hosts_of(config: ClusterConfig) -> dict[str, str]:
-    """The host of each master, slave, gateway and member of etcd, by its name. Vacant ones have none."""
+    """The host of each master, slave, gateway and etcd member, by its name. Vacant ones have none."""
     found = {one.name: one.host for one in (*config.masters, *config.slaves, *config.gateways)}
     if config.etcd is not None:
         members = zip(config.etcd.names, config.etcd.endpoints, strict=True)

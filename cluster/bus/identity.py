@@ -35,7 +35,7 @@ class Identity(NamedTuple):
         return (self.addresses.config() if self.addresses else None) or self.config
 
     def place(self, name: str, at_start: Place) -> Place:
-        """Where a master or a member of etcd listens, even after another host has replaced its first one."""
+        """Where a master or an etcd member listens, even after another host has replaced its first one."""
         return at_start if self.addresses is None else PresentPlace(self.addresses, name, at_start)
 
     def masters(self, without: str = "") -> list[Place]:

@@ -9,7 +9,7 @@ from typing import Final
 from cluster.bus.connection import Connection
 from cluster.disk.free_space import DISK_LOW_BYTES, free_bytes
 from cluster.disk.last_backup import last_backup_s
-from quarkparsec.wire.member_status import Upkeep
+from quarkparsec.wire.health import Upkeep
 
 UPKEEP_PROTOCOL: Final = 12
 """The oldest protocol of a master that knows the message. An older one would complain of it."""

@@ -186,9 +186,9 @@ class EtcdConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Where etcd is, and what it asks for."""
 
     endpoints: tuple[Endpoint, ...]
-    """The `host` and the `port` of each member."""
+    """The `host` and the `port` of each etcd member."""
     ca: str | None = None
-    """The path of the certificate that vouches for etcd's members; `null` without TLS."""
+    """The path of the certificate that vouches for the etcd members; `null` without TLS."""
     cert: str | None = None
     """The path of the masters' certificate; `null` without TLS."""
     key: str | None = None
@@ -200,7 +200,7 @@ class EtcdConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def names(self) -> list[str]:
-        """What the members are called here, in the order of their endpoints."""
+        """What the etcd members are called here, in the order of their endpoints."""
         return [f"etcd-{index}" for index in range(len(self.endpoints))]
 
 
@@ -283,7 +283,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     host_changes: int | msgspec.UnsetType = msgspec.UNSET
     """How many changes of [the hosts](../how-to/three-hosts.md#adding-a-host) this file has. Launchers write it."""
     vacant: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
-    """The masters and members of etcd whose host has retired. They run nowhere until another one joins."""
+    """The masters and etcd members whose host has retired. They run nowhere until another one joins."""
 
     @property
     def hosts(self) -> set[str]:

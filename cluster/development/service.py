@@ -40,7 +40,7 @@ from quarkparsec.types import Epoch, Hash32, Stage
 from quarkparsec.wire import development as wire
 from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.member_status import ReadMeasurements
+from quarkparsec.wire.health import ReadMeasurements
 from quarkparsec.wire.network import NetworkOrder, NetworkQuery, ShowSuccession
 from quarkparsec.wire.operations import (
     ChangeRules,
@@ -146,7 +146,7 @@ class ChainService:
         subscriber(TopologyChanged(self.topology.encode()))
         subscriber(RootCommitted(self._chain.head.encode(), 0))
         subscriber(TroubleChanged("", {}))
-        subscriber(self._status.members())
+        subscriber(self._status.health())
 
     async def ask(self, name: str, message: Message) -> Message:
         """Answer a message, but let one that makes blocks wait until `min_epoch_ms` have passed since the last
@@ -341,7 +341,7 @@ class ChainService:
         if self.topology != self._chain.databases.topology:
             self.topology = self._chain.databases.topology
             self._tell(TopologyChanged(self.topology.encode()))
-            self._tell(self._status.members())
+            self._tell(self._status.health())
 
     def _tell(self, message: Message) -> None:
         for subscriber in self.subscribers:

@@ -1,4 +1,4 @@
-"""What operators see of a development chain: its members and its metrics."""
+"""What operators see of a development chain: its processes and its metrics."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from quarkparsec.development.chain import DevChain
 from quarkparsec.development.sequencer import Sealed
 from quarkparsec.shard.events import BlockCommitted, RunsUndone
 from quarkparsec.versions import RELEASE
-from quarkparsec.wire.member_status import (
+from quarkparsec.wire.health import (
+    ClusterHealth,
     Measurements,
-    MemberStatus,
     ProcessView,
     ReplicaStage,
     ReplicaView,
@@ -29,7 +29,7 @@ class Status:
         self._chain: Final = chain
         self._meters: Final[dict[str, SlaveMeter]] = {}
 
-    def members(self) -> MemberStatus:
+    def health(self) -> ClusterHealth:
         config, topology = self._identity.config, self._chain.databases.topology
         processes = [
             *(ProcessView("master", each.name, True, 0, None, RELEASE) for each in config.masters),
@@ -45,7 +45,7 @@ class Status:
         replicas = [
             [ReplicaView(each, ReplicaStage.LEADING, 0, None, "")] for each in topology.holders
         ]
-        return MemberStatus(processes, replicas)
+        return ClusterHealth(processes, replicas)
 
     def count(self, sealed: Sealed) -> None:
         """Count a committed block."""

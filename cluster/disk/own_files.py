@@ -1,6 +1,6 @@
 """Which files in a data directory the node has written, so that commands delete no others.
 
-Files are known by their names. A database, the data of a member of etcd and an unfinished draft count as a whole. In
+Files are known by their names. A database, the data of an etcd member and an unfinished draft count as a whole. In
 all other folders, each entry counts by itself, and the folder stays if it holds anything else.
 """
 
@@ -107,7 +107,7 @@ def own_paths(folder: Path) -> list[Path]:
 
 
 def process_paths(folder: Path) -> list[Path]:
-    """What a master, a slave or a member of etcd has written into its folder, in the order for `delete_all`."""
+    """What a master, a slave or an etcd member has written into its folder, in the order for `delete_all`."""
     if is_database(folder) or folder.is_symlink():
         return [folder]
     return _within(folder, _named(folder, f"({_IN_PROCESS}){_DRAFT}"))

@@ -1,1 +1,1 @@
-"""The members of etcd that the node runs itself: their settings, certificates, password and replacement."""
+"""The etcd members that the node runs itself: their settings, certificates, password and replacement."""

@@ -1,4 +1,4 @@
-"""Runs a copy of one member of etcd as a cluster of its own, to read what it has without a majority."""
+"""Runs a copy of one etcd member as a cluster of its own, to read what it has without a majority."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A member of etcd that has no data joins the others.
+"""An etcd member that has no data joins the others.
 
 etcd refuses a member that it knows and that comes back empty: it may have confirmed entries that it has forgotten. So
 the others first have to remove it, and then add it as a new one, which copies everything. They can only do so while
@@ -34,7 +34,7 @@ def join(others: Access, peer_url: str, former: Collection[str] = ()) -> dict[st
             except (Rejected, Unavailable) as error:
                 if time.monotonic() > deadline_s:
                     raise Unavailable(
-                        "this member of etcd has no data, and the others can't take it in yet. They "
+                        "this etcd member has no data, and the others can't take it in yet. They "
                         f"do so once all of them work, or are being replaced, too: {error}"
                     ) from error
             time.sleep(_REST_S)

@@ -1,4 +1,4 @@
-"""Runs a member of etcd. The process becomes etcd, so that it ends with its launcher as the cluster's others do.
+"""Runs an etcd member. The process becomes etcd, so that it ends with its launcher as the cluster's others do.
 
 On one machine, members listen only on loopback. On several hosts, they ask everybody for a certificate. There, an
 operator may run them instead, with a configuration file from here that names the same folder.
@@ -21,8 +21,19 @@ from cluster.disk.durable import write_file
 from cluster.etcd.certificates import AUTHORITY, certify
 from cluster.etcd.joining import join, remove
 from cluster.limits import REPORT_MS
-from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data, member_names
-from cluster.local.directory.hosts import address_of, answers, etcd_of_hosts, is_ours, members_here
+from cluster.local.directory.etcd_member import (
+    NEW_MARK,
+    check_installed,
+    etcd_member_names,
+    has_data,
+)
+from cluster.local.directory.hosts import (
+    address_of,
+    answers,
+    etcd_members_here,
+    etcd_of_hosts,
+    is_ours,
+)
 from cluster.master.etcd import Access, load_access
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 
@@ -53,7 +64,7 @@ def is_of_new_cluster(config: EtcdConfig) -> bool:
     return config == etcd_of_hosts(config.endpoints)
 
 
-class Member:
+class EtcdMember:
     """One member, with its files in a data directory."""
 
     def __init__(self, data_dir: Path, config: EtcdConfig, name: str) -> None:
@@ -66,7 +77,7 @@ class Member:
     @property
     def folder(self) -> Path:
         """Where it keeps its data."""
-        is_alone = self._is_on_host and members_here(self._config) == [self.name]
+        is_alone = self._is_on_host and etcd_members_here(self._config) == [self.name]
         return self._data_dir / (HOST_FOLDER if is_alone else self.name)
 
     @property
@@ -172,13 +183,13 @@ def _let_stop(former: Collection[Endpoint]) -> None:
         time.sleep(REPORT_MS / 1000)
 
 
-def run_member(path: Path, name: str, log_level: str) -> NoReturn:
-    """Replace this process by a member of etcd. Raises InvalidInput, Unavailable."""
+def run_etcd_member(path: Path, name: str, log_level: str) -> NoReturn:
+    """Replace this process by an etcd member. Raises InvalidInput, Unavailable."""
     config = load_config(path)
-    if config.etcd is None or name not in member_names(config):
+    if config.etcd is None or name not in etcd_member_names(config):
         raise InvalidInput(f"the configuration has no {name}")
     check_installed()
-    arguments = Member(path.absolute().parent, config.etcd, name).arguments()
+    arguments = EtcdMember(path.absolute().parent, config.etcd, name).arguments()
     arguments.append(f"--log-level={'warn' if log_level in ('info', 'warning') else log_level}")
     os.execvpe("etcd", ["etcd", *arguments], environment())  # noqa: S606 - no shell is needed
 

@@ -203,7 +203,7 @@ class ClusterNode:
     def cluster_view(self) -> ClusterView:
         root, slaves = self._router.root, self._router.slaves
         head, trouble = root.head(), root.trouble
-        unreachable = {each.name: each.unreachable for each in root.member_status.processes}
+        unreachable = {each.name: each.unreachable for each in root.cluster_health.processes}
         shards, leaders = [], set(slaves.topology.holders)
         for summary in head.summaries:
             group = slaves.group(summary.shard_id)
@@ -225,7 +225,7 @@ class ClusterNode:
             tuple(shards),
             tuple(statuses),
             root.master,
-            root.member_status,
+            root.cluster_health,
             self._replica_count,
             trouble.chain,
             root.network,

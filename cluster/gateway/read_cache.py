@@ -38,7 +38,7 @@ ShardAt = tuple[ShardId, int, Epoch]
 """A shard, the number of shards, and the epoch whose state is read."""
 
 CallRoute = tuple[ShardAt, str, bool]
-"""Where calls run, their client, and whether they are members of a JSON-RPC batch."""
+"""Where calls run, their client, and whether they are part of a JSON-RPC batch."""
 
 
 class AccountCache:
@@ -180,7 +180,7 @@ class CallCache:
         try:
             if outcome is None and self._running > 1 and not self._postponed.pop(simple):
                 shared = await self._share(
-                    request.client, {simple: request}, epoch, are_members=False
+                    request.client, {simple: request}, epoch, are_batched=False
                 )
                 outcome = shared.get(simple)
             if outcome is None:
@@ -203,7 +203,7 @@ class CallCache:
         found: dict[SimpleCall, CallOutcome] = {**outputs.get_all(filter(None, simples))}
         pairs = zip(simples, requests, strict=True)
         if missing := {each: request for each, request in pairs if each and each not in found}:
-            fresh = await self._share(client, missing, epoch, are_members=True)
+            fresh = await self._share(client, missing, epoch, are_batched=True)
             outputs.put_all(
                 {
                     call: each
@@ -223,7 +223,7 @@ class CallCache:
         return self._outputs if epoch == head.number else Cache(0)
 
     async def _share(
-        self, client: str, calls: dict[SimpleCall, CallMessage], epoch: Epoch, *, are_members: bool
+        self, client: str, calls: dict[SimpleCall, CallMessage], epoch: Epoch, *, are_batched: bool
     ) -> dict[SimpleCall, CallOutcome]:
         """Let calls travel in batches. Returns the outcomes of those that weren't postponed."""
         # Only for a contract that runs everywhere can the data decide the key.
@@ -235,7 +235,7 @@ class CallCache:
         count = self._router.root.head().shard_count
         routed = defaultdict[CallRoute, list[tuple[SimpleCall, ShardKey]]](list)
         for some, key in zip(alike.values(), keys, strict=True):
-            routed[(shard_of(key, count), count, epoch), client, are_members] += zip(
+            routed[(shard_of(key, count), count, epoch), client, are_batched] += zip(
                 some, repeat(key)
             )
         found = await self._batches.request_routed(routed)
@@ -244,13 +244,13 @@ class CallCache:
     async def _ask(
         self, route: CallRoute, calls: list[tuple[SimpleCall, ShardKey]]
     ) -> Sequence[CallOutcome | None]:
-        (_, count, epoch), client, are_members = route
+        (_, count, epoch), client, are_batched = route
         (call, key), *others = calls
         first = CallMessage(
             call.sender, call.to, call.gas_limit, data=call.data, frame_key=key, client=client
         )
-        # Thousands of members may be on their way, so none of them may take long or return much.
-        if others or are_members:
+        # Thousands of batched calls may be on their way, so none of them may take long or return much.
+        if others or are_batched:
             return await self._remote.call_with(first, others, count, epoch)
         try:
             return [await self._remote.call(first, epoch)]

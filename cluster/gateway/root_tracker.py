@@ -38,10 +38,10 @@ from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.member_status import (
+from quarkparsec.wire.health import (
+    ClusterHealth,
     Measurement,
     Measurements,
-    MemberStatus,
     ReadMeasurements,
     Upkeep,
 )
@@ -63,7 +63,7 @@ log = logging.getLogger("root")
 
 _LEADERLESS: Final = (
     "no master leads the chain at present; "
-    "if that lasts, start the masters and the members of etcd that are away"
+    "if that lasts, start the masters and the etcd members that are away"
 )
 
 
@@ -112,7 +112,7 @@ class RootTracker:
         """The shards that are away, if the master has said so since it was connected."""
         self.network = NetworkStatus()
         """The cluster's role and sources, according to the master's last report."""
-        self._member_status = NOBODY
+        self._cluster_health = NOBODY
         self._upkeep = Upkeep()
         self._is_connected: Final = asyncio.Event()
         self._lease: Final = LeaseTracker(has_single_master=len(masters) == 1)
@@ -135,14 +135,14 @@ class RootTracker:
         """When the latest blocks arrived. The first one is left out, because it may be old."""
 
     @property
-    def member_status(self) -> MemberStatus:
+    def cluster_health(self) -> ClusterHealth:
         """Who is there, according to the master's last report. This process knows its own upkeep better."""
         own = self._credentials.me.name
         processes = [
             replace(each, upkeep=self._upkeep) if each.name == own else each
-            for each in self._member_status.processes
+            for each in self._cluster_health.processes
         ]
-        return replace(self._member_status, processes=processes)
+        return replace(self._cluster_health, processes=processes)
 
     def report(self, upkeep: Upkeep) -> None:
         """Tell the master what an operator must look after here."""
@@ -300,8 +300,8 @@ class RootTracker:
         elif isinstance(message, TroubleChanged):
             self._take_trouble(message)
             self.upheaval.set()
-        elif isinstance(message, MemberStatus):
-            self._member_status = message
+        elif isinstance(message, ClusterHealth):
+            self._cluster_health = message
         elif isinstance(message, PoolsCleared):
             self._notices.on_cleared(message)
         elif isinstance(message, NetworkStatus):

@@ -42,7 +42,7 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key, shard_of
-from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.health import Measurement
 from quarkparsec.wire.operations import PoolsCleared
 from quarkparsec.wire.queries import QueryRequest, Response, SearchQuery, Submission
 from quarkparsec.wire.root_queries import (

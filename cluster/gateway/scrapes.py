@@ -26,7 +26,7 @@ from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.service import check_budget
-from quarkparsec.wire.member_status import Measurement, Measurements, MemberStatus
+from quarkparsec.wire.health import ClusterHealth, Measurement, Measurements
 from quarkparsec.wire.network import NetworkStatus
 
 SCRAPE_KEPT_MS: Final = 1_000
@@ -90,8 +90,8 @@ class Scrapes:
     def _of_processes(self, is_up: Mapping[str, bool], *, is_led: bool) -> Iterator[Measurement]:
         yield Metric.CHAIN_UP.at(is_led and not self._root.trouble.chain)
         if is_led:
-            yield from _of_member_status(self._root.member_status, is_up)
-            yield from measure_upkeep(self._root.member_status, self._root.network)
+            yield from _of_cluster_health(self._root.cluster_health, is_up)
+            yield from measure_upkeep(self._root.cluster_health, self._root.network)
         if self._root.master:
             yield Metric.PROCESS_UP.at(is_led, self._root.master, "master")
         yield Metric.PROCESS_UP.at(1, self._meter.name, "gateway")
@@ -114,7 +114,7 @@ class Scrapes:
             with contextlib.suppress(Unavailable):
                 yield from measure_network(self._root.network, self._root.head().number)
             if self._root.network.certification is not None:
-                yield Metric.UNFINALIZED_BYTES.at(self._root.member_status.unfinalized_bytes)
+                yield Metric.UNFINALIZED_BYTES.at(self._root.cluster_health.unfinalized_bytes)
 
 
 def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
@@ -136,7 +136,7 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
             yield Metric.MEMBER_LIED.at(member.is_accused, member.label)
 
 
-def measure_upkeep(status: MemberStatus, network: NetworkStatus) -> Iterator[Measurement]:
+def measure_upkeep(status: ClusterHealth, network: NetworkStatus) -> Iterator[Measurement]:
     """The last backup, the gateways' certificates, and the masters' keys."""
     yield Metric.BACKUP_TIMESTAMP_SECONDS.at(status.backed_up_s)
     for each in status.processes:
@@ -148,22 +148,22 @@ def measure_upkeep(status: MemberStatus, network: NetworkStatus) -> Iterator[Mea
             yield Metric.PRODUCER_KEY_MISSING.at(each.lacks_key(network.signs_as), each.name)
 
 
-def _of_member_status(
-    member_status: MemberStatus, is_up: Mapping[str, bool]
+def _of_cluster_health(
+    cluster_health: ClusterHealth, is_up: Mapping[str, bool]
 ) -> Iterator[Measurement]:
     """What the leading master has said about the others."""
-    if (survival := member_status.survival) is not None:
+    if (survival := cluster_health.survival) is not None:
         yield Metric.SURVIVABLE_HOSTS.at(survival.hosts)
         zones = survival.hosts if survival.zones is None else survival.zones
         yield Metric.SURVIVABLE_ZONES.at(zones)
-    for each in member_status.processes:
+    for each in cluster_health.processes:
         is_there = each.away_since_s is None
         yield Metric.PROCESS_UP.at(is_there, each.name, each.kind)
         if each.kind in ("master", "etcd"):
             yield Metric.PROCESS_LEADS.at(each.leads, each.name, each.kind)
         if each.kind == "master" and is_there:
             yield Metric.STANDBY_LAG_BLOCKS.at(each.lag, each.name)
-    for shard_id, replicas in enumerate(member_status.replicas):
+    for shard_id, replicas in enumerate(cluster_health.replicas):
         for replica in replicas:
             is_working = replica.stage.is_working and is_up.get(replica.slave, False)
             yield Metric.REPLICA_UP.at(is_working, shard_id, replica.slave)

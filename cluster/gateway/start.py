@@ -16,7 +16,7 @@ from cluster.gateway.root_tracker import RootTracker
 from cluster.limits import START_TIMEOUT_MS, START_WAIT_MS
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
-from quarkparsec.wire.member_status import ReplicaStage
+from quarkparsec.wire.health import ReplicaStage
 
 _POLL_S: Final = 0.02
 
@@ -90,7 +90,7 @@ class Start:
             leader = topology.holder(shard_id)
             is_stopped = any(
                 each.slave == leader and each.stage is ReplicaStage.STOPPED
-                for replicas in root.member_status.replicas[shard_id : shard_id + 1]
+                for replicas in root.cluster_health.replicas[shard_id : shard_id + 1]
                 for each in replicas
             )
             return is_connected(leader) and (is_stopped or shard_id not in root.trouble.shards)

@@ -1,4 +1,4 @@
-"""Anti-affinity for the control plane: which hosts have a master and a member of etcd.
+"""Anti-affinity for the control plane: which hosts have a master and an etcd member.
 
 There are as many of each as replicas. They keep their names when they go to another host, and are kept apart by zone,
 then by host. A host without a zone shares it with no other.
@@ -21,7 +21,7 @@ def apart_first(hosts: Sequence[str], zones: Mapping[str, str]) -> list[str]:
 
 
 def names_on(config: ClusterConfig, host: str) -> list[str]:
-    """A host's master and member of etcd. An etcd of the operator's own stays where it is."""
+    """A host's master and etcd member. An etcd of the operator's own stays where it is."""
     names = [each.name for each in config.masters]
     if config.etcd is not None and is_of_new_cluster(config.etcd):
         names += config.etcd.names
@@ -29,7 +29,7 @@ def names_on(config: ClusterConfig, host: str) -> list[str]:
 
 
 def first_vacant(config: ClusterConfig) -> list[str]:
-    """A master and a member of etcd that no host has, if there are any."""
+    """A master and an etcd member that no host has, if there are any."""
     kinds = [each.name for each in config.masters], config.etcd.names if config.etcd else []
     vacant = [[name for name in names if name in (config.vacant or ())] for names in kinds]
     return [names[0] for names in vacant if names]
@@ -44,14 +44,14 @@ def crowded_host(config: ClusterConfig, new: str, leading: str) -> str | None:
 
 
 def successor(config: ClusterConfig, leaving: str, running: Iterable[str]) -> str | None:
-    """The running host that should get the master and the member of one that leaves, if any has none."""
+    """The running host that should get the master and the etcd member of one that leaves, if any has none."""
     staying = [host for host in _hosts(config) if host != leaving]
     free = [host for host in running if host != leaving and not names_on(config, host)]
     return min(free, key=lambda it: _in_zone_of(it, staying, config.zones or {}), default=None)
 
 
-def silent_members(config: ClusterConfig, without: str) -> list[str]:
-    """The hosts whose member of etcd doesn't answer this machine, apart from one."""
+def silent_etcd_members(config: ClusterConfig, without: str) -> list[str]:
+    """The hosts whose etcd member doesn't answer this machine, apart from one."""
     hosts, etcd = hosts_of(config), config.etcd
     return [
         each.host
@@ -62,7 +62,7 @@ def silent_members(config: ClusterConfig, without: str) -> list[str]:
 
 def check_others_are_a_majority(config: ClusterConfig, host: str) -> None:
     """Raise Rejected unless etcd goes on without a host. That one may run, and be silent only to this machine."""
-    hosts, silent = hosts_of(config), silent_members(config, host)
+    hosts, silent = hosts_of(config), silent_etcd_members(config, host)
     members = [hosts[name] for name in (config.etcd.names if config.etcd else ()) if name in hosts]
     if 2 * (len(members) - members.count(host) - len(silent)) > len(members):
         return

@@ -1,7 +1,7 @@
 """This machine becomes a further host of a running cluster.
 
 1. It records its gateway and its slaves in the roster, which all hosts read (roster.py).
-2. With the same write, it takes a master and a member of etcd if no host has them, if their host is lost, or if that
+2. With the same write, it takes a master and an etcd member if no host has them, if their host is lost, or if that
    keeps them apart by zone (control_plane.py).
 3. Its processes start without data, and the leading master adds its slaves to the topology.
 
@@ -125,7 +125,7 @@ def new_processes(
 
 
 def taken_over(config: ClusterConfig, own: str, view: Any) -> list[str]:
-    """The master and the member of etcd that a new host gets, if any. Raises Rejected, Unavailable."""
+    """The master and the etcd member that a new host gets, if any. Raises Rejected, Unavailable."""
     if former := control_plane.names_on(replace(config, vacant=UNSET), own):
         return former  # they have been vacant since a host at this address retired
     for host in lost_hosts(view):
@@ -136,7 +136,7 @@ def taken_over(config: ClusterConfig, own: str, view: Any) -> list[str]:
         return vacant
     if (crowded := control_plane.crowded_host(config, own, view["master"])) is None:
         return []
-    if silent := control_plane.silent_members(config, crowded):
+    if silent := control_plane.silent_etcd_members(config, crowded):
         raise Unavailable(
             f"this host should get the master of {crowded}, but etcd doesn't answer on {silent[0]}"
         )

@@ -1,7 +1,7 @@
 """A host leaves its cluster for good, whether it still runs or not.
 
 1. The leading master moves its replicas to other hosts, and removes its slaves.
-2. The roster records that it has retired, and which host has its master and its member of etcd now (roster.py). The
+2. The roster records that it has retired, and which host has its master and its etcd member now (roster.py). The
    launchers stop and start their processes to match. If no host is free, those two are vacant until one joins.
 3. etcd removes the old member, which makes room for the new one.
 
@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from cluster.configuration.cluster_file import ClusterConfig
-from cluster.etcd.member import Member, is_of_new_cluster
+from cluster.etcd.member import EtcdMember, is_of_new_cluster
 from cluster.hosts import control_plane
 from cluster.hosts.presence import (
     away_names,
@@ -29,7 +29,7 @@ from cluster.local.directory.hosts import is_ours
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.moving.plan import Fleet, next_of_drain
 from quarkparsec.root.topology import Topology
-from quarkparsec.wire.member_status import Survival
+from quarkparsec.wire.health import Survival
 
 
 class Retirement(NamedTuple):
@@ -38,7 +38,7 @@ class Retirement(NamedTuple):
     replicas: int
     """How many have to move."""
     moved: dict[str, str]
-    """The new host of its master and of its member of etcd."""
+    """The new host of its master and of its etcd member."""
     change: Change
     before: Survival
     after: Survival
@@ -87,14 +87,14 @@ def plan(config: ClusterConfig, view: Any, host: str) -> Retirement:
     )
 
 
-def remove_member(folder: Path, roster: Roster, host: str) -> None:
+def remove_etcd_member(folder: Path, roster: Roster, host: str) -> None:
     """Have etcd remove the member that a retired host had, if it still has that. Raises Rejected, Unavailable."""
     config = roster.config
     if config.etcd is None or not is_of_new_cluster(config.etcd):
         return
     for name, endpoint in zip(config.etcd.names, config.etcd.endpoints, strict=True):
         if host in (endpoint.host, *roster.history.get(name, ())):
-            Member(folder, config.etcd, name).remove(host)
+            EtcdMember(folder, config.etcd, name).remove(host)
 
 
 def _check_goes_on(config: ClusterConfig, view: Any, host: str) -> None:

@@ -59,7 +59,7 @@ class Change(msgspec.Struct, frozen=True, omit_defaults=True):
     removed: tuple[str, ...] = ()
     """The slaves and gateways of that host."""
     vacant: tuple[str, ...] | None = None
-    """All masters and members of etcd that no host has from now on; None if they are the same as before."""
+    """All masters and etcd members that no host has from now on; None if they are the same as before."""
 
 
 class Roster:

@@ -1,4 +1,4 @@
-"""Runs the processes of one host, and follows the roster: its master and its member of etcd may come and go."""
+"""Runs the processes of one host, and follows the roster: its master and its etcd member may come and go."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import Authentication, ClusterConfig
 from cluster.disk.durable import make_folder, rename
 from cluster.disk.watched import version_of
-from cluster.etcd.member import HOST_FOLDER, Member
+from cluster.etcd.member import HOST_FOLDER, EtcdMember
 from cluster.following.keys import KEY_FILE
-from cluster.hosts import own_member
+from cluster.hosts import own_etcd
 from cluster.hosts.bundle import repack
 from cluster.hosts.joining import add_slaves
 from cluster.hosts.roster import Roster
@@ -56,13 +56,13 @@ class Host(NamedTuple):
     roster: Roster
     bundle: Path | None
 
-    def members(self, config: ClusterConfig) -> list[Member]:
-        """The members of etcd that are run here."""
-        return own_member.own_members(self.directory, config) if self.runs_etcd else []
+    def etcd_members(self, config: ClusterConfig) -> list[EtcdMember]:
+        """The etcd members that are run here."""
+        return own_etcd.own_members(self.directory, config) if self.runs_etcd else []
 
     def children(self, config: ClusterConfig) -> tuple[list[Child], list[Child]]:
-        """The members of etcd to run, and the other processes. Slaves and gateways stay as they were at the start."""
-        members = {each.name for each in self.members(config)}
+        """The etcd members to run, and the other processes. Slaves and gateways stay as they were at the start."""
+        members = {each.name for each in self.etcd_members(config)}
         masters = {each.name for each in config.masters}
         others = (self.names - masters) | (names_here(config) & masters)
         every = processes(self.config)
@@ -78,10 +78,10 @@ def is_retired(roster: Roster) -> bool:
 
 
 def put_aside_what_has_moved(host: Host) -> None:
-    """Move the data of a master and a member that another host has now: etcd would refuse it. Raises OSError."""
+    """Move the data of a master and etcd member that another host has now: etcd would refuse it. Raises OSError."""
     config, path = host.roster.config, host.directory.path
     folders = {each.name: path / each.name for each in config.masters}
-    if config.etcd is not None and not own_member.own_members(host.directory, config):
+    if config.etcd is not None and not own_etcd.own_members(host.directory, config):
         folders |= dict.fromkeys(config.etcd.names if host.runs_etcd else (), path / HOST_FOLDER)
     for name, folder in folders.items():
         *former, present = host.roster.history.get(name) or [""]
@@ -102,10 +102,10 @@ async def run(console: Console, host: Host, logs: LogOptions) -> None:
             "Give it its real address in /etc/hosts, and start again",
             style="yellow",
         )
-    own = host.members(host.config)
-    own_member.warn_of_taken_ports(console, own)
+    own = host.etcd_members(host.config)
+    own_etcd.warn_of_taken_ports(console, own)
     async with Watchdog(console, host.directory, members, logs) as of_etcd:
-        await until_one_ends([stop.wait(), own_member.until_protected(console, own)])
+        await until_one_ends([stop.wait(), own_etcd.until_protected(console, own)])
         if stop.is_set():
             return
         has_run = any((host.directory.path / name).exists() for name in host.names)
@@ -139,7 +139,7 @@ async def _follow_roster(
         await of_others.keep_only(others)
         await of_etcd.keep_only(members)
         put_aside_what_has_moved(host)
-        for member in () if host.runs_etcd else own_member.own_members(host.directory, config):
+        for member in () if host.runs_etcd else own_etcd.own_members(host.directory, config):
             if not has_data(member.folder):
                 warning = f"Warning: {member.name} belongs here now; start again with --join for its file"
                 console.print(warning, style="yellow")

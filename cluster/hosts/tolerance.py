@@ -8,7 +8,7 @@ from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import ClusterConfig
 from quarkparsec.root.survival import Quorum, majority, survival
 from quarkparsec.root.topology import Topology
-from quarkparsec.wire.member_status import Survival
+from quarkparsec.wire.health import Survival
 
 
 def survival_of(config: ClusterConfig, topology: Topology, away: Collection[str] = ()) -> Survival:
@@ -23,6 +23,6 @@ def survival_of(config: ClusterConfig, topology: Topology, away: Collection[str]
     numbered = enumerate(topology.groups)
     quorums = [quorum(f"the replicas of shard {i}", group.replicas) for i, group in numbered]
     if config.etcd is not None:
-        quorums.append(quorum("the members of etcd", config.etcd.names))
+        quorums.append(quorum("the etcd members", config.etcd.names))
     quorums.append(quorum("the masters", [each.name for each in config.masters], 1))
     return survival(quorums, config.zones or {})

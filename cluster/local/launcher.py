@@ -50,7 +50,7 @@ from cluster.local.console.banner import banner, known_keys
 from cluster.local.console.block_lines import Block, follow_blocks
 from cluster.local.console.troubles import Troubles, View
 from cluster.local.directory.admin_port import admin_client
-from cluster.local.directory.etcd_member import check_installed, member_names
+from cluster.local.directory.etcd_member import check_installed, etcd_member_names
 from cluster.local.directory.layout import DataDirectory, Options, Plan, check_options
 from cluster.local.directory.own_urls import public_url
 from cluster.local.directory.ports import PortReservations, reserve_client_ports, reserve_ports
@@ -368,7 +368,7 @@ def processes(config: ClusterConfig, *, dev: bool = False, in_memory: bool = Fal
     return [
         Child(name, (kind, "--name", name, *flags.get(kind, ())), shared.get(name))
         for kind, names in (
-            ("etcd", member_names(config)),
+            ("etcd", etcd_member_names(config)),
             ("master", [master.name for master in config.masters]),
             ("slave", [slave.name for slave in config.slaves if not dev]),
             ("gateway", list(gateways)),
@@ -569,7 +569,7 @@ async def leave_log(console: Console, directory: DataDirectory, logs: LogOptions
     console.print(
         f"{name} copies the last blocks from etcd before it goes on alone…", highlight=False
     )
-    members = [Child(member, ("etcd", "--name", member)) for member in member_names(config)]
+    members = [Child(member, ("etcd", "--name", member)) for member in etcd_member_names(config)]
     async with Watchdog(console, directory, members, logs) as watchdog:
         ended = await watchdog.run(Child(name, ("log", "leave", "--name", name)))
     if ended.status:
@@ -578,6 +578,6 @@ async def leave_log(console: Console, directory: DataDirectory, logs: LogOptions
 
 
 def _delete_log(directory: DataDirectory, config: ClusterConfig) -> None:
-    for name in (*member_names(config), *(master.name for master in config.masters[1:])):
+    for name in (*etcd_member_names(config), *(master.name for master in config.masters[1:])):
         with suppress(OSError):  # the master has left, so the configuration must follow
             delete_all(process_paths(directory.path / name))

@@ -20,7 +20,7 @@ from quarkparsec.placement.planner import Step
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView
-from quarkparsec.wire.member_status import MemberStatus
+from quarkparsec.wire.health import ClusterHealth
 from quarkparsec.wire.operations import SetAutopilot
 
 POLL_MS: Final = 20
@@ -66,7 +66,7 @@ class MasterAutopilot:
         counts = {each: block.summaries[each].transaction_count for each in block.participants}
         self._autopilot.committed(counts)
 
-    def tick(self, status: MemberStatus, eligibility: Eligibility) -> None:
+    def tick(self, status: ClusterHealth, eligibility: Eligibility) -> None:
         """Begin a step if one is due."""
         machine, is_moving = self._machine, bool(self._moves.mover.under_way)
         if is_moving and not self._autopilot.step:

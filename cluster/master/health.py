@@ -1,7 +1,7 @@
-"""Health monitor: the status of each member. The leading master keeps it, and tells gateways and standbys.
+"""Health monitor: the status of each process. The leading master keeps it, and tells gateways and standbys.
 
 quarkparsec/root/health.py puts together what is known. This module brings it the reports of slaves and standbys,
-the gateways that follow this master, and the answers of etcd's members, which are asked every second.
+the gateways that follow this master, and the answers of the etcd members, which are asked every second.
 If the member that leads is behind a lossy link, it is told to let the one on this master's host lead.
 """
 
@@ -32,9 +32,9 @@ from quarkparsec.types import Epoch
 from quarkparsec.versions import RELEASE
 from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.member_status import (
+from quarkparsec.wire.health import (
+    ClusterHealth,
     Measurement,
-    MemberStatus,
     SlaveReport,
     StandbyReport,
 )
@@ -51,7 +51,7 @@ class HealthMonitor:
         present_config: Callable[[], ClusterConfig],
         master: str,
         access: Access | None = None,
-        before: MemberStatus = NOBODY,
+        before: ClusterHealth = NOBODY,
         watch: LossWatch | None = None,
     ) -> None:
         """`access`: how to reach etcd, if there is one. `before`: what the last leading master said.
@@ -69,8 +69,8 @@ class HealthMonitor:
         self.hear_of_upkeep: Final = self._tracker.hear_of_upkeep
         self._host: Final = config.master(master).host
         self._watch: Final = watch or LossWatch()
-        self._own_member = ""
-        """The id of etcd's member on this host, if there is one."""
+        self._own_etcd_member = ""
+        """The id of the etcd member on this host, if there is one."""
         self._avoided: Set[str] = frozenset()
         self._asking: Final = [
             asyncio.get_running_loop().create_task(
@@ -86,7 +86,7 @@ class HealthMonitor:
             task.cancel()
 
     @property
-    def latest(self) -> MemberStatus:
+    def latest(self) -> ClusterHealth:
         """The result of the last look."""
         return self._tracker.latest
 
@@ -155,7 +155,7 @@ class HealthMonitor:
         return [each for some in await asyncio.gather(*others) for each in some or ()]
 
     async def _ask(self, member: ProcessId, access: Access) -> None:
-        """Ask one member of etcd again and again. Threads do it, because the client blocks."""
+        """Ask one etcd member again and again. Threads do it, because the client blocks."""
         loop, etcd = asyncio.get_running_loop(), Etcd(access)
         thread, (place,) = ThreadPoolExecutor(1, member.name), access.endpoints
         try:
@@ -167,9 +167,11 @@ class HealthMonitor:
                 else:
                     self._tracker.hear(member, leads=leads)
                     if place.host == self._host:
-                        self._own_member = its_id
-                    elif leads and place.host in self._avoided and self._own_member:
-                        await loop.run_in_executor(thread, _move_leader, etcd, self._own_member)
+                        self._own_etcd_member = its_id
+                    elif leads and place.host in self._avoided and self._own_etcd_member:
+                        await loop.run_in_executor(
+                            thread, _move_leader, etcd, self._own_etcd_member
+                        )
                 await asyncio.sleep(REPORT_MS / 1000)
         finally:
             thread.submit(etcd.close)
@@ -177,7 +179,7 @@ class HealthMonitor:
 
 
 def _sites(config: ClusterConfig) -> dict[ProcessId, Site]:
-    """Where the masters, the members of etcd and the gateways run."""
+    """Where the masters, the etcd members and the gateways run."""
     hosts = {ProcessId("master", each.name): each.host for each in config.masters}
     if config.etcd is not None:
         members = zip(config.etcd.names, config.etcd.endpoints, strict=True)
@@ -196,7 +198,7 @@ def _move_leader(etcd: Etcd, member: str) -> None:
         log.info("etcd's leader was behind a lossy link, so the member on this host leads it now")
 
 
-def _log_absences(before: MemberStatus, now: MemberStatus) -> None:
+def _log_absences(before: ClusterHealth, now: ClusterHealth) -> None:
     """Name the processes that have left. The master does that for slaves, at once."""
     were_there = {each.name for each in before.processes if each.away_since_s is None}
     for each in now.processes:

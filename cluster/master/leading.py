@@ -72,14 +72,14 @@ from quarkparsec.types import Recipient
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Work
-from quarkparsec.wire.load import ReadLoad
-from quarkparsec.wire.member_status import (
+from quarkparsec.wire.health import (
     Measurements,
     ReadMeasurements,
     SlaveReport,
     StandbyReport,
     Upkeep,
 )
+from quarkparsec.wire.load import ReadLoad
 from quarkparsec.wire.members import BeginAttesting, MemberQuery, ShareLandmarkSignatures
 from quarkparsec.wire.moves import MoveReport
 from quarkparsec.wire.network import (
@@ -159,7 +159,7 @@ class Master:
         self._filter: Final = FilterKeeper(self._directory)
         self._slaves: Final[dict[str, Connection]] = {}
         self._waiting_slaves: Final[dict[str, Connection]] = {}
-        """Slaves that are connected but not members, at most STRANGE_SLAVES_MAX."""
+        """Slaves that are connected but not added, at most STRANGE_SLAVES_MAX."""
         self._clearings: Final = Clearings()
         self._gateways: Final[set[Connection]] = set()
         self._next_look: asyncio.TimerHandle | None = None
@@ -298,7 +298,7 @@ class Master:
             case ReadMeasurements():
                 return await self._measure(connection)
             case ReadLoad():
-                minute, away = self.machine.balancer.minute, self.machine.members.away
+                minute, away = self.machine.balancer.minute, self.machine.shards.away
                 return report_load(minute, now_ms(), self._topology, away)
             case Follow():
                 self._health.hear(connection, message, self.machine.head.number)
@@ -432,7 +432,7 @@ class Master:
         self._tell_gateways(self._trouble_message())
 
     def _trouble_message(self) -> TroubleChanged:
-        away = {one.shard_id: one.absence for one in self.machine.members if not one.joined}
+        away = {one.shard_id: one.absence for one in self.machine.shards if not one.joined}
         return TroubleChanged(self._trouble, away, self._time.warning)
 
     @property
@@ -442,14 +442,14 @@ class Master:
     def _check_may_ask(self, peer: Peer, message: Message) -> None:
         """Raise Rejected for a query that a slave or another master may not send.
 
-        A slave that is not a member may send none.
+        A slave that hasn't been added may send none.
         """
         if (peer.role is Role.MASTER) != isinstance(message, ReadRootChain):
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
         if peer.role is not Role.SLAVE:
             return
         if self._topology.slave(peer.name) is None:
-            raise Rejected(f"{peer.name} is not a member of this cluster")
+            raise Rejected(f"{peer.name} is not part of this cluster")
         if not isinstance(message, ReadRootBlock | ReadRootHashes):
             raise Rejected(f"{peer.name} may not ask for {type(message).__name__}")
 
@@ -470,17 +470,17 @@ class Master:
             self.driver.step(LinkUp(shard_id))
 
     def _let_wait(self, name: str, connection: Connection) -> None:
-        """Keep the connection of a slave that is not a member until it is added. Raises Rejected."""
+        """Keep the connection of an unknown slave until it is added. Raises Rejected."""
         before = self._waiting_slaves.pop(name, None)
         if before is not None:
             before.close()
         if len(self._waiting_slaves) >= STRANGE_SLAVES_MAX:
             raise Rejected(
-                f"{name} is not a member of this cluster, and too many others are waiting to be added"
+                f"{name} is not part of this cluster, and too many others are waiting to be added"
             )
         self._waiting_slaves[name] = connection
         connection.notify(_topology_message(self._topology))
-        log.info("%s is connected, but not a member yet; admin_addSlave adds it", name)
+        log.info("%s is connected, but not added yet; admin_addSlave adds it", name)
 
     def _report_loss(self, name: str) -> None:
         if self.driver.failed.done():  # it is this master that leaves
@@ -495,7 +495,7 @@ class Master:
 
     def _report_exclusion(self, effect: Excluded) -> None:
         slave = self._topology.holder(effect.shard_id)
-        is_unexpected = slave in self._slaves and not self.machine.members[effect.shard_id].is_held
+        is_unexpected = slave in self._slaves and not self.machine.shards[effect.shard_id].is_held
         log.log(
             logging.WARNING if is_unexpected else logging.INFO,
             "shard %d is excluded from new epochs: %s; unless it returns, read the log of %s",
@@ -570,12 +570,12 @@ class Master:
         self._gateways.add(connection)
 
     async def _measure(self, asker: Connection) -> Measurements:
-        busy = sum(one.joined and one.work is Work.READY for one in self.machine.members)
+        busy = sum(one.joined and one.work is Work.READY for one in self.machine.shards)
         own = [Metric.SHARDS_WITH_WORK.at(busy), *self._time.measure(), *self._meter.measure()]
         return Measurements(own + await self._health.measure_others(asker))
 
     def _is_applied(self) -> bool:
-        return self.machine.members.are_caught_up(self.machine.head.number)
+        return self.machine.shards.are_caught_up(self.machine.head.number)
 
     def _stepped(self) -> None:
         self._meter.follow(time.monotonic(), self.machine.state, self._is_applied)

@@ -21,8 +21,8 @@ from quarkparsec.root.failover.leader_transfer import is_own_loss
 from quarkparsec.root.failover.packet_loss import PacketLoss
 from quarkparsec.root.topology import Topology
 
-HANDOVER_REST_MS: Final = 60_000
-"""How long a member that has handed over may lead if it is elected again. All hosts may lose packets."""
+TRANSFER_REST_MS: Final = 60_000
+"""How long an etcd member that has stepped down may lead if it is elected again. All hosts may lose packets."""
 
 log = logging.getLogger("master")
 
@@ -35,7 +35,7 @@ class LossWatch:
         self.topology: Topology | None = None
         """The last one that this master has seen."""
         self.has_etcd_leader = False
-        """Whether the member of etcd on this host leads the others."""
+        """Whether the etcd member on this host leads the others."""
 
     def lossy(self) -> frozenset[str]:
         """The slaves behind lossy links, also if they aren't connected now."""
@@ -47,7 +47,7 @@ class LossWatch:
         return self.topology is not None and is_own_loss(self.topology, self.lossy())
 
     async def run(self, access: Access, host: str) -> None:
-        """Watch etcd's member on this master's host, if there is one, until the task is cancelled."""
+        """Watch the etcd member on this master's host, if there is one, until the task is cancelled."""
         own = tuple(each for each in access.endpoints if each.host == host)
         if len(own) != 1:
             await asyncio.Event().wait()
@@ -65,14 +65,14 @@ class LossWatch:
             with suppress(Rejected, Unavailable):  # it is asked again
                 _, self.has_etcd_leader = await loop.run_in_executor(thread, etcd.identify)
                 if attempts and not self.has_etcd_leader:
-                    log.info("this host loses packets, so its member of etcd leads no more")
-                    attempts, rests_until_ms = 0, now_ms() + HANDOVER_REST_MS
+                    log.info("this host loses packets, so its etcd member leads no more")
+                    attempts, rests_until_ms = 0, now_ms() + TRANSFER_REST_MS
                 elif self.has_etcd_leader and self.has_own_loss() and now_ms() >= rests_until_ms:
                     attempts += 1
-                    await loop.run_in_executor(thread, _hand_over, etcd, attempts)
+                    await loop.run_in_executor(thread, _transfer_leadership, etcd, attempts)
 
 
-def _hand_over(etcd: Etcd, attempt: int) -> None:
+def _transfer_leadership(etcd: Etcd, attempt: int) -> None:
     """Each attempt is for the next member, because one may be down."""
     if others := etcd.other_members():
         etcd.move_leader(others[attempt % len(others)])

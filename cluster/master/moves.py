@@ -49,7 +49,7 @@ from quarkparsec.wire.pools import AwaitCollected
 from quarkparsec.wire.session import Role
 
 SETTLE_MS: Final = 6_000
-"""The longest wait of an operator's request for shards to settle. That is more than a leader's handover may take."""
+"""The longest wait of an operator's request for shards to settle. That is more than a leader transfer may take."""
 
 SETTLE_POLL_MS: Final = 10
 """How often a waiting request looks whether the shards have settled."""
@@ -91,13 +91,13 @@ class MasterMoves:
         return self.mover.view()
 
     async def settle(self) -> None:
-        """Wait while a shard's leader hands over, or a shard is about to join again after a change.
+        """Wait while a leader transfer is under way, or a shard is about to join again after a change.
 
-        Both are brief, and the master begins handovers by itself, so neither may make an operator's request fail.
+        Both are brief, and the master begins transfers by itself, so neither may make an operator's request fail.
         """
         deadline_ms = now_ms() + SETTLE_MS
         while not self.mover.under_way and now_ms() < deadline_ms:
-            if not any(member.is_changing(now_ms()) for member in self._machine.members):
+            if not any(shard.is_changing(now_ms()) for shard in self._machine.shards):
                 return
             await asyncio.sleep(SETTLE_POLL_MS / 1000)
 

@@ -117,7 +117,7 @@ class RuleOrders:
         Rejected."""
         block, before, after, recorded_by, proposal = self._machine.check_change(change)
         if before.members and before.quorum != after.quorum:
-            self._machine.role.certifier.check_can_hand_off(now_ms())
+            self._machine.role.certifier.check_can_change_members(now_ms())
         if not is_dry_run:
             self._driver.run(lambda: self._machine.change_rules(now_ms(), change))
             recording = await self._until(recorded_by)

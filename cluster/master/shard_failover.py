@@ -1,6 +1,6 @@
 """Shard failover: replaces the leaders that are away or unable, and lets the first replicas lead again later.
 
-quarkparsec/root/failover/appointments.py decides when a shard needs another leader, and who that is.
+quarkparsec/root/failover/promotions.py decides when a shard needs another leader, and who that is.
 This module asks the replicas what they have, and runs the timer.
 """
 
@@ -18,21 +18,21 @@ from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.interfaces.effects import WakeAt
 from quarkparsec.limits import RESPONSE_TIMEOUT_MS
-from quarkparsec.root.failover.appointments import (
+from quarkparsec.root.failover.eligibility import Eligibility
+from quarkparsec.root.failover.promotions import (
     FAILOVER_POLL_MS,
-    Appointments,
     AskReplica,
     Effect,
     Event,
-    LeaderAppointed,
     LookAround,
+    Promotions,
     ReplicaAnswered,
+    ReplicaPromoted,
     Resize,
     Resized,
     RootStepped,
     TransferFailed,
 )
-from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.wire.replication import ReadReplica, ReplicaState
 
@@ -40,7 +40,7 @@ log = logging.getLogger("master")
 
 
 class ShardFailover:
-    """The driver of `Appointments`."""
+    """The driver of `Promotions`."""
 
     def __init__(
         self,
@@ -57,13 +57,13 @@ class ShardFailover:
         self._machine: Final = machine
         self._driver: Final = driver
         self._slaves: Final = slaves
-        self._appointments: Final = Appointments(now_ms(), machine, eligibility)
+        self._promotions: Final = Promotions(now_ms(), machine, eligibility)
         self._asking: Final[set[asyncio.Task[None]]] = set()
         self._loop: Final = asyncio.get_running_loop()
         self._timer = self._loop.call_later(FAILOVER_POLL_MS / 1000, self._look_around)
 
     def close(self) -> None:
-        """Appoint nobody any more."""
+        """Promote nobody any more."""
         self._timer.cancel()
         for task in self._asking:
             task.cancel()
@@ -77,7 +77,7 @@ class ShardFailover:
         """Take a step within the root machine's driver, so that a bug stops the master, which then starts again."""
 
         def step() -> list[Any]:
-            for effect in self._appointments.step(now_ms(), event):
+            for effect in self._promotions.step(now_ms(), event):
                 self._carry_out(effect)
             return []
 
@@ -96,9 +96,9 @@ class ShardFailover:
                 self._timer = self._loop.call_later((at_ms - now_ms()) / 1000, self._look_around)
             case Resize():
                 self._fill_up()
-            case LeaderAppointed(shard_id, slave, ""):
+            case ReplicaPromoted(shard_id, slave, ""):
                 log.info("%s leads shard %d now", slave, shard_id)
-            case LeaderAppointed(shard_id, slave, former):
+            case ReplicaPromoted(shard_id, slave, former):
                 log.info("%s leads shard %d now, instead of %s", slave, shard_id, former)
             case TransferFailed(shard_id, slave, reason):
                 log.warning(

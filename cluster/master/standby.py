@@ -48,9 +48,9 @@ from quarkparsec.root.health import NOBODY
 from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import Position
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.member_status import (
+from quarkparsec.wire.health import (
+    ClusterHealth,
     Measurements,
-    MemberStatus,
     ReadMeasurements,
     StandbyReport,
 )
@@ -255,7 +255,7 @@ class StandbyLink:
         raise InvalidInput(f"a standby doesn't answer {type(message).__name__}")
 
     def notice(self, connection: Connection, message: Message) -> None:
-        if isinstance(message, MemberStatus):
+        if isinstance(message, ClusterHealth):
             self.heard = message
             asked_ms, self._asked_ms, here_ms = self._asked_ms, None, awake_or_asleep_ms()
             # An answer that has waited, perhaps for this process, tells a time that is past.

@@ -10,7 +10,7 @@ from cluster.metrics.catalogue import Metric
 from cluster.runtime.driver import Driver, awake_or_asleep_ms, clock_ahead_ms, now_ms
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import ClockRead
-from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.health import Measurement
 from quarkparsec.wire.operations import ClockOrder, ClockStatus, ConfirmClock
 
 LOG_MS: Final = 60_000

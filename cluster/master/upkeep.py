@@ -9,7 +9,7 @@ from cluster.bus.upkeep import read_upkeep
 from cluster.disk.watched import version_of
 from cluster.following.keys import KEY_FILE, read_keys
 from quarkparsec.errors import InvalidInput
-from quarkparsec.wire.member_status import Upkeep
+from quarkparsec.wire.health import Upkeep
 
 
 def master_upkeep(folder: Path) -> Upkeep:

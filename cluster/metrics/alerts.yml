@@ -19,7 +19,7 @@ groups:
         annotations:
           summary: "No master leads, or it accepts no new work"
           description: >-
-            `quarkparsec status` says why. Start the masters and the members of etcd that are away, or make room on
+            `quarkparsec status` says why. Start the masters and the etcd members that are away, or make room on
             the master's disk.
 
       # A follower makes no blocks of its own.

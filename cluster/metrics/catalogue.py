@@ -14,7 +14,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import Final, Literal
 
-from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.health import Measurement
 
 BUCKETS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 """The upper bounds in all histograms: from a cached read to the time after which a process is considered lost."""

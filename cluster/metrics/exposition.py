@@ -13,7 +13,7 @@ from prometheus_client import core, generate_latest
 from prometheus_client.registry import Collector
 
 from cluster.metrics.catalogue import BUCKETS_S, Metric
-from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.health import Measurement
 
 _BOUNDS: Final = (*map(str, BUCKETS_S), "+Inf")
 

@@ -9,7 +9,7 @@ from cluster.metrics.catalogue import Metric
 from cluster.metrics.measuring import Durations, measure_process
 from quarkparsec.jsonrpc.rpc_error import INTERNAL_ERROR, UNAVAILABLE
 from quarkparsec.jsonrpc.service import RequestCounts
-from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.health import Measurement
 
 
 class GatewayMeter:

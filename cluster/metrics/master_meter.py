@@ -16,7 +16,7 @@ from cluster.metrics.catalogue import Metric
 from cluster.metrics.measuring import Durations, measure_disk, measure_process
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, State, WritingRootBlock
 from quarkparsec.types import Lane
-from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.health import Measurement
 
 _LANES: Final[dict[int, str]] = {
     lane: lane.name.lower() for lane in (Lane.IN_SHARD, Lane.TICKETS, Lane.TRANSFERS)

@@ -20,7 +20,7 @@ import psutil
 from cluster.metrics.catalogue import BUCKETS_S, Metric
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.member_status import Measurement, Measurements, ReadMeasurements
+from quarkparsec.wire.health import Measurement, Measurements, ReadMeasurements
 
 _STARTED_S: Final = time.time()
 """Read once. What Linux reports changes when the clock is set, which would look like a restart."""

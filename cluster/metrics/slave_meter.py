@@ -1,6 +1,6 @@
 """What a slave counts, once for each committed block of a shard that it leads, and for each fault.
 
-Backup replicas count nothing, and aborted epochs have no committed blocks. A block that had to be replayed isn't
+Secondaries count nothing, and aborted epochs have no committed blocks. A block that had to be replayed isn't
 counted either, because the process that built it may have done so. The counts stay here when a shard moves away.
 
 Prometheus sees no increase in the first value of a series. So the totals have no label for the shard: they exist from
@@ -25,7 +25,7 @@ from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.shard.events import BlockCommitted, RoundFailed, RunsUndone
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Lane, ShardId
-from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.health import Measurement
 
 log = logging.getLogger("shard")
 

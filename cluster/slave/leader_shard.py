@@ -3,7 +3,7 @@
 If the shard has other replicas, `replication.leader` copies to them what the machine writes.
 
 When the shard is split, its thread makes the database of the new half, so nothing is written meanwhile. Transactions
-in the pool whose accounts belong to the new half are handed over to it.
+in the pool whose accounts belong to the new half are passed on to it.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import (
     BlockCommitted,
     DatabaseSplit,
-    HandOver,
     RoundFailed,
     RunsUndone,
     SplitDatabase,
+    SplitPool,
 )
 from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.shard.machine import ShardMachine
@@ -50,8 +50,8 @@ from quarkparsec.shard.states import (
 from quarkparsec.shard.txpool.starvation import StarvationDetector
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.epoch import FromShard
+from quarkparsec.wire.health import ReplicaReport, ReplicaStage
 from quarkparsec.wire.lanes import LaneMessages
-from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
 from quarkparsec.wire.queries import QueryRequest, Response
 
 
@@ -75,10 +75,10 @@ class Siblings(Protocol):
         """A shard has admitted or committed transactions."""
 
     def half_created(self, shard_id: ShardId) -> None:
-        """The database of a new half is complete. Open the shard, unless it is open or waits for `hand_over`."""
+        """The database of a new half is complete. Open the shard, unless it is open or waits for `split_pool`."""
 
-    def hand_over(self, effect: HandOver) -> None:
-        """Hand over the waiting transactions of a new half, and open it."""
+    def split_pool(self, effect: SplitPool) -> None:
+        """Give a new half its waiting transactions, and open it."""
 
     def tell_replica(self, order: ToReplica) -> None:
         """Send a message to another replica of a shard."""
@@ -264,8 +264,8 @@ class LeaderShard(OpenShard):
             self._meter.count_faults(self.shard_id, effect)
         elif isinstance(effect, SplitDatabase):
             self._split(effect)
-        elif isinstance(effect, HandOver):
-            self._siblings.hand_over(effect)
+        elif isinstance(effect, SplitPool):
+            self._siblings.split_pool(effect)
         elif isinstance(effect, ToReplica):
             self._siblings.tell_replica(effect)
 

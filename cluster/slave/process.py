@@ -59,12 +59,12 @@ from quarkparsec.wire import queries
 from quarkparsec.wire.copies import BuildFirstStates, CopyQuery
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced
-from quarkparsec.wire.lanes import LaneMessages
-from quarkparsec.wire.member_status import (
+from quarkparsec.wire.health import (
     Condition,
     ReadMeasurements,
     SlaveReport,
 )
+from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.moves import MoveOrder
 from quarkparsec.wire.operations import ClearPools, MakeReady
 from quarkparsec.wire.pools import AwaitCollected, OpenSync, SyncPools, SyncWanted
@@ -269,7 +269,7 @@ class Slave:
     def _check_belongs(self, peer: Peer) -> None:
         """Raise Rejected for a slave that isn't in the known topology."""
         if peer.role is Role.SLAVE and not self.registry.knows(peer.name):
-            raise Rejected(f"{peer.name} is not a member of this cluster")
+            raise Rejected(f"{peer.name} is not part of this cluster")
 
     def _check_may_ask(self, peer: Peer, message: Message) -> None:
         """Raise Rejected for a slave whose request isn't about a copy of a shard, a call, or waiting transactions."""

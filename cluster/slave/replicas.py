@@ -20,10 +20,10 @@ from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.shard_folders import ShardFolders
 from cluster.limits import DISK_LOOK_MS
 from cluster.runtime.driver import now_ms
-from cluster.slave.backup_shard import BackupShard
 from cluster.slave.first_state import open_filled, open_in_thread, takes_long
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
+from cluster.slave.secondary_shard import SecondaryShard
 from cluster.slave.shard_copy import SendRequest, ShardCopy
 from quarkparsec.errors import Unavailable
 from quarkparsec.interfaces.effects import Tick
@@ -46,7 +46,7 @@ from quarkparsec.replication.lifecycle import (
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.member_status import ReplicaReport, ReplicaStage
+from quarkparsec.wire.health import ReplicaReport, ReplicaStage
 from quarkparsec.wire.moves import MoveId
 from quarkparsec.wire.replication import FromLeader
 
@@ -116,14 +116,14 @@ class Replicas:
             for effect in self.lifecycle.step(now_ms(), event):
                 self._carry_out(effect, may_block=may_block)
 
-    def shard(self, shard_id: ShardId) -> BackupShard | None:
-        """A backup replica, if its database is open."""
+    def shard(self, shard_id: ShardId) -> SecondaryShard | None:
+        """A secondary, if its database is open."""
         shard = self._running.get(shard_id)
-        return shard if isinstance(shard, BackupShard) else None
+        return shard if isinstance(shard, SecondaryShard) else None
 
-    def open(self) -> list[BackupShard]:
-        """The backup replicas whose databases are open."""
-        return [each for each in self._running.values() if isinstance(each, BackupShard)]
+    def open(self) -> list[SecondaryShard]:
+        """The secondaries whose databases are open."""
+        return [each for each in self._running.values() if isinstance(each, SecondaryShard)]
 
     def hear(self, message: FromLeader) -> None:
         """Take a leader's message."""
@@ -135,7 +135,7 @@ class Replicas:
         shard = self._running.get(shard_id)
         if isinstance(shard, LeaderShard):
             return shard.report()
-        if isinstance(shard, BackupShard) and shard.machine.is_attached:
+        if isinstance(shard, SecondaryShard) and shard.machine.is_attached:
             return ReplicaReport(shard_id, ReplicaStage.FOLLOWING, shard.epoch)
         stage, _ = self.lifecycle.status(shard_id)
         return ReplicaReport(shard_id, stage, 0, self.reason(shard_id))
@@ -246,7 +246,7 @@ class Replicas:
                 shard: OpenShard = self._leaders.bring_up(shard_id, store, group)
             else:
                 tell = partial(self._peers.tell, group.leader)
-                shard = BackupShard(self._genesis, shard_id, store, group.term, tell, self.step)
+                shard = SecondaryShard(self._genesis, shard_id, store, group.term, tell, self.step)
                 shard.driver.start()
             on_failure.pop_all()
         self._running[shard_id] = shard

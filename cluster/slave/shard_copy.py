@@ -39,7 +39,7 @@ from quarkparsec.wire.queries import Encoded
 from quarkparsec.wire.root_queries import ReadRootBlock
 
 CLOSE_BEHIND_MS: Final = 250
-"""A copy that can catch up within this time is close enough for the handover. The shard pauses for about as long."""
+"""A copy that can catch up within this time is close enough for the cutover. The shard pauses for about as long."""
 
 CATCHING_UP_MS_MAX: Final = 300_000
 """A copy that isn't close by then never will be: the shard works faster than the copy can follow."""
@@ -161,7 +161,7 @@ class ShardCopy:
                 pass
 
     async def _follow(self) -> bool:
-        """Catch up with the shard. Returns whether that was quick enough for the handover."""
+        """Catch up with the shard. Returns whether that was quick enough for the cutover."""
         began = time.monotonic()
         while not await self._follow_some():
             pass

@@ -31,15 +31,15 @@ from quarkparsec.replication.leader import ReplicaSaid
 from quarkparsec.replication.lifecycle import HalfMade
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup, Topology
-from quarkparsec.shard.events import HandOver
+from quarkparsec.shard.events import SplitPool
 from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Down, FromShard, HeadAdvanced
-from quarkparsec.wire.lanes import LaneMessages
-from quarkparsec.wire.member_status import (
+from quarkparsec.wire.health import (
     Measurements,
     ReplicaReport,
 )
+from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.replication import StreamReport
 
 log = logging.getLogger("slave")
@@ -157,10 +157,10 @@ class ShardRegistry:
         """Any open replica that is here. Raises Elsewhere, Unavailable."""
         if not self.replicas.lifecycle.follows(shard_id):
             return await self.led_shard(shard_id)
-        backup = self.replicas.shard(shard_id)
-        if backup is None:
+        secondary = self.replicas.shard(shard_id)
+        if secondary is None:
             raise Unavailable(f"{self._name} is still copying shard {shard_id}")
-        return backup
+        return secondary
 
     def open_shards(self) -> list[OpenShard]:
         """The shards whose databases are open."""
@@ -247,12 +247,12 @@ class ShardRegistry:
         self._peers.tell(order.slave, order.message)
 
     def hear_replica(self, slave: str, report: StreamReport) -> None:
-        """A backup replica reports to the leader here."""
+        """A secondary reports to the leader here."""
         shard = self.led.get(report.shard_id)
         if shard is not None and shard.leader is not None:
             shard.driver.step(ReplicaSaid(slave, report))
 
-    def hand_over(self, effect: HandOver) -> None:
+    def split_pool(self, effect: SplitPool) -> None:
         self.pools.take(effect.waiting)
         self.half_created(effect.shard_id)
 

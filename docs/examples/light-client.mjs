@@ -253,7 +253,7 @@ async function changeQuorum(state, block, certificate) {
   check(block.number >= former.since, 'the changes of the members are out of order')
   if (certificate) {
     const { number, hash } = await checkCertificate(chain, certificate, former)
-    check(number === block.number && hash === block.hash, "a handoff has another block's certificate")
+    check(number === block.number && hash === block.hash, "a boundary has another block's certificate")
   } else {
     check(isAppointed(block), 'a change of the members has neither a certificate nor an appointment')
     appointments = await checkAppointment(chain, block, former, quorum)
@@ -409,7 +409,7 @@ export class LightClient {
     }
   }
 
-  /** L3. `place` orders the changes, of which one block can have two: an appointment, and then a handoff. */
+  /** L3. `place` orders the changes, of which one block can have two: an appointment, and then a boundary. */
   async #followMembers(state) {
     for (let pages = 0; check(pages < MAX_PAGES, 'too many changes of the members'); pages++) {
       const page = list(await this.#call('qp_getMemberChanges', toHex(state.seen)), 16)

@@ -27,7 +27,7 @@ from typing import Any, ClassVar, Final
 from quarkparsec.types import ShardId
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.lanes import MemberWrites, Needs, Outgoing
+from quarkparsec.wire.lanes import CallWrites, Needs, Outgoing
 
 
 class AgentStage(Enum):
@@ -100,12 +100,12 @@ class Agent:
         return self._roll_back(self.locks)
 
     def commit(
-        self, now_ms: int, position: int, writes: Mapping[ShardId, Sequence[MemberWrites]]
+        self, now_ms: int, position: int, writes: Mapping[ShardId, Sequence[CallWrites]]
     ) -> list[Outgoing]:
         """Give each shard back what the batch has changed. `position`: that of its last transaction."""
         self._now_ms, self._wanted = now_ms, None
         # Whoever changes what the batch has only read must come after it, too. So each shard hears the last position.
-        last = MemberWrites(position, self.ticket, ())
+        last = CallWrites(position, self.ticket, ())
         commits = {
             shard: lanes.CommitTicket(
                 self.ticket, self.attempt, position, (), (*writes[shard], last)

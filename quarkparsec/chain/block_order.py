@@ -97,7 +97,7 @@ class BlockOrder:
         return run.shard_id, index - run.shift.transactions
 
     def merge(self, by_shard: Mapping[ShardId, Sequence[T]]) -> list[T]:
-        """One list for the block, from lists that have a member for each transaction of a shard."""
+        """One list for the block, from lists that have an item for each transaction of a shard."""
         return [by_shard[run.shard_id][each] for run in self.runs for each in run.positions]
 
     def _add(self, run: Run) -> None:

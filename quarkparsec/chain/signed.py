@@ -183,16 +183,16 @@ def appointment_fault(
     owner: Recipient | None,
     quorum: Quorum,
     *,
-    after_handoff: bool = False,
+    after_boundary: bool = False,
 ) -> str:
     """Why rules don't begin with an appointment of this owner, or of these members; "" if they do.
 
-    `after_handoff`: the members have changed meanwhile, so the text names them only if it brings these back.
+    `after_boundary`: the members have changed meanwhile, so the text names them only if it brings these back.
     """
     if not quorum.members:
         is_signed = owner is not None and appointer(genesis, rules, parent_hash) == owner
         return "" if is_signed else "the owner hasn't appointed the block's producer"
-    others = rules.quorum if (rules.quorum[:2] == quorum[:2]) == after_handoff else None
+    others = rules.quorum if (rules.quorum[:2] == quorum[:2]) == after_boundary else None
     try:
         text = _text_of(genesis, rules, parent_hash, others)
         summary = appointment_summary(text, rules.revision)

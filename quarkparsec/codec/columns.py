@@ -36,6 +36,6 @@ def scalars(values: Sequence[int]) -> list[bytes]:
 
 
 def lists(*columns: Iterable[bytes]) -> list[bytes]:
-    """The encodings of lists. Each has one member of every column, and those are encoded already."""
+    """The encodings of lists. Each has one item of every column, and those are encoded already."""
     payloads = list(map(b"".join, zip(*columns, strict=False)))
     return list(map(add, map(_list_prefix, map(len, payloads)), payloads))

@@ -13,14 +13,14 @@ from typing import Final, NamedTuple
 from quarkparsec.errors import InvalidInput
 
 PART_BYTES: Final = 2**20
-"""A part has at most this size, unless it is one member that isn't an object."""
+"""A part has at most this size, unless it is one field that isn't an object."""
 
 # The groups are atomic. Possessive ones end at a wrong position before Python 3.11.5.
 _STRING: Final = rb'"(?>[^"\\]*+(?:\\.[^"\\]*+)*)"'
 _FLAT: Final = rb'\{(?>(?:[^"{}]++|%b)*)\}' % _STRING
 _NESTED: Final = rb'\{(?>(?:[^"{}]++|%b|%b)*)\}' % (_STRING, _FLAT)
-_MEMBERS: Final = re.compile(rb'(?:(?>(?:[^"{}\[\],]++|%b|%b)+),)+' % (_STRING, _NESTED))
-"""Members that are at most two objects deep, each with the comma after it."""
+_FIELDS: Final = re.compile(rb'(?:(?>(?:[^"{}\[\],]++|%b|%b)+),)+' % (_STRING, _NESTED))
+"""Fields that are at most two objects deep, each with the comma after it."""
 _NAME: Final = re.compile(rb"\s*+%b\s*+:\s*+" % _STRING)
 _TO_SEPARATOR: Final = re.compile(rb'(?:[^"{}\[\],]++|%b)*' % _STRING)
 _TO_BRACKET: Final = re.compile(rb'(?:[^"{}\[\]]++|%b){0,10000}' % _STRING)
@@ -31,16 +31,16 @@ _AS_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 
 
 class Part(NamedTuple):
-    """Some members of an object."""
+    """Some fields of an object."""
 
     text: bytes | mmap
     start: int
     stop: int
     large: LargeObject | None = None
-    """If this is set, the part is only the name of one member, and this is its value."""
+    """If this is set, the part is only the name of one field, and this is its value."""
 
     def alone(self) -> bytes:
-        """An object with only these members. A large value is null there."""
+        """An object with only these fields. A large value is null there."""
         value = b"" if self.large is None else b"null"
         return b"{%b%b}" % (self.text[self.start : self.stop], value)
 
@@ -55,16 +55,16 @@ class LargeObject:
         self._start: Final = start
 
     def parts(self) -> Iterator[Part]:
-        """All members, in order. Raises InvalidInput."""
+        """All fields, in order. Raises InvalidInput."""
         text, start = self._text, self._start + 1
         while True:
-            if found := _MEMBERS.match(text, start, start + PART_BYTES):
+            if found := _FIELDS.match(text, start, start + PART_BYTES):
                 yield Part(text, start, found.end() - 1)
                 start = found.end()
                 continue
             if (name := _NAME.match(text, start)) is None:
                 return  # the object is empty
-            stop = _end_of_member(text, name.end())
+            stop = _end_of_field(text, name.end())
             if stop - start > PART_BYTES and text[name.end()] in b"{":
                 yield Part(text, start, name.end(), LargeObject(text, name.end(), stop))
             else:
@@ -74,7 +74,7 @@ class LargeObject:
             start = stop + 1
 
 
-def _end_of_member(text: bytes | mmap, position: int) -> int:
+def _end_of_field(text: bytes | mmap, position: int) -> int:
     """Where the comma or the brace is that follows the value at a position."""
     depth, slow_until = 0, position + PART_BYTES
     while True:

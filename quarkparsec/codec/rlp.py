@@ -41,7 +41,7 @@ _from_bytes: Final = int.from_bytes
 def encode(item: Item) -> bytes:
     """The encoding of a byte string or a (nested) list."""
     if isinstance(item, list):
-        return wrap_list(b"".join([encode(member) for member in item]))
+        return wrap_list(b"".join([encode(each) for each in item]))
     return encode_bytes(item)
 
 
@@ -61,9 +61,9 @@ def encode_scalar(value: int) -> bytes:
     return _STRING_PREFIXES[size] + value.to_bytes(size, "big")
 
 
-def encode_sequence(encoded_members: Iterable[bytes]) -> bytes:
-    """The encoding of a list whose members are already encoded."""
-    return wrap_list(b"".join(encoded_members))
+def encode_sequence(encoded_items: Iterable[bytes]) -> bytes:
+    """The encoding of a list whose items are already encoded."""
+    return wrap_list(b"".join(encoded_items))
 
 
 def wrap_list(payload: bytes) -> bytes:
@@ -124,7 +124,7 @@ def decode(encoded: bytes) -> Item:
     is_list, start, end = _header(encoded, 0, len(encoded))
     if end != len(encoded):
         raise InvalidInput("rlp: bytes after the item")
-    return _members(encoded, start, end, 1) if is_list else encoded[start:end]
+    return _items(encoded, start, end, 1) if is_list else encoded[start:end]
 
 
 def decode_list(encoded: bytes, offset: int = 0) -> list[Item]:
@@ -135,25 +135,25 @@ def decode_list(encoded: bytes, offset: int = 0) -> list[Item]:
     _, start, end = _header(encoded, offset, size)
     if end != size:
         raise InvalidInput("rlp: bytes after the list")
-    return _members(encoded, start, end, 1)
+    return _items(encoded, start, end, 1)
 
 
 def split_list(encoded: bytes) -> list[bytes]:
-    """The members of an encoded list, still encoded. Raises InvalidInput."""
+    """The items of an encoded list, still encoded. Raises InvalidInput."""
     if not encoded or encoded[0] < 0xC0:
         raise InvalidInput("rlp: expected a list")
     _, offset, end = _header(encoded, 0, len(encoded))
     if end != len(encoded):
         raise InvalidInput("rlp: bytes after the list")
-    members = []
+    items = []
     while offset < end:
-        # A hash is the most common member of a trie node, so it is handled here.
+        # A hash is the most common item of a trie node, so it is handled here.
         stop = offset + 33 if encoded[offset] == 0xA0 else _header(encoded, offset, end)[2]
-        members.append(encoded[offset:stop])
+        items.append(encoded[offset:stop])
         offset = stop
     if offset != end:
         raise InvalidInput("rlp: item longer than its list")
-    return members
+    return items
 
 
 def list_payload_offset(encoded: bytes, offset: int = 0) -> int:
@@ -162,32 +162,32 @@ def list_payload_offset(encoded: bytes, offset: int = 0) -> int:
     return offset + 1 if prefix <= 0xF7 else offset + 1 + prefix - 0xF7
 
 
-def _members(encoded: bytes, offset: int, end: int, depth: int) -> list[Item]:
+def _items(encoded: bytes, offset: int, end: int, depth: int) -> list[Item]:
     if depth > DEPTH_MAX:
         raise InvalidInput("rlp: lists nested too deep")
-    members: list[Item] = []
+    items: list[Item] = []
     while offset < end:
         prefix = encoded[offset]
         # The most common forms are handled here, because this loop reads every transaction.
         if prefix < 0x80:
-            members.append(encoded[offset : offset + 1])
+            items.append(encoded[offset : offset + 1])
             offset += 1
         elif prefix < 0xB8 and prefix != 0x81:
             stop = offset + prefix - 0x7F
-            members.append(encoded[offset + 1 : stop])
+            items.append(encoded[offset + 1 : stop])
             offset = stop
         elif prefix == 0xC0 and depth < DEPTH_MAX:
-            members.append([])
+            items.append([])
             offset += 1
         else:
             is_list, start, stop = _header(encoded, offset, end)
-            members.append(
-                _members(encoded, start, stop, depth + 1) if is_list else encoded[start:stop]
+            items.append(
+                _items(encoded, start, stop, depth + 1) if is_list else encoded[start:stop]
             )
             offset = stop
     if offset != end:
         raise InvalidInput("rlp: item longer than its list")
-    return members
+    return items
 
 
 def _header(encoded: bytes, offset: int, end: int) -> tuple[bool, int, int]:

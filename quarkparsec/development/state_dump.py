@@ -1,6 +1,6 @@
 """The latest state of all shards in the format of `anvil_dumpState`: JSON in gzip.
 
-anvil only takes a block's number together with the block. So the number and the time have a member of their own.
+anvil only takes a block's number together with the block. So the number and the time have a field of their own.
 """
 
 from __future__ import annotations

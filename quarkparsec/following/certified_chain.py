@@ -53,12 +53,12 @@ def check_members(genesis: Genesis, reader: Reader) -> Authority:
     for block in successions_of(genesis, reader):
         if authority.has_members and is_appointed(block):
             authority = authority.after(block, None)
-        is_handoff = (
+        is_boundary = (
             authority.has_members and rules_after(genesis, block).quorum != authority.tenure.quorum
         )
-        if is_handoff and block.number <= proved:
-            authority = authority.after(block, stored.of_handoff(block.number))
-        else:  # the members after a later handoff certify nothing until that has a certificate
+        if is_boundary and block.number <= proved:
+            authority = authority.after(block, stored.of_boundary(block.number))
+        else:  # the members after a later boundary certify nothing until that has a certificate
             authority = authority.after_valid(block)
     if not rules.members or authority.tenure[:3] != (rules.producer, rules.owner, rules.quorum):
         raise InvalidInput("no successions lead to the last block's producer and members")

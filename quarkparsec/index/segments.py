@@ -45,7 +45,7 @@ TRANSACTIONS_MAX: Final = 2**16
 """A transaction's number has the lower half of a posting. No block has that many."""
 
 BLOCKS_MAX: Final = 2**32
-"""A bitmap's members have 32 bits. Only development chains skip so many blocks."""
+"""A bitmap's items have 32 bits. Only development chains skip so many blocks."""
 
 _ANCHORED_BYTES: Final = 1_024
 """The beginning of a header's row that has the whole header. The legs after it can be large."""

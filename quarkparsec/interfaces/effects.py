@@ -14,7 +14,7 @@ driver must carry them out:
 4. WakeAt: send `Tick()` at that time. A newer WakeAt replaces the last one. Extra ticks are harmless.
 
 All other effects are announcements; their classes say what they mean. When a shard is split, it asks its driver for
-more (`quarkparsec.shard.events`: Divide, HandOver). These must be done in order, after the writes that came before
+more (`quarkparsec.shard.events`: Divide, SplitPool). These must be done in order, after the writes that came before
 them.
 
 After an exception in a step, the machine's state is undefined: stop it, and start it again from its store.

@@ -24,9 +24,9 @@ from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.jsonrpc.limits import RPC_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.streams import (
-    Members,
+    Items,
     Stream,
-    members,
+    items,
     streamed_list,
     streamed_object,
 )
@@ -106,13 +106,13 @@ def stream_block(node: Node, block: RootBlock, full: bool) -> Stream:
     """A block with its transactions, or only with their hashes."""
     block_mark, body_bytes = mark(block), 0
 
-    async def transactions() -> Members:
+    async def transactions() -> Items:
         nonlocal body_bytes
         count = 0
         async for some in _stored(node, block, has_receipts=False):
             entries = [each.entry for each in some]
             body_bytes += sum(len(as_item(each.raw)) for each in entries)
-            yield members(
+            yield items(
                 [
                     transaction_view(decode_transaction(each.raw, each.sender), block_mark, index)
                     for index, each in enumerate(entries, count)
@@ -147,11 +147,11 @@ async def stream_raw_block(node: Node, block: RootBlock) -> Stream:
     yield after.hex().encode() + b'"'
 
 
-async def raw_receipts(node: Node, block: RootBlock) -> Members:
+async def raw_receipts(node: Node, block: RootBlock) -> Items:
     """The receipts of a block, each in its consensus encoding."""
 
     def encode(some: Sequence[_Mined]) -> bytes:
-        return members(
+        return items(
             [
                 data(receipt.encode(start.gas + receipt.gas_used - receipt.cumulative_gas_used))
                 for _, _, receipt, start in some
@@ -163,7 +163,7 @@ async def raw_receipts(node: Node, block: RootBlock) -> Members:
         yield await node.render_view(logs, partial(encode, some))
 
 
-async def receipts(node: Node, block: RootBlock, find_reasons: FindReasons) -> Members:
+async def receipts(node: Node, block: RootBlock, find_reasons: FindReasons) -> Items:
     """The receipts of a block."""
     block_mark, waited_ms = mark(block), 0
     async for some in _mined(node, block):
@@ -177,11 +177,11 @@ async def receipts(node: Node, block: RootBlock, find_reasons: FindReasons) -> M
                 view = receipt_view(transaction, receipt, block_mark, start)
                 views.append(with_reason(view, reason))
                 continue
-            yield members(views) + b","
+            yield items(views) + b","
             views.clear()
             async for piece in stream_receipt(entry, receipt, block_mark, start):
                 yield piece
-        yield members(views)
+        yield items(views)
 
 
 def stream_receipt(entry: BodyEntry, receipt: Receipt, block: BlockMark, start: Offsets) -> Stream:
@@ -196,7 +196,7 @@ def stream_receipt(entry: BodyEntry, receipt: Receipt, block: BlockMark, start: 
     return streamed_object("logs", streamed_list(found), others)
 
 
-async def logs(node: Node, block: RootBlock, wanted: LogFilter) -> Members:
+async def logs(node: Node, block: RootBlock, wanted: LogFilter) -> Items:
     """The logs of a block that match a filter."""
     block_mark = mark(block)
     async for some in _mined(node, block):
@@ -212,11 +212,11 @@ async def logs(node: Node, block: RootBlock, wanted: LogFilter) -> Members:
 
 async def _logs_of(
     entry: BodyEntry, receipt: Receipt, block: BlockMark, start: Offsets, wanted: LogFilter
-) -> Members:
+) -> Items:
     transaction_hash, index = data(keccak(entry.raw)), quantity(start.transactions)
     for first in range(0, len(receipt.logs), PIECE_LOGS_MAX):
         some = enumerate(receipt.logs[first : first + PIECE_LOGS_MAX], start.logs + first)
-        yield members(
+        yield items(
             [
                 log_view(log, block, transaction_hash, index, log_index)
                 for log_index, log in some

@@ -62,9 +62,9 @@ class Client(NamedTuple):
     add_bytes: Callable[[int], bool]
     """Makes room for more bytes of the answer. Once there is none, it always returns False."""
     batch_limiter: AbstractAsyncContextManager[object]
-    """Limits how many members of batches run at once for this client's network. A member runs inside this context."""
+    """Limits how many batched requests run at once for this client's network. Each runs inside this context."""
     may_wait: bool = True
-    """Whether a request may wait for a block. Only the first members of a batch may, because others wait for them."""
+    """Whether a request may wait for a block. Only the first ones of a batch may, because others wait for them."""
     subscriber: Subscriber | None = None
     """The client as a subscriber; None if the connection only carries answers, as over HTTP."""
     refusal: Callable[[str], RpcError | None] | None = None

@@ -12,7 +12,7 @@ An implementation must keep these rules:
   the state after the shard's last block ≤ e.
 - The cluster finds the account that a query is about: a contract where it lives, a user at home. With a `key`, a
   user's account is recipient ‖ key, read in the key's shard as it appears under that key (state/visibility.py).
-- A method that takes a sequence returns one answer for each member, in the same order. The sequence may be empty.
+- A method that takes a sequence returns one answer for each item, in the same order. The sequence may be empty.
 - If a query can't be answered now, the node raises `Unavailable`; if it never can be again, `PrunedHistory`. A
   malformed transaction raises `InvalidInput`. One that breaks a rule raises `Rejected`, with geth's message. Any
   other exception is a bug, and the client gets "internal error".
@@ -53,8 +53,8 @@ from quarkparsec.types import (
 )
 from quarkparsec.wire.development import Order, Settings
 from quarkparsec.wire.envelope import Message
+from quarkparsec.wire.health import ClusterHealth, Starving
 from quarkparsec.wire.load import LoadReport
-from quarkparsec.wire.member_status import MemberStatus, Starving
 from quarkparsec.wire.network import NetworkOrder, NetworkStatus
 from quarkparsec.wire.operations import ClockOrder, ClockStatus, Moves, Operation, RulesChanged
 from quarkparsec.wire.overrides import Overrides
@@ -198,7 +198,7 @@ class ClusterView(NamedTuple):
     slaves: tuple[SlaveStatus, ...]
     master: str
     """The master that leads, or led last."""
-    member_status: MemberStatus
+    cluster_health: ClusterHealth
     """Who is there, and what the replicas do, as the leading master knows it."""
     replica_count: int
     """How many replicas each shard should have."""
@@ -220,7 +220,7 @@ class ClusterView(NamedTuple):
         """The transaction that has starved longest in a shard. A follower makes no blocks, so it starves none."""
         if self.network.follows:
             return None
-        replicas = self.member_status.replicas[shard_id : shard_id + 1]
+        replicas = self.cluster_health.replicas[shard_id : shard_id + 1]
         return next((each.starving for some in replicas for each in some if each.starving), None)
 
 

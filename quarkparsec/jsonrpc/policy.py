@@ -27,7 +27,7 @@ from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX
 from quarkparsec.jsonrpc.proxies import TrustedProxies
 
 ANY: Final = "*"
-"""The member of a list that allows everything."""
+"""The item of a list that allows everything."""
 
 LOCALHOST: Final = "localhost"
 """The name of this machine. On the list of origins, it allows all pages that come from there."""

@@ -3,15 +3,15 @@
 All exceptions end here. Expected ones become errors with geth's messages. Any other becomes "internal error", and its
 details go to the operator, never to the client.
 
-A batch is answered in order, `RPC_BATCH_PARALLEL_MAX` members at a time. If a method can run many requests at once,
-consecutive ones count as one member. So a sender's transactions reach the pool in order and in a single message.
+A batch is answered in order, `RPC_BATCH_PARALLEL_MAX` units at a time. If a method can run many requests at once,
+consecutive ones count as one unit. So a sender's transactions reach the pool in order and in a single message.
 Once the answers exceed `RPC_BATCH_RESPONSE_BYTES_MAX`, the remaining requests are refused without running.
 
 Reads that travel together share a short time and a small answer. One that needs more is postponed, and becomes a
-member of its own, so the limits above hold for it. It would fall behind a later request that changes the state, so
+unit of its own, so the limits above hold for it. It would fall behind a later request that changes the state, so
 reads only travel together if the whole batch has one method.
 
-The members of all batches of one network take turns, so a single request doesn't wait behind thousands.
+The units of all batches of one network take turns, so a single request doesn't wait behind thousands.
 
 The size of each answer is counted as soon as it is made. If the server has no room for it, the whole body gets no
 answer, which leaves the room to requests that are nearly done. A streamed answer is made while it is sent, so a body
@@ -105,7 +105,7 @@ class _Refusal(NamedTuple):
 
 
 _Unit = Union[list[_Call], _Refusal]
-"""A member of a batch: one or more calls of the same method, or a request that is refused without running."""
+"""A unit of a batch: one or more calls of the same method, or a request that is refused without running."""
 
 
 class RequestCounts:
@@ -177,11 +177,13 @@ class Service:
         while waiting:
             wave = [waiting.popleft() for _ in range(min(len(waiting), RPC_BATCH_PARALLEL_MAX))]
             if spent_bytes > RPC_BATCH_RESPONSE_BYTES_MAX:
-                wave = [_too_large(call) for unit in wave for call in _members(unit)]
+                wave = [_too_large(call) for unit in wave for call in _requests_of(unit)]
             results = await self._together([self._in_turn(unit, client) for unit in wave])
             check_budget(client)
             postponed: list[_Unit] = []
-            for request, answer in zip(chain(*map(_members, wave)), chain(*results), strict=True):
+            for request, answer in zip(
+                chain(*map(_requests_of, wave)), chain(*results), strict=True
+            ):
                 if answer is None:
                     postponed.append([cast("_Call", request)])
                 else:
@@ -234,7 +236,7 @@ class Service:
 
     async def _run(self, unit: _Unit) -> Answers:
         if isinstance(unit, _Refusal) or len(unit) == 1 or not (run := unit[0].method.run_many):
-            return [await self._run_alone(each) for each in _members(unit)]
+            return [await self._run_alone(each) for each in _requests_of(unit)]
         try:
             outcomes = await run(self._node, [call.arguments for call in unit])
             return [
@@ -345,7 +347,7 @@ def check_budget(client: Client) -> None:
         raise Unavailable(_NO_ROOM)
 
 
-def _members(unit: _Unit) -> Sequence[_Call | _Refusal]:
+def _requests_of(unit: _Unit) -> Sequence[_Call | _Refusal]:
     return [unit] if isinstance(unit, _Refusal) else unit
 
 

@@ -13,19 +13,19 @@ from quarkparsec.codec.json_text import to_json
 Stream = AsyncIterator[bytes]
 """The pieces of one JSON text, from an asynchronous generator."""
 
-Members = AsyncIterator[bytes]
-"""The pieces of a list's members, with a comma before each member."""
+Items = AsyncIterator[bytes]
+"""The pieces of a list's items, with a comma before each item."""
 
 Reply = bytes | Stream
 """What a server sends for a request or a body."""
 
 
-def members(values: Sequence[object]) -> bytes:
-    """A piece of `Members`."""
+def items(values: Sequence[object]) -> bytes:
+    """A piece of `Items`."""
     return b"," + to_json(values)[1:-1] if values else b""
 
 
-async def streamed_list(pieces: Members) -> Stream:
+async def streamed_list(pieces: Items) -> Stream:
     """A list."""
     yield b"["
     is_first = True
@@ -38,7 +38,7 @@ async def streamed_list(pieces: Members) -> Stream:
 async def streamed_object(
     name: str, value: Stream, others: Callable[[], Mapping[str, object]]
 ) -> Stream:
-    """An object with one long member. There must be `others`, which are made after it."""
+    """An object with one long field. There must be `others`, which are made after it."""
     yield b"{%b:" % to_json(name)
     async for piece in value:
         yield piece

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import msgspec
 
-from quarkparsec.chain.genesis.format_2 import members_of
+from quarkparsec.chain.genesis.format_2 import fields_of
 from quarkparsec.codec.json_text import read_typed_json
 
 OLD_MASTER: Final = "master"
@@ -26,7 +26,7 @@ class _OldConfig(msgspec.Struct):
 
 def is_old_config(text: bytes) -> bool:
     """Whether a cluster.json has the fields of format 2."""
-    fields = members_of(text)
+    fields = fields_of(text)
     return "master" in fields and "masters" not in fields
 
 
@@ -36,7 +36,7 @@ def current_config(text: bytes) -> bytes:
         return text
     old = read_typed_json(text, _OldConfig)
     kept = {
-        name: raw for name, raw in members_of(text).items() if name not in old.__struct_fields__
+        name: raw for name, raw in fields_of(text).items() if name not in old.__struct_fields__
     }
     gateway = {"name": "gateway-0", **old.gateway, "admin": old.admin}
     if not old.gateway_in_master:

@@ -59,7 +59,7 @@ from quarkparsec.moving.states import (
     Underway,
     WritingTopology,
 )
-from quarkparsec.root.membership import REJOIN_MS
+from quarkparsec.root.shard_tracker import REJOIN_MS
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import Move, Topology
 from quarkparsec.types import ShardId
@@ -83,11 +83,11 @@ from quarkparsec.wire.operations import DrainView, Moves
 MOVE_SILENCE_MS: Final = 15_000
 """A slave that copies a shard reports every second. After this long without a report, it is considered lost."""
 
-MOVE_HANDOVER_MS: Final = 10_000
-"""A shard doesn't work during the handover. If that takes longer, the shard stays where it was."""
+MOVE_CUTOVER_MS: Final = 10_000
+"""A shard doesn't work during the cutover. If that takes longer, the shard stays where it was."""
 
 MOVE_DEFERRAL_MS: Final = 20_000
-"""How long a move waits for its hold. A handover may have it for 5 s, and the shard may take as long to join."""
+"""How long a move waits for its hold. A leader transfer may have it for 5 s, and the join may take as long."""
 
 MOVE_RETRY_MS: Final = 250
 """The pause before a move asks again for its hold, or for a copy from a new leader."""
@@ -251,13 +251,13 @@ class Mover:
         return now
 
     def _hold(self, now: AwaitingCopy, _: CopyCaughtUp) -> State:
-        self._show(stage=MoveStage.HANDING_OVER)
+        self._show(stage=MoveStage.CUTOVER)
         self._deferral_ends_ms = self._now_ms + MOVE_DEFERRAL_MS
         return self._ask_for_hold(now.move)
 
     def _ask_for_hold(self, move: Underway) -> State:
         # first, because a refusal comes at once, and sets an earlier time
-        self._wait(MOVE_HANDOVER_MS)
+        self._wait(MOVE_CUTOVER_MS)
         self._effects.append(HoldShard(move.shard_id))
         return AwaitingHold(move)
 
@@ -335,7 +335,7 @@ class Mover:
         move = now.move
         for name in (move.source, move.target):
             self._tell(name, EndMove(move.shard_id, move.id))
-        # Without a hold of its own, it would release that of a leader's handover.
+        # Without a hold of its own, it would release that of a leader transfer.
         if not isinstance(now, AwaitingCopy | Deferred | AwaitingLeader):
             self._effects.append(ReleaseShard(move.shard_id))
 

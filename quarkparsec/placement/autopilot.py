@@ -32,7 +32,7 @@ from quarkparsec.root.load.minute import WINDOW_MS, LastMinute
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView, StepView
-from quarkparsec.wire.member_status import MemberStatus, ReplicaReport, ReplicaStage, SlaveReport
+from quarkparsec.wire.health import ClusterHealth, ReplicaReport, ReplicaStage, SlaveReport
 
 LOOK_MS: Final = 2_000
 """The time between two looks. By then, the slaves have reported what the last step has led to."""
@@ -75,7 +75,7 @@ class Situation(NamedTuple):
     """What the rest of the master knows."""
 
     topology: Topology
-    status: MemberStatus
+    status: ClusterHealth
     able: Set[str]
     """The slaves that can lead (`root.failover.eligibility`)."""
     is_changing: bool = False
@@ -186,7 +186,7 @@ class Autopilot:
     # --- watching
 
     def _watch_slaves(
-        self, now_ms: int, now_s: int, status: MemberStatus, settings: AutopilotSettings
+        self, now_ms: int, now_s: int, status: ClusterHealth, settings: AutopilotSettings
     ) -> None:
         """Rules 2 and 3. The wall clock only says how long a slave was away before this master."""
         slaves = {it.name: it.away_since_s for it in status.processes if it.kind == "slave"}

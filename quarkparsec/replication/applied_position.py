@@ -21,7 +21,7 @@ def read_applied_position(reader: Reader) -> AppliedPosition:
 
 
 def read_replica(reader: Reader) -> ReplicaState:
-    """What the master needs to know when it appoints a leader. Raises Corrupt."""
+    """What the master needs to know when it promotes a replica. Raises Corrupt."""
     blocks = BlockStore(reader)
     last, sealed = blocks.last_header(read_head(reader)), blocks.sealed_record()
     hashes = (last.hash,) if sealed is None else (last.hash, sealed.block.hash)

@@ -1,4 +1,4 @@
-"""Runs a shard's machine, and copies its writes to the backup replicas: step(now, event) → effects.
+"""Runs a shard's machine, and copies its writes to the secondaries: step(now, event) → effects.
 
 To the machine, the replicas are one disk. It asks for a write, and a synced write counts as done once a majority of
 the replicas has it, this one included. So what the machine promises survives the loss of any minority: a sealed block
@@ -6,7 +6,7 @@ is on a majority of the disks before the master hears of it, and a split goes on
 
 1. The first write of a stream includes the sealed record that this disk has. Only once a majority has it, the shard
    joins. Otherwise the master could commit a block that is on this disk only.
-2. If a majority can't be reached for long, the leader stops. The master then appoints another replica. The leader may
+2. If a majority can't be reached for long, the leader stops. The master then promotes another replica. The leader may
    be the one that is cut off. A leader that has never reached a majority waits: stopping again wouldn't help.
 3. Unsynced writes don't wait. They are applied blocks, which a replica can make again from its sealed record.
 4. A synced write is done once a quorum has it: a majority of the replicas that the topology names now.
@@ -30,7 +30,7 @@ from quarkparsec.wire.epoch import Seal
 from quarkparsec.wire.replication import AppliedPosition, StreamId, StreamReport
 
 REPLICA_ABSENT_MS: Final = 1_500
-"""A backup replica that has missed three reports may be cut off."""
+"""A secondary that has missed three reports may be cut off."""
 
 MAJORITY_TIMEOUT_MS: Final = 2_000
 """A leader that hasn't heard from a majority for this long stops, and another replica can lead."""
@@ -39,7 +39,7 @@ _ALONE: Final = "it can't reach a majority of its replicas"
 
 
 class ReplicaSaid(NamedTuple):
-    """A backup replica has reported what it has."""
+    """A secondary has reported what it has."""
 
     slave: str
     report: StreamReport
@@ -83,7 +83,7 @@ class Leader:
         """The number of a split that this disk hasn't finished."""
         self._waiting: Final[list[_Pending]] = []
         self._heard_ms: Final[dict[str, int]] = {}
-        """When each backup replica last reported."""
+        """When each secondary last reported."""
         self._alone_since_ms: int | None = None
         """Since when a majority has been silent, if it hasn't always been."""
 
@@ -93,9 +93,9 @@ class Leader:
         return self._stream.applied_position
 
     @property
-    def backups(self) -> dict[str, Progress]:
-        """The attached backup replicas, by slave."""
-        return self._stream.backups
+    def secondaries(self) -> dict[str, Progress]:
+        """The attached secondaries, by slave."""
+        return self._stream.secondaries
 
     @property
     def next(self) -> int:
@@ -116,7 +116,7 @@ class Leader:
         return self._follow(now_ms, [first._replace(batch=self._sealed | first.batch), *others])
 
     def step(self, now_ms: int, event: Any) -> list[Any]:
-        """Handle an event of the machine, of a backup replica, or of the topology. Raises Unavailable (rule 2)."""
+        """Handle an event of the machine, of a secondary, or of the topology. Raises Unavailable (rule 2)."""
         match event:
             case ReplicaSaid():
                 if event.slave in self._replicas:
@@ -157,9 +157,9 @@ class Leader:
         effects: list[Any] = list(self._stream.take())
         while self._waiting and self._is_safe(self._waiting[0].number):
             number, event, _ = self._waiting.pop(0)
-            copies = 1 + sum(each.confirmed > number for each in self.backups.values())
+            copies = 1 + sum(each.confirmed > number for each in self.secondaries.values())
             invariant(
-                2 * copies > len(self._replicas) and self.backups.keys() <= self._replicas,
+                2 * copies > len(self._replicas) and self.secondaries.keys() <= self._replicas,
                 "replication rule 4: a synced write is done once a quorum has it",
             )
             effects += self._follow(now_ms, self._machine.step(now_ms, event))
@@ -174,7 +174,7 @@ class Leader:
             raise Unavailable(_ALONE)
 
     def _check_company(self, now_ms: int) -> None:
-        """Give up if too few backup replicas report. Without them, a round may fail before any write: their slaves
+        """Give up if too few secondaries report. Without them, a round may fail before any write: their slaves
         have other shards (rule 2).
 
         If this process was paused, the first event finds only old reports. So a later one confirms the silence.

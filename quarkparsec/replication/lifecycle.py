@@ -8,7 +8,7 @@
 2. One thing at a time uses a database. The driver answers each `Task` with `Done` or `Failed`. Closing cancels the
    task before it, which then gets no answer.
 3. A leader that fails stays down until the cause is gone (`shard.failure`). Only the master can replace it.
-4. A backup replica that is behind executes the blocks that it has missed. If those aren't enough, or its database is
+4. A secondary that is behind executes the blocks that it has missed. If those aren't enough, or its database is
    damaged or missing, it copies the leader's. The old one stays until the copy is complete: it may be the only one.
 5. If the leader can't help, a sound database is opened again. It may have the last block, and have to lead.
 6. A database of another release is never replaced. The replica stops until an operator takes it away.
@@ -25,11 +25,11 @@ from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.errors import Corrupt, Incompatible, Outdated, PrunedHistory
 from quarkparsec.interfaces.effects import Tick
-from quarkparsec.replication.backup_replica import FellBehind
+from quarkparsec.replication.secondary import FellBehind
 from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.shard.failure import ShardFailure, judge
 from quarkparsec.types import ShardId
-from quarkparsec.wire.member_status import ReplicaStage
+from quarkparsec.wire.health import ReplicaStage
 
 REPLICA_RETRY_MS: Final = 1_000
 """A replica that can't catch up, because its leader or the master is away, tries again after this time."""
@@ -82,7 +82,7 @@ Event = Topology | Done | Failed | FellBehind | HalfMade | Tick
 
 
 class OpenReplica(NamedTuple):
-    """Open the database, and run the machine of the leader or of a backup replica."""
+    """Open the database, and run the machine of the leader or of a secondary."""
 
     shard_id: ShardId
     group: ShardGroup
@@ -133,7 +133,7 @@ class LeaderStopped(NamedTuple):
 
 
 class Setback(NamedTuple):
-    """For the log: a backup replica has a new reason not to follow, and goes to this stage."""
+    """For the log: a secondary has a new reason not to follow, and goes to this stage."""
 
     shard_id: ShardId
     stage: ReplicaStage

@@ -1,11 +1,11 @@
-"""The leader's writes in order, and how many of them each backup replica has.
+"""The leader's writes in order, and how many of them each secondary has.
 
-Each write has a number, and the last ones are kept. A backup replica attaches at the first write after its applied
+Each write has a number, and the last ones are kept. A secondary attaches at the first write after its applied
 position. If that one is gone, the replica is *behind*: it catches up by blocks or by a copy, and tries again. At the
 leader's own applied position it always attaches, because it can't get further by itself.
 
-Writes are sent as soon as they are made. A backup replica that doesn't keep up gets no more than it has room for.
-Whatever was lost on the way is sent again when the backup replica's report shows that it got nowhere.
+Writes are sent as soon as they are made. A secondary that doesn't keep up gets no more than it has room for.
+Whatever was lost on the way is sent again when the secondary's report shows that it got nowhere.
 """
 
 from __future__ import annotations
@@ -35,16 +35,16 @@ from quarkparsec.wire.replication import (
 )
 
 REPLICA_SILENCE_MS: Final = 5_000
-"""A backup replica that is silent for this long gets no more writes until it reports again."""
+"""A secondary that is silent for this long gets no more writes until it reports again."""
 
 KEPT_WRITES_BYTES_MAX: Final = 32 * 2**20
-"""A leader keeps its last writes for backup replicas that were away for a moment: some seconds at full speed."""
+"""A leader keeps its last writes for secondaries that were away for a moment: some seconds at full speed."""
 
 KEPT_WRITES_MAX: Final = 4_096
-"""Writes that a leader keeps for its backup replicas. An epoch has two."""
+"""Writes that a leader keeps for its secondaries. An epoch has two."""
 
 UNCONFIRMED_BYTES_MAX: Final = 8 * 2**20
-"""A backup replica that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
+"""A secondary that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
 
 WRITE_PART_BYTES: Final = 2**20
 """Larger writes are sent in parts, so that other messages on the connection don't wait for long."""
@@ -64,7 +64,7 @@ class _Kept(NamedTuple):
 
 @dataclass(slots=True)
 class Progress:
-    """What is known of a backup replica."""
+    """What is known of a secondary."""
 
     confirmed: int
     """The replica has written everything below this number."""
@@ -81,8 +81,8 @@ class WriteStream:
     def __init__(
         self, shard_id: ShardId, stream: StreamId, applied_position: AppliedPosition
     ) -> None:
-        self.backups: Final[dict[str, Progress]] = {}
-        """The attached backup replicas, by slave."""
+        self.secondaries: Final[dict[str, Progress]] = {}
+        """The attached secondaries, by slave."""
         self._shard_id: Final = shard_id
         self._id: Final = stream
         self._applied_position = applied_position
@@ -119,38 +119,38 @@ class WriteStream:
         return number
 
     def hear(self, now_ms: int, slave: str, report: StreamReport) -> None:
-        """A backup replica reports what it has."""
+        """A secondary reports what it has."""
         is_in_stream = report.reached.stream == self._id
-        if not (is_in_stream and slave in self.backups):
+        if not (is_in_stream and slave in self.secondaries):
             self._attach(now_ms, slave, report.applied_position)
-        if is_in_stream and (progress := self.backups.get(slave)) is not None:
+        if is_in_stream and (progress := self.secondaries.get(slave)) is not None:
             self._hear_of_progress(now_ms, progress, report.reached.number)
             self._push(now_ms, slave, progress)
 
     def confirmed(self, number: int) -> int:
-        """How many backup replicas have written this."""
-        return sum(progress.confirmed > number for progress in self.backups.values())
+        """How many secondaries have written this."""
+        return sum(progress.confirmed > number for progress in self.secondaries.values())
 
     def attached(self, now_ms: int) -> tuple[str, ...]:
         """The slaves whose replicas would get the next write."""
-        heard = self.backups.items()
+        heard = self.secondaries.items()
         return tuple(name for name, it in heard if now_ms - it.heard_ms <= REPLICA_SILENCE_MS)
 
     def forget(self, slaves: frozenset[str]) -> None:
         """Forget the replicas on all slaves but these."""
-        for slave in self.backups.keys() - slaves:
-            del self.backups[slave]
+        for slave in self.secondaries.keys() - slaves:
+            del self.secondaries[slave]
 
     def take(self) -> list[ToReplica]:
         """The messages to send now."""
         taken, self._outbox = self._outbox, []
         return taken
 
-    # --- backup replicas
+    # --- secondaries
 
     def _attach(self, now_ms: int, slave: str, applied_position: AppliedPosition) -> None:
-        """A backup replica comes from another stream, from a restart, or from a long silence."""
-        self.backups.pop(slave, None)
+        """A secondary comes from another stream, from a restart, or from a long silence."""
+        self.secondaries.pop(slave, None)
         number = self._applied_positions.get(applied_position)
         if (
             number is None and not applied_position.epoch
@@ -168,10 +168,10 @@ class WriteStream:
             self._outbox.append(
                 ToReplica(slave, Behind(self._shard_id, self._id, applied_position))
             )
-        # Otherwise the backup is ahead: a power cut has cost the leader its last writes. It will make them again.
+        # Otherwise the secondary is ahead: a power cut has cost the leader its last writes. It will make them again.
 
     def _follow(self, now_ms: int, slave: str, number: int) -> None:
-        progress = self.backups[slave] = Progress(number, number, now_ms, now_ms)
+        progress = self.secondaries[slave] = Progress(number, number, now_ms, now_ms)
         self._push(now_ms, slave, progress)
 
     def _hear_of_progress(self, now_ms: int, progress: Progress, number: int) -> None:
@@ -185,13 +185,13 @@ class WriteStream:
             progress.confirmed = progress.sent = number
 
     def _push(self, now_ms: int, slave: str, progress: Progress) -> None:
-        """Send what the backup replica lacks, as far as it has room."""
+        """Send what the secondary lacks, as far as it has room."""
         if progress.confirmed < self._first:
-            del self.backups[slave]  # its next report tells where it stands
+            del self.secondaries[slave]  # its next report tells where it stands
             return
         invariant(
             progress.confirmed <= progress.sent <= self.next,
-            "a backup replica confirms only writes that it was sent",
+            "a secondary confirms only writes that it was sent",
         )
         on_the_way = sum(
             self._kept[number - self._first].size_bytes
@@ -223,7 +223,7 @@ class WriteStream:
         # Without a commit since, a replica at this position has missed only the records of rounds that are over.
         self._applied_positions.setdefault(self._applied_position, self._first)
         self.forget(frozenset(self.attached(now_ms)))
-        for slave, progress in list(self.backups.items()):
+        for slave, progress in list(self.secondaries.items()):
             self._push(now_ms, slave, progress)
 
     def _parts(self, number: int, packed: bytes, *, sync: bool) -> Iterator[Write]:

@@ -18,8 +18,8 @@ from quarkparsec.limits import RESPONSE_TIMEOUT_MS
 from quarkparsec.root.survival import present_survival
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.member_status import (
-    MemberStatus,
+from quarkparsec.wire.health import (
+    ClusterHealth,
     ProcessKind,
     ProcessView,
     ReplicaReport,
@@ -28,7 +28,7 @@ from quarkparsec.wire.member_status import (
     Upkeep,
 )
 
-NOBODY: Final = MemberStatus([], [])
+NOBODY: Final = ClusterHealth([], [])
 
 
 class ProcessId(NamedTuple):
@@ -62,7 +62,7 @@ class _Present:
 class HealthTracker:
     """Everybody that the leading master knows of."""
 
-    def __init__(self, now_ms: int, before: MemberStatus = NOBODY) -> None:
+    def __init__(self, now_ms: int, before: ClusterHealth = NOBODY) -> None:
         """`before` is what the last leading master said. Those who were there have some time to connect."""
         self.latest = before
         """The result of the last look."""
@@ -133,7 +133,7 @@ class HealthTracker:
         now_s: int,
         processes: Mapping[ProcessId, Site],
         groups: Sequence[ShardGroup],
-    ) -> MemberStatus:
+    ) -> ClusterHealth:
         """Who is there of those who should be, and what the replicas in `groups` do. `now_s` is the wall clock."""
         if now_ms >= self._began_ms + RESPONSE_TIMEOUT_MS:
             while self._awaited:

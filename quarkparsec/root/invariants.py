@@ -73,10 +73,10 @@ def check_answers(state: State) -> None:
         )
 
 
-def check_appointment(state: State, shard_id: ShardId) -> None:
+def check_promotion(state: State, shard_id: ShardId) -> None:
     """Rule 7: the shard has just got another leader."""
     is_written = isinstance(state, WritingRootBlock) and shard_id in state.block.participants
     invariant(
         not (is_written or takes_part(state, shard_id)),
-        "root rule 7: a leader is appointed only while its shard is in no round",
+        "root rule 7: a replica is promoted only while its shard is in no round",
     )

@@ -12,7 +12,7 @@ at the end lists the events that each state handles. Rules, which `invariants` c
 3. A `Join` is answered with a `Welcome` only once the fate of the sealed block that it reports is known: its epoch is
    committed, or its round is over. If that round is still open, the report counts as `Sealed`.
 4. A message without an answer is repeated. The shards' answers are idempotent, and so is counting them.
-5. Answers count only from joined members and for the current round.
+5. Answers count only from joined shards and for the current round.
 6. A shard never applies a block that isn't on the root chain. So if one has more than the root chain, the root chain
    has lost its end, and the master stops. Otherwise, it would begin a second history.
 7. A shard gets another leader only while no round can commit a block of the former one.
@@ -45,12 +45,12 @@ from quarkparsec.root.epoch_plan import missing_participants, next_lane
 from quarkparsec.root.failover.shard_failover import has_block
 from quarkparsec.root.following.importer import Importer, lane_fault, named_fault, result_fault
 from quarkparsec.root.following.role import ALONE, NetworkSettings, Role
-from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.orders import Orders, seal_order
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.retention.window import Retention, Window
 from quarkparsec.root.rule_changes import Outlook, RuleChanges
 from quarkparsec.root.schedule import Schedule, TicketSupply
+from quarkparsec.root.shard_tracker import ShardTracker, TrackedShard
 from quarkparsec.root.states import (
     AllUpgraded,
     AwaitingLane,
@@ -114,14 +114,14 @@ class RootMachine:
         self.clock: Final = ChainClock(genesis, store, self.importer, self._effects)
         self._rule_changes: Final = RuleChanges(genesis, store, self.role, self._effects)
         self._head = chain.head()
-        self._members: Final = Membership(self._head.shard_count, self.term, self._effects)
-        self._orders: Final = Orders(chain, self.term, self._members, self._effects)
-        self._rearrangement: Final = Rearrangement(chain.topology(), self._members, self._effects)
+        self._shards: Final = ShardTracker(self._head.shard_count, self.term, self._effects)
+        self._orders: Final = Orders(chain, self.term, self._shards, self._effects)
+        self._rearrangement: Final = Rearrangement(chain.topology(), self._shards, self._effects)
         self._schedule: Final = Schedule(
             genesis,
             self.term,
             self._tickets,
-            self._members,
+            self._shards,
             self._rearrangement,
             self._rule_changes,
         )
@@ -171,15 +171,15 @@ class RootMachine:
         return self._state
 
     @property
-    def members(self) -> Membership:
+    def shards(self) -> ShardTracker:
         """What the master knows about each shard, in shard order."""
-        return self._members
+        return self._shards
 
     def start(self, now_ms: int) -> list[Effect]:
         """The first step, before any event."""
         self._now_ms = now_ms
         self._window.begin(now_ms)
-        self._tickets.reserve(len(self._members))
+        self._tickets.reserve(len(self._shards))
         self.role.certifier.look_for_missed()
         is_new = self.term == 1 and not self._head.number
         token = self._rule_changes.begin_term(rows.term_batch(self.term), is_new_chain=is_new)
@@ -299,13 +299,13 @@ class RootMachine:
             raise Rejected("a root block is being written")
         if not has_block(replica, self._head.summaries[shard_id].block_hash):
             raise Rejected(f"{slave} lacks the last block of shard {shard_id}")
-        member = self._members[shard_id]
+        shard = self._shards[shard_id]
         # A shard that has sealed its block and started over isn't joined, but its round could still commit.
-        if deposes if member.joined else takes_part(self._state, shard_id):
+        if deposes if shard.joined else takes_part(self._state, shard_id):
             self._now_ms = now_ms
-            self._state = self._exclude(self._state, member, f"{slave} takes over")
+            self._state = self._exclude(self._state, shard, f"{slave} takes over")
         effects = self.request(now_ms, self._rearrangement.lead, shard_id, slave)
-        invariants.check_appointment(self._state, shard_id)
+        invariants.check_promotion(self._state, shard_id)
         return effects
 
     def prefer(self, now_ms: int, shard_id: ShardId, slave: str) -> list[Effect]:
@@ -335,22 +335,22 @@ class RootMachine:
         self.pace.hurry(self._now_ms)
         return now
 
-    # --- members come and go
+    # --- shards come and go
 
     def _begin(self, starting: Starting, event: Persisted) -> State:
         if event.token != starting.token:
             return starting
-        self._members.invite_all(self._now_ms)
+        self._shards.invite_all(self._now_ms)
         self._tick_ms = self._now_ms + RESEND_MS
         return Between()
 
     def _link_up(self, now: State, event: LinkUp) -> State:
-        self._members.invite(self._now_ms, self._members[event.shard_id])
+        self._shards.invite(self._now_ms, self._shards[event.shard_id])
         self._orders.wake(self._now_ms, event.shard_id)  # its slave may have missed blocks
         return now
 
     def _link_down(self, now: State, event: LinkDown) -> State:
-        return self._exclude(now, self._members[event.shard_id], "its connection broke")
+        return self._exclude(now, self._shards[event.shard_id], "its connection broke")
 
     def _shard_down(self, now: State, event: Down) -> State:
         is_needed = takes_part(now, event.shard_id)
@@ -358,77 +358,77 @@ class RootMachine:
             self.importer.fail(event)
         if isinstance(now, AwaitingLane) and now.plan.given and is_needed:
             # A false copy may have stopped it, and then only its lender can tell. So the others go on.
-            self._members.exclude(self._members[event.shard_id], event.reason)
+            self._shards.exclude(self._shards[event.shard_id], event.reason)
             return self._go_on(without_participant(now, event.shard_id))
-        return self._exclude(now, self._members[event.shard_id], event.reason)
+        return self._exclude(now, self._shards[event.shard_id], event.reason)
 
     def _join(self, now: State, event: Join) -> State:
         """Answer a join attempt; rule 3."""
-        member = self._members[event.shard_id]
+        shard = self._shards[event.shard_id]
         sealed = event.sealed
         if event.genesis_hash != self._genesis.hash:
-            return self._exclude(now, member, "it has a different genesis file")
-        is_past = event.join_attempt < member.join_attempt or (
+            return self._exclude(now, shard, "it has a different genesis file")
+        is_past = event.join_attempt < shard.join_attempt or (
             sealed and sealed.round.term > self.term
         )
-        if is_past or member.is_held:
+        if is_past or shard.is_held:
             return now
         invariants.check_complete(self._head, event)
-        if event.join_attempt > member.join_attempt:
-            self._members.wake(member.shard_id)
-            member.begin_join_attempt(event.join_attempt)
-            now = self._lose_place(now, member, sealed)
+        if event.join_attempt > shard.join_attempt:
+            self._shards.wake(shard.shard_id)
+            shard.begin_join_attempt(event.join_attempt)
+            now = self._lose_place(now, shard, sealed)
         if sealed is None or not is_undecided(now, sealed):
-            self._members.include(member, self.last_block.number)
-            self._orders.welcome(self._now_ms, member, event)
+            self._shards.include(shard, self.last_block.number)
+            self._orders.welcome(self._now_ms, shard, event)
         return now
 
-    def _lose_place(self, now: State, member: Member, sealed: Sealed | None) -> State:
+    def _lose_place(self, now: State, shard: TrackedShard, sealed: Sealed | None) -> State:
         """A participant that starts over has forgotten the round, unless it has sealed its block."""
-        if not takes_part(now, member.shard_id):
+        if not takes_part(now, shard.shard_id):
             return now
         if isinstance(now, AwaitingSeals) and sealed and sealed.round == now.plan.round:
-            return self._count_sealed(now, member, sealed)
+            return self._count_sealed(now, shard, sealed)
         return self._abort(now)
 
-    def _exclude(self, now: State, member: Member, reason: str) -> State:
+    def _exclude(self, now: State, shard: TrackedShard, reason: str) -> State:
         """Continue without a shard until it joins again; rule 2."""
-        self._members.exclude(member, reason)
-        return self._abort(now) if takes_part(now, member.shard_id) else now
+        self._shards.exclude(shard, reason)
+        return self._abort(now) if takes_part(now, shard.shard_id) else now
 
     def _hear_of_work(self, now: State, event: HasWork) -> State:
-        if (member := self._members.hear(self._now_ms, event)) is not None:
-            member.work = max(member.work, event.work)
-            self._orders.wake(self._now_ms, member.shard_id)
+        if (shard := self._shards.hear(self._now_ms, event)) is not None:
+            shard.work = max(shard.work, event.work)
+            self._orders.wake(self._now_ms, shard.shard_id)
         return now
 
     def _hear_of_commit(self, now: State, event: Committed) -> State:
         """Send a Commit again if the shard missed it while it was still applying an earlier one."""
-        member = self._members.hear_of_commit(self._now_ms, event)
-        if member is not None and (member.work or not self._members.is_dormant(member.shard_id)):
-            self._orders.catch_up(self._now_ms, member)
+        shard = self._shards.hear_of_commit(self._now_ms, event)
+        if shard is not None and (shard.work or not self._shards.is_dormant(shard.shard_id)):
+            self._orders.catch_up(self._now_ms, shard)
         return now
 
     def _hear_of_progress(self, now: State, event: Working) -> State:
         """The other participants may be waiting for this one (rule 2)."""
         together = now.plan.participants if takes_part(now, event.shard_id) else ()
-        self._members.hear_of_progress(self._now_ms, event, together)
+        self._shards.hear_of_progress(self._now_ms, event, together)
         return now
 
     # --- an epoch
 
     def _open_if_due(self, between: Between) -> State:
-        head, members = self._head, self._members
+        head, shards = self._head, self._shards
         self.importer.latest_s = self.clock.latest_s(self._now_ms)
         if not self.role.follows:
             plan = self._schedule.next_plan(self._now_ms, head, self.clock.time_ms(self._now_ms))
-        elif not (self._schedule.has_room and members.are_caught_up(head.number)):
+        elif not (self._schedule.has_room and shards.are_caught_up(head.number)):
             return between
         elif empty := [each.root for each in self.importer.empty_blocks(head)]:
             skipped = tuple([each.hash for each in empty[:-1]])
             return WritingRootBlock(empty[-1], self._write(empty[-1], splits=False), skipped)
         else:
-            plan = self.importer.next_plan(head, members, self._schedule.next_round(head))
+            plan = self.importer.next_plan(head, shards, self._schedule.next_round(head))
             self._rearrangement.splits = plan is not None and plan.splits(head)
             if self.role.is_paused and self.importer.is_stalled:
                 self.importer.clear()
@@ -444,16 +444,16 @@ class RootMachine:
         if (event.round, event.lane) != (now.plan.round, now.lane):
             return now
         missing = now.plan.outsiders(event.shards)
-        if not self._members.have_joined(missing):
+        if not self._shards.have_joined(missing):
             return self._abort(now)
         return self._open(now.enlist(missing), missing)
 
     def _count_lane(self, now: AwaitingLane, event: LaneEnded) -> State:
-        member = self._members.hear(self._now_ms, event)
-        if member is None or event.round != now.plan.round or event.lane != now.lane:
+        shard = self._shards.hear(self._now_ms, event)
+        if shard is None or event.round != now.plan.round or event.lane != now.lane:
             return now
-        now.ended[member.shard_id] = event
-        member.asked_ms, member.applied = None, self._head.number
+        now.ended[shard.shard_id] = event
+        shard.asked_ms, shard.applied = None, self._head.number
         return self._go_on(now)
 
     def _go_on(self, now: AwaitingLane) -> State:
@@ -465,10 +465,10 @@ class RootMachine:
             return self._refute(now, fault) if fault else self._abort(now)
         ended = tuple(now.ended.values())
         missing = missing_participants(now.plan, ended) if now.lane == Lane.IN_SHARD else ()
-        if not self._members.have_joined(missing):
+        if not self._shards.have_joined(missing):
             return self._abort(now)
         lane = next_lane(now.lane, ended)
-        if first := latecomers(now, lane, missing, self._members.ready):
+        if first := latecomers(now, lane, missing, self._shards.ready):
             return self._open(now.enlist(first), first)
         if lane is None:
             return self._seal(now)
@@ -481,24 +481,24 @@ class RootMachine:
         if now.plan.given and (fault := lane_fault(now, awaiting)):
             return self._refute(now, fault)
         for shard_id in now.plan.participants:
-            self._members.request(self._now_ms, seal_order(awaiting, shard_id))
+            self._shards.request(self._now_ms, seal_order(awaiting, shard_id))
         return self._store_if_sealed(awaiting)
 
     def _hear_of_sealed(self, now: AwaitingSeals, event: Sealed) -> State:
-        member = self._members.hear(self._now_ms, event)
-        if member is None or event.round != now.plan.round:
+        shard = self._shards.hear(self._now_ms, event)
+        if shard is None or event.round != now.plan.round:
             return now
-        return self._count_sealed(now, member, event)
+        return self._count_sealed(now, shard, event)
 
-    def _count_sealed(self, now: AwaitingSeals, member: Member, event: Sealed) -> State:
-        tips, outline = now.tips[member.shard_id], now.outlines.get(member.shard_id, b"")
+    def _count_sealed(self, now: AwaitingSeals, shard: TrackedShard, event: Sealed) -> State:
+        tips, outline = now.tips[shard.shard_id], now.outlines.get(shard.shard_id, b"")
         try:
             summary = read_summary(event, now.plan, self._head, tips, outline)
-            now.summaries[member.shard_id] = summary
-            now.list_parts[member.shard_id] = event.list_parts
+            now.summaries[shard.shard_id] = summary
+            now.list_parts[shard.shard_id] = event.list_parts
             return self._store_if_sealed(now)
         except InvalidInput as fault:
-            return self._exclude(now, member, str(fault))
+            return self._exclude(now, shard, str(fault))
 
     def _store_if_sealed(self, now: AwaitingSeals) -> State:
         if len(now.summaries) < len(now.plan.participants):
@@ -513,7 +513,7 @@ class RootMachine:
 
     def _write(self, block: RootBlock, *, splits: bool) -> int:
         batch = self.importer.batch(block) if self.role.follows else rows.block_batch(block)
-        is_whole, last = not self._members.away, self.role.certifier.certificates.last_prunable
+        is_whole, last = not self._shards.away, self.role.certifier.certificates.last_prunable
         batch |= self._window.batch(self._now_ms, block, is_whole=is_whole, rows=batch, last=last)
         batch |= self.role.certifier.batch()
         batch = self._rule_changes.keep_mark(batch | self.role.batch(self._head, block))
@@ -531,7 +531,7 @@ class RootMachine:
         self.role.certifier.committed(self._head)
         kept = self.role.certifier.first_kept_state
         self._orders.commit(self._now_ms, self._head, writing.skipped, self.topology, kept)
-        self._members.grow(self._head.shard_count)
+        self._shards.grow(self._head.shard_count)
         self._effects.announce(EpochCommitted(self._head))
         return Between()
 
@@ -548,9 +548,9 @@ class RootMachine:
 
     def _tick(self, now: State, _: Tick) -> State:
         """Repeat messages without an answer, and exclude shards that took too long."""
-        for member in list(self._members.awake):
-            if not self._orders.repeat(self._now_ms, now, member):
-                now = self._exclude(now, member, "it didn't answer in time")
+        for shard in list(self._shards.awake):
+            if not self._orders.repeat(self._now_ms, now, shard):
+                now = self._exclude(now, shard, "it didn't answer in time")
         self._tick_ms = self._now_ms + RESEND_MS
         return now
 

@@ -1,7 +1,7 @@
 """The master's messages in an epoch, built from the root chain's head and the epoch's plan.
 
 A shard gets the Commit of a root block only if it was in a round of that epoch, has work, or hasn't caught up.
-Otherwise it becomes dormant (`membership`), and its slave keeps the news for it (`shard.head_log`). These are told
+Otherwise it becomes dormant (`shard_tracker`), and its slave keeps the news for it (`shard.head_log`). These are told
 anyway:
 
 - all shards, if the block splits them, changes the rules, or has rules that older processes can follow;
@@ -22,8 +22,8 @@ from quarkparsec.chain.rules import RUNS_ANYWHERE, encode_rules
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import DORMANT_BLOCKS_MAX
 from quarkparsec.root.epoch_plan import EpochPlan
-from quarkparsec.root.membership import Hold, Member, Membership
 from quarkparsec.root.recent_hashes import RecentHashes
+from quarkparsec.root.shard_tracker import Hold, ShardTracker, TrackedShard
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, InRound, State
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
@@ -86,13 +86,13 @@ def commit_order(
 
 
 def welcome_order(
-    head: RootBlock, hashes: Iterable[Hash32], term: int, member: Member
+    head: RootBlock, hashes: Iterable[Hash32], term: int, shard: TrackedShard
 ) -> wire.Welcome:
     """What the shard needs to know of the root chain. `hashes` are the last blocks', in ascending order."""
-    summary = head.summaries[member.shard_id]
+    summary = head.summaries[shard.shard_id]
     return wire.Welcome(
-        member.shard_id,
-        member.join_attempt,
+        shard.shard_id,
+        shard.join_attempt,
         term,
         head.number,
         tuple(hashes),
@@ -108,46 +108,46 @@ class Orders:
     """Sends the messages of one term, and knows which ones to repeat."""
 
     def __init__(
-        self, chain: RootStore, term: int, members: Membership, effects: Effects[Any]
+        self, chain: RootStore, term: int, shards: ShardTracker, effects: Effects[Any]
     ) -> None:
         self._chain: Final = chain
         self._finalized: int | None = None
         self._head = chain.head()
         self._hashes: Final = RecentHashes(chain)
         self._term: Final = term
-        self._members: Final = members
+        self._shards: Final = shards
         self._effects: Final = effects
         self._opened: Final[set[ShardId]] = set()
         """The shards of all attempts at the next epoch. If an Abort is lost, only a Commit ends their round."""
 
-    def welcome(self, now_ms: int, member: Member, join: wire.Join) -> None:
+    def welcome(self, now_ms: int, shard: TrackedShard, join: wire.Join) -> None:
         """Answer a Join."""
         hashes = self._hashes.since(join.hashes_since)
-        self._members.request(now_ms, welcome_order(self._head, hashes, self._term, member))
+        self._shards.request(now_ms, welcome_order(self._head, hashes, self._term, shard))
 
     def open(self, now_ms: int, now: AwaitingLane, shards: Iterable[ShardId]) -> None:
         """Let these participants run the lane."""
         for shard_id in shards:
-            self._members.wake(shard_id)
+            self._shards.wake(shard_id)
             self._opened.add(shard_id)
-            self._members.request(now_ms, self._lane_order(now, self._members[shard_id]))
+            self._shards.request(now_ms, self._lane_order(now, self._shards[shard_id]))
 
     def abort(self, now_ms: int, now: InRound) -> None:
         """End a round. A shard that it has woken may not have caught up yet."""
         for shard_id in now.plan.participants:
             self._effects.send(wire.Abort(shard_id, now.plan.round))
-            self.catch_up(now_ms, self._members[shard_id])
+            self.catch_up(now_ms, self._shards[shard_id])
 
     def wake(self, now_ms: int, shard_id: ShardId) -> None:
         """Bring a shard to the head if it is dormant."""
-        if self._members.is_dormant(shard_id):
-            self.catch_up(now_ms, self._members[shard_id])
+        if self._shards.is_dormant(shard_id):
+            self.catch_up(now_ms, self._shards[shard_id])
 
-    def catch_up(self, now_ms: int, member: Member) -> None:
+    def catch_up(self, now_ms: int, shard: TrackedShard) -> None:
         """Send a joined shard the Commit of the head, unless it has applied that."""
-        self._members.wake(member.shard_id)
-        if member.joined and member.applied != self._head.number:
-            self._members.request(now_ms, self._commit_order(member))
+        self._shards.wake(shard.shard_id)
+        if shard.joined and shard.applied != self._head.number:
+            self._shards.request(now_ms, self._commit_order(shard))
 
     def commit(
         self,
@@ -158,69 +158,69 @@ class Orders:
         finalized: int | None,
     ) -> None:
         """Announce a durable root block, and the `skipped` ones before it."""
-        parent, self._head, members = self._head, head, self._members
+        parent, self._head, shards = self._head, head, self._shards
         self._finalized = finalized
         self._hashes.follow(head, skipped)
         told, first_kept = (self._opened.union(_due(parent, head)), self._chain.first_kept())
         self._opened.clear()
-        for member in [each for each in members.awake if each.joined]:
-            is_idle = member.work == wire.Work.NONE and member.applied == parent.number
-            is_alone = len(topology.groups[member.shard_id].replicas) == 1
-            if is_idle and is_alone and member.hold is Hold.NONE:
-                members.make_dormant(member)
+        for shard in [each for each in shards.awake if each.joined]:
+            is_idle = shard.work == wire.Work.NONE and shard.applied == parent.number
+            is_alone = len(topology.groups[shard.shard_id].replicas) == 1
+            if is_idle and is_alone and shard.hold is Hold.NONE:
+                shards.make_dormant(shard)
             else:
-                told.add(member.shard_id)
+                told.add(shard.shard_id)
         for shard_id in sorted(told):
-            if members[shard_id].joined:
-                members.wake(shard_id)
-                members.request(now_ms, self._commit_order(members[shard_id], first_kept))
-        if len(members.awake) < len(members):
+            if shards[shard_id].joined:
+                shards.wake(shard_id)
+                shards.request(now_ms, self._commit_order(shards[shard_id], first_kept))
+        if len(shards.awake) < len(shards):
             commit = commit_order(head, self._term, ShardId(0), first_kept, skipped, finalized)
             self._effects.announce(wire.HeadAdvanced(commit, head.participants))
 
-    def repeat(self, now_ms: int, now: State, member: Member) -> bool:
+    def repeat(self, now_ms: int, now: State, shard: TrackedShard) -> bool:
         """Repeat what a shard hasn't answered, not too often. Returns False if the time for its answer is up."""
         starting = now.late.difference(now.ended) if isinstance(now, AwaitingLane) else ()
-        if starting and member.shard_id not in starting:
-            member.working_ms = (
+        if starting and shard.shard_id not in starting:
+            shard.working_ms = (
                 now_ms  # it may be waiting for a shard that has failed while dormant
             )
-        owed = self._owed(now, member)
-        return owed is None or self._members.ask_again(now_ms, owed)
+        owed = self._owed(now, shard)
+        return owed is None or self._shards.ask_again(now_ms, owed)
 
-    def _owed(self, now: State, member: Member) -> wire.FromMaster | None:
+    def _owed(self, now: State, shard: TrackedShard) -> wire.FromMaster | None:
         """The message that a shard hasn't answered, or may still be working on for other shards."""
-        shard_id = member.shard_id
-        if member.is_held:
+        shard_id = shard.shard_id
+        if shard.is_held:
             return None
-        if not member.joined:
-            return wire.Invite(shard_id, self._term, member.join_attempt)
-        is_behind = member.applied != self._head.number
-        can_open = member.was_dormant or not is_behind
+        if not shard.joined:
+            return wire.Invite(shard_id, self._term, shard.join_attempt)
+        is_behind = shard.applied != self._head.number
+        can_open = shard.was_dormant or not is_behind
         if isinstance(now, AwaitingLane) and shard_id in now.plan.participants and can_open:
             is_over = now.lane == Lane.IN_SHARD and shard_id in now.ended
-            return None if is_over else self._lane_order(now, member)
+            return None if is_over else self._lane_order(now, shard)
         if isinstance(now, AwaitingSeals) and shard_id in now.plan.participants and not is_behind:
             return None if shard_id in now.summaries else seal_order(now, shard_id)
-        return self._commit_order(member) if is_behind else None
+        return self._commit_order(shard) if is_behind else None
 
-    def _lane_order(self, now: AwaitingLane, member: Member) -> wire.Open | wire.OpenLane:
-        plan, shard_id, lane = now.plan, member.shard_id, None
+    def _lane_order(self, now: AwaitingLane, shard: TrackedShard) -> wire.Open | wire.OpenLane:
+        plan, shard_id, lane = now.plan, shard.shard_id, None
         if now.lane != Lane.IN_SHARD:
             known = plan.participants if plan.enlists_late else None
             lane = wire.OpenLane(shard_id, plan.round, now.lane, known)
             if shard_id not in now.late:
                 return lane
-        is_behind = member.was_dormant and member.applied != self._head.number
-        commit = self._commit_order(member) if is_behind else None
+        is_behind = shard.was_dormant and shard.applied != self._head.number
+        commit = self._commit_order(shard) if is_behind else None
         return replace(open_order(self._head, plan, shard_id), commit=commit, late=lane)
 
-    def _commit_order(self, member: Member, first_kept: int = 0) -> wire.Commit:
+    def _commit_order(self, shard: TrackedShard, first_kept: int = 0) -> wire.Commit:
         skipped = self._hashes.skipped
-        if member.was_dormant and member.applied is not None:
-            skipped = self._hashes.between(member.applied)
+        if shard.was_dormant and shard.applied is not None:
+            skipped = self._hashes.between(shard.applied)
         return commit_order(
-            self._head, self._term, member.shard_id, first_kept, skipped, self._finalized
+            self._head, self._term, shard.shard_id, first_kept, skipped, self._finalized
         )
 
 

@@ -5,12 +5,12 @@ There is one change at a time: no shard moves while the shards are being split, 
 *A split* is requested here and happens in the next root block that commits (`blocks`). The topology with the new
 halves is written in the same write batch.
 
-*A move* of a shard begins with a *hold*. As soon as no epoch is open, the member stops taking part, so its last block
+*A move* of a shard begins with a *hold*. As soon as no epoch is open, the shard stops taking part, so its last block
 stays the last. Once its data has been copied, the new topology is written. That write is the move, and it ends the
 hold: the shard is invited at its new place. Until that write, a hold can be released without a trace. Holds live in
 memory, so a restarted master has forgotten them.
 
-*A new leader* is appointed while a shard is away or held (`failover`). Again, the write of the topology decides.
+*A new leader* takes over while a shard is away or held (`failover`). Again, the write of the topology decides.
 
 Each change of the topology is announced once it is durable.
 """
@@ -24,7 +24,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import WriteBatch
 from quarkparsec.root.blocks import check_split
-from quarkparsec.root.membership import NO_JOIN_ATTEMPT, Hold, Member, Membership
+from quarkparsec.root.shard_tracker import NO_JOIN_ATTEMPT, Hold, ShardTracker, TrackedShard
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.store import topology_batch
 from quarkparsec.root.topology import Move, SlavePlace, Topology
@@ -35,7 +35,7 @@ from quarkparsec.wire.autopilot import AutopilotSettings
 class Rearrangement:
     """The topology, and the changes that are under way."""
 
-    def __init__(self, topology: Topology, members: Membership, effects: Effects[Any]) -> None:
+    def __init__(self, topology: Topology, shards: ShardTracker, effects: Effects[Any]) -> None:
         self.topology = topology
         """The last durable one."""
         self.splits = False
@@ -44,9 +44,9 @@ class Rearrangement:
         """The last one, durable or being written."""
         self._writing: Final[dict[int, Topology]] = {}
         """The topologies that are being written, by token."""
-        self._moved: Final[dict[int, Member]] = {}
+        self._moved: Final[dict[int, TrackedShard]] = {}
         """The shards whose holds end with these writes. An earlier change of the same group must not end one."""
-        self._members: Final = members
+        self._shards: Final = shards
         self._effects: Final = effects
 
     # --- a split
@@ -55,7 +55,7 @@ class Rearrangement:
         """Split the shards with the next root block. Raises Rejected."""
         self._check_nothing_is_under_way()
         check_split(head, shard_count)
-        away = self._members.away
+        away = self._shards.away
         if away:
             raise Rejected(f"shards {list(away)} are away; try again when they have joined")
         self.splits = True
@@ -87,49 +87,49 @@ class Rearrangement:
     def hold(self, shard_id: ShardId) -> None:
         """Keep a shard out of new epochs. Raises Rejected."""
         self._check_nothing_is_under_way()
-        member = self._member(shard_id)
-        if not member.joined:
+        shard = self._shard(shard_id)
+        if not shard.joined:
             raise Rejected(f"shard {shard_id} is away")
-        member.hold = Hold.WANTED
+        shard.hold = Hold.WANTED
 
     def take_holds(self, head: RootBlock) -> None:
         """No epoch is open: take out the shards to be held that have applied the last block."""
-        for member in self._members.awake:
-            if member.hold is Hold.WANTED and member.is_caught_up(head.number):
-                member.hold, member.joined = Hold.TAKEN, False
-                member.absence = "it is moving to another slave"
-                last = head.summaries[member.shard_id].block_hash
-                self._effects.announce(Held(member.shard_id, last))
+        for shard in self._shards.awake:
+            if shard.hold is Hold.WANTED and shard.is_caught_up(head.number):
+                shard.hold, shard.joined = Hold.TAKEN, False
+                shard.absence = "it is moving to another slave"
+                last = head.summaries[shard.shard_id].block_hash
+                self._effects.announce(Held(shard.shard_id, last))
 
     def release(self, now_ms: int, shard_id: ShardId) -> None:
         """Let a held shard take part again where it is. Raises Rejected if it has moved."""
-        member = self._member(shard_id)
-        if member.hold is Hold.MOVED:
+        shard = self._shard(shard_id)
+        if shard.hold is Hold.MOVED:
             raise Rejected(f"shard {shard_id} has already moved")
-        was_held = member.is_held
-        member.end_hold(now_ms)
+        was_held = shard.is_held
+        shard.end_hold(now_ms)
         if was_held:
-            self._members.invite(now_ms, member)
+            self._shards.invite(now_ms, shard)
 
     def move(self, move: Move) -> None:
         """Assign a held shard to another slave. Raises Rejected."""
         topology = self._latest.moved(move)
-        member = self._member(move.shard_id)
-        if member.hold is not Hold.TAKEN:
+        shard = self._shard(move.shard_id)
+        if shard.hold is not Hold.TAKEN:
             raise Rejected(f"shard {move.shard_id} isn't held for a move")
-        member.hold = Hold.MOVED
-        self._moved[self._write(topology)] = member
+        shard.hold = Hold.MOVED
+        self._moved[self._write(topology)] = shard
 
     # --- a new leader
 
     def lead(self, shard_id: ShardId, slave: str) -> None:
         """Let another replica lead a shard that takes part in no epoch. Raises Rejected."""
         topology = self._latest.led(shard_id, slave)
-        member = self._member(shard_id)
-        if member.joined or member.hold is Hold.MOVED:
+        shard = self._shard(shard_id)
+        if shard.joined or shard.hold is Hold.MOVED:
             raise Rejected(f"shard {shard_id} takes part in the epochs")
-        member.hold = Hold.MOVED
-        self._moved[self._write(topology)] = member
+        shard.hold = Hold.MOVED
+        self._moved[self._write(topology)] = shard
 
     def prefer(self, shard_id: ShardId, slave: str) -> None:
         """Choose the replica that should lead a shard. The master lets it lead when it can. Raises Rejected."""
@@ -140,13 +140,13 @@ class Rearrangement:
         """The split or move that keeps other changes waiting, in words; "" if there is none."""
         if self.splits:
             return "the shards are being split"
-        held = (each.shard_id for each in self._members if each.hold is not Hold.NONE)
+        held = (each.shard_id for each in self._shards if each.hold is not Hold.NONE)
         return next((f"shard {shard_id} is being moved" for shard_id in held), "")
 
     def leave_alone(self, shard_id: ShardId) -> None:
         """Give up all replicas of a shard but the leader's. Raises Rejected."""
         self._check_nothing_is_under_way()
-        if not self._member(shard_id).has_all_blocks:
+        if not self._shard(shard_id).has_all_blocks:
             raise Rejected(
                 f"the leader of shard {shard_id} hasn't shown that it has the last block"
             )
@@ -163,16 +163,16 @@ class Rearrangement:
         self._effects.announce(Rearranged(topology))
         if topology.shard_count != before.shard_count:
             self.splits = False
-        if (member := self._moved.pop(token, None)) is not None:
-            was, group = before.groups[member.shard_id], topology.groups[member.shard_id]
-            self._settle(now_ms, member, has_new_leader=group.term != was.term)
+        if (shard := self._moved.pop(token, None)) is not None:
+            was, group = before.groups[shard.shard_id], topology.groups[shard.shard_id]
+            self._settle(now_ms, shard, has_new_leader=group.term != was.term)
 
-    def _settle(self, now_ms: int, member: Member, *, has_new_leader: bool) -> None:
+    def _settle(self, now_ms: int, shard: TrackedShard, *, has_new_leader: bool) -> None:
         """The change is done: invite the shard. A new leader counts its join attempts from the beginning."""
-        member.end_hold(now_ms)
+        shard.end_hold(now_ms)
         if has_new_leader:
-            member.begin_join_attempt(NO_JOIN_ATTEMPT)
-        self._members.invite(now_ms, member)
+            shard.begin_join_attempt(NO_JOIN_ATTEMPT)
+        self._shards.invite(now_ms, shard)
 
     def _write(self, topology: Topology, batch: WriteBatch | None = None) -> int:
         token = self._effects.persist((batch or {}) | topology_batch(topology), sync=True)
@@ -183,9 +183,9 @@ class Rearrangement:
         if under_way := self.under_way:
             raise Rejected(under_way)
 
-    def _member(self, shard_id: ShardId) -> Member:
-        if not 0 <= shard_id < len(self._members):
+    def _shard(self, shard_id: ShardId) -> TrackedShard:
+        if not 0 <= shard_id < len(self._shards):
             raise Rejected(
-                f"there is no shard {shard_id}; the cluster has {len(self._members)} shards"
+                f"there is no shard {shard_id}; the cluster has {len(self._shards)} shards"
             )
-        return self._members[shard_id]
+        return self._shards[shard_id]

@@ -51,9 +51,9 @@ from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.load.balancer import Balancer
-from quarkparsec.root.membership import Member, Membership
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.rule_changes import RuleChanges
+from quarkparsec.root.shard_tracker import ShardTracker, TrackedShard
 from quarkparsec.root.store import tickets_batch
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.lanes.block_time import paced_ms
@@ -240,7 +240,7 @@ class Pace:
 
     def due_ms(
         self,
-        members: Iterable[Member],
+        shards: Iterable[TrackedShard],
         head: Epoch,
         *,
         heartbeat_ms: int | None = None,
@@ -251,12 +251,12 @@ class Pace:
 
         `heartbeat_ms`: how often a block is made that nothing needs; 0 means never, and None what the genesis file
         says, with confirmations. `is_awaited`: the next block is needed, even if it is empty. `has_dormant`: more
-        shards have joined than `members` has.
+        shards have joined than `shards` has.
         """
-        present = [member for member in members if member.joined]
-        if {member.applied for member in present} - {head}:
+        present = [shard for shard in shards if shard.joined]
+        if {shard.applied for shard in present} - {head}:
             return None
-        work = max([member.work for member in present], default=Work.NONE)
+        work = max([shard.work for shard in present], default=Work.NONE)
         soon_ms = self.opened_ms + max(self._interval_ms, 0 if is_awaited else self._linger_ms)
         times_ms, has_shards = [], has_dormant or bool(present)
         if has_shards and head < self._genesis.empty_until:
@@ -285,12 +285,12 @@ def _backlog_ms(transactions: int, took_ms: int) -> int:
     return max(0, min(wanted_ms, WALLET_WAIT_MS - 2 * took_ms) - BUSY_EPOCH_MS)
 
 
-def participants(members: Iterable[Member], coinbase_home: ShardId) -> tuple[ShardId, ...]:
+def participants(shards: Iterable[TrackedShard], coinbase_home: ShardId) -> tuple[ShardId, ...]:
     """The shards that have work, and the coinbase's home, which all tips need."""
     found = {
-        member.shard_id
-        for member in members
-        if member.is_ready or (member.joined and member.shard_id == coinbase_home)
+        shard.shard_id
+        for shard in shards
+        if shard.is_ready or (shard.joined and shard.shard_id == coinbase_home)
     }
     return tuple(sorted(found))
 
@@ -331,7 +331,7 @@ class Schedule:
         genesis: Genesis,
         term: int,
         tickets: TicketSupply,
-        members: Membership,
+        shards: ShardTracker,
         rearrangement: Rearrangement,
         rule_changes: RuleChanges,
     ) -> None:
@@ -340,7 +340,7 @@ class Schedule:
         self.balancer: Final = Balancer(genesis.min_epoch_ms)
         self._term: Final = term
         self._tickets: Final = tickets
-        self._members: Final = members
+        self._shards: Final = shards
         self._rearrangement: Final = rearrangement
         self._rule_changes: Final = rule_changes
         self._attempt = 0
@@ -355,15 +355,15 @@ class Schedule:
 
     def due_ms(self, head: RootBlock) -> int | None:
         """When the epoch after `head` may begin; None if there is no reason for it, or a shard lags behind."""
-        awake = self._members.awake
+        awake = self._shards.awake
         rules = head.next_rules if head.number else self._genesis.rules
-        misleads = is_outdated(head.header.base_fee, rules) and bool(self._members.present)
+        misleads = is_outdated(head.header.base_fee, rules) and bool(self._shards.present)
         return self.pace.due_ms(
             awake,
             head.number,
             heartbeat_ms=None if self.has_room else 0,
             is_awaited=self._is_awaited or misleads,
-            has_dormant=len(awake) < len(self._members),
+            has_dormant=len(awake) < len(self._shards),
         )
 
     def next_plan(self, now_ms: int, head: RootBlock, clock_ms: int) -> EpochPlan | None:
@@ -371,24 +371,24 @@ class Schedule:
         due_ms = self.due_ms(head)
         if due_ms is None or now_ms < due_ms:
             return None
-        self._tickets.reserve(len(self._members))
-        tickets = self._tickets.grant(self._members.present, self._term)
+        self._tickets.reserve(len(self._shards))
+        tickets = self._tickets.grant(self._shards.present, self._term)
         if tickets is None:
             return None
         self.pace.opened(now_ms)
         epoch_round = self.next_round(head)
         rules = self._rule_changes.rules_after(head)
-        home, awake = coinbase_home(head), self._members.awake
-        taking_part = participants([*awake, self._members[home]], home)
+        home, awake = coinbase_home(head), self._shards.awake
+        taking_part = participants([*awake, self._shards[home]], home)
         has_started = head.number >= self._genesis.empty_until
-        has_work = has_started and bool(self._members.ready)
+        has_work = has_started and bool(self._shards.ready)
         is_idle = not (head.fees_pending or has_work)
         if is_idle and not self._is_awaited and rules is not None:
             taking_part = ()
         topology = self._rearrangement.topology
-        slow = self.pace.slow_work(now_ms, self._members.present, topology)
+        slow = self.pace.slow_work(now_ms, self._shards.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
-        routes = self.balancer.plan(now_ms, self._members.present, topology)
+        routes = self.balancer.plan(now_ms, self._shards.present, topology)
         plan = plan._replace(turn=slow.turn, turn_gas=slow.turn_gas, routes=routes)
         return plan.under(rules, head)
 
@@ -409,7 +409,7 @@ class Schedule:
         """The attempt has produced a block."""
         self._attempt = 0
         for shard_id in block.participants:
-            self._members[shard_id].has_kept_up(now_ms, now_ms - self.pace.opened_ms)
+            self._shards[shard_id].has_kept_up(now_ms, now_ms - self.pace.opened_ms)
         count = sum(block.summaries[shard].transaction_count for shard in block.participants)
         has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
         self.pace.committed(now_ms, count, has_room=has_room)

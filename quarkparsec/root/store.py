@@ -10,7 +10,7 @@
     TENURE         → the proof of a higher tenure than the chain's (following/tenures.py)
     ANCHOR         → the root block that the operator trusts (following/anchor.py)
     CERTIFIED      → the last certificate, and one whose block the chain lacks (members/certificates.py)
-    HANDOFFS       → the certificates of the last blocks before other members
+    BOUNDARIES     → the certificates of the last blocks before other members
     CHECKPOINT epoch → the certificate of a block whose number is round
     ATTESTED       → the last block that each of this cluster's members' keys has signed (members/attester.py)
     LINKED         → the block from which all root blocks stay, and the certificate of its landmarks
@@ -72,7 +72,7 @@ DEVELOPMENT_ROW: Final = b"rd"
 AMENDMENT: Final = b"ra"
 _GAP: Final = b"rg"
 CERTIFIED_ROW: Final = b"rq"
-HANDOFFS_ROW: Final = b"ru"
+BOUNDARIES_ROW: Final = b"ru"
 CHECKPOINT: Final = b"rx"
 ATTESTED_ROW: Final = b"rm"
 LINKED_ROW: Final = b"ri"
@@ -89,7 +89,7 @@ _PORTABLE: Final = (
     TENURE_ROW,
     _LAST_SIGNED,
     CERTIFIED_ROW,
-    HANDOFFS_ROW,
+    BOUNDARIES_ROW,
     LINKED_ROW,
 )
 

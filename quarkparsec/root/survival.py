@@ -1,6 +1,6 @@
 """Fault tolerance: how many hosts a cluster may lose, whichever they are, and still make blocks in every shard.
 
-That takes one master, a majority of etcd's members, and a majority of each shard's replicas. Each of these is a
+That takes one master, a majority of the etcd members, and a majority of each shard's replicas. Each of these is a
 *quorum*, and the cluster survives what its weakest quorum does. A host without a zone counts as a zone of its own.
 """
 
@@ -12,8 +12,8 @@ from itertools import accumulate
 from typing import Final, NamedTuple
 
 from quarkparsec.codec.plurals import counted
-from quarkparsec.wire.member_status import (
-    MemberStatus,
+from quarkparsec.wire.health import (
+    ClusterHealth,
     ProcessView,
     ReplicaStage,
     ReplicaView,
@@ -53,7 +53,7 @@ def survival(quorums: Sequence[Quorum], zones: Mapping[str, str]) -> Survival:
     )
 
 
-def present_survival(status: MemberStatus, now_s: int, unheard: Container[str] = ()) -> Survival:
+def present_survival(status: ClusterHealth, now_s: int, unheard: Container[str] = ()) -> Survival:
     """What a cluster survives with the processes that are there, and the replicas that are attached.
 
     `unheard`: the processes of which only the last leading master has said so. They may be lost with it.
@@ -78,7 +78,7 @@ def _losses(places: Iterable[Hashable], needed: int) -> int:
     return sum(sum(counts) - lost >= needed for lost in accumulate(counts))
 
 
-def _quorums(status: MemberStatus, now_s: int, unheard: Container[str]) -> Iterator[Quorum]:
+def _quorums(status: ClusterHealth, now_s: int, unheard: Container[str]) -> Iterator[Quorum]:
     ready = [it for it in status.processes if _is_ready(it) and it.name not in unheard]
     hosts = {each.name: each.host for each in ready if each.kind == "slave"}
     for shard_id, replicas in enumerate(status.replicas):
@@ -86,7 +86,7 @@ def _quorums(status: MemberStatus, now_s: int, unheard: Container[str]) -> Itera
         yield Quorum(f"the replicas of shard {shard_id}", working, majority(len(replicas)))
     if members := sum(each.kind == "etcd" for each in status.processes):
         working = [each.host for each in ready if each.kind == "etcd"]
-        yield Quorum("the members of etcd", working, majority(members))
+        yield Quorum("the etcd members", working, majority(members))
     yield Quorum("the masters", [each.host for each in ready if each.kind == "master"], 1)
 
 

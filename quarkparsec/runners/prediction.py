@@ -115,7 +115,7 @@ class _Hashed(NamedTuple):
         return keccak(b"".join([values[each] for each in self.parts]))
 
 
-class _Member(NamedTuple):
+class _Field(NamedTuple):
     """A later word of a struct, or a later number of a counter."""
 
     first: int
@@ -181,7 +181,7 @@ class _OfRows(NamedTuple):
         return row_account(values[self.seed], values[self.holder])
 
 
-_Step = _Given | _Joined | _Hashed | _Member | _AddressOf | _Sorted | _OfRows | _Stored | _Appended
+_Step = _Given | _Joined | _Hashed | _Field | _AddressOf | _Sorted | _OfRows | _Stored | _Appended
 
 
 class Formulas:
@@ -311,7 +311,7 @@ class Finder:
         """The formula for a number that the call has drawn from a counter."""
         for key, (old, new, _) in self._counters.items():
             if old <= number <= new and (stored := self._stored(key, depth)) is not None:
-                return self._number(_Member(stored, number - old))
+                return self._number(_Field(stored, number - old))
         return None
 
     def _appended(self, slot: int, depth: int) -> int | None:
@@ -340,7 +340,7 @@ class Finder:
             if (first := (number - offset).to_bytes(_WORD)) in self._preimages:
                 hashed = self._hash(first, depth)
                 return [
-                    self._derived(_Member(hashed, offset), word, [hashed]) if offset else hashed
+                    self._derived(_Field(hashed, offset), word, [hashed]) if offset else hashed
                 ]
         if _is_address(word):
             return [self._number(_PADDING), self.account(word[len(_PADDING) :], depth)]

@@ -63,7 +63,7 @@ class DatabaseSplit(NamedTuple):
     """The id of the new half."""
 
 
-class HandOver(NamedTuple):
+class SplitPool(NamedTuple):
     """A split is over, and the pool has given up the transactions of the new half."""
 
     shard_id: ShardId
@@ -85,7 +85,7 @@ Event = Union[
     DatabaseSplit,
     Tick,
 ]
-Told = Union[BlockCommitted, RunsUndone, RoundFailed, SplitDatabase, HandOver]
+Told = Union[BlockCommitted, RunsUndone, RoundFailed, SplitDatabase, SplitPool]
 Effect = Union[
     effect.Send[wire.FromShard | LaneMessages],
     effect.Persist,

@@ -51,10 +51,10 @@ from quarkparsec.shard.events import (
     DatabaseSplit,
     Effect,
     Event,
-    HandOver,
     RoundFailed,
     RunsUndone,
     SplitDatabase,
+    SplitPool,
     Told,
 )
 from quarkparsec.shard.join_attempts import JoinAttempts
@@ -526,7 +526,7 @@ class ShardMachine:
             return settling
         self._chain.divide()
         waiting = self.pool.take_other_half(self.shard_id, self.shard_state.shard_count)
-        self._effects.announce(HandOver(settling.child, waiting))
+        self._effects.announce(SplitPool(settling.child, waiting))
         return self._be_at_the_head()
 
     def _repeat_work(self, idle: Idle, _: Tick) -> State:

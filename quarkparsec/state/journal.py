@@ -44,7 +44,7 @@ _OldField = tuple[object, str, object]
 """An entry or the journal, the name of a field, and what that was."""
 _OldWord = tuple[dict[Any, int], bytes, int | None]
 """A table of words, a key, and its word; None if it had none."""
-_NewMember = tuple[set[Any], bytes, None]
+_NewItem = tuple[set[Any], bytes, None]
 """A set, and what it didn't have."""
 
 
@@ -63,7 +63,7 @@ class Journal:
         self.contracts: Final = contracts
         self.entries: Final = accounts.entries
         """The working copies that the running transaction sees."""
-        self.undo: Final[list[_OldField | _OldWord | _NewMember]] = []
+        self.undo: Final[list[_OldField | _OldWord | _NewItem]] = []
         self.dirty: Final[set[Recipient]] = set()
         """Accounts that this epoch may have changed."""
         self.burned = 0

@@ -121,10 +121,10 @@ def decode_word(encoded: bytes | None) -> int:
 def decode_flat_keys(encoded: bytes) -> list[bytes]:
     """The flat keys that an epoch changed. Raises Corrupt."""
     try:
-        members = rlp.decode_list(encoded)
+        items = rlp.decode_list(encoded)
     except InvalidInput as error:
         raise Corrupt(f"a list of changed keys is malformed: {error}") from error
-    keys = [member for member in members if isinstance(member, bytes)]
-    if len(keys) != len(members):
+    keys = [item for item in items if isinstance(item, bytes)]
+    if len(keys) != len(items):
         raise Corrupt("a list of changed keys contains a list")
     return keys

@@ -161,8 +161,8 @@ def _path(index: int) -> bytes:
     return nibbles(rlp.encode_scalar(index))
 
 
-def _reference(members: bytes) -> Reference:
-    return _refer_to(rlp.wrap_list(members))
+def _reference(items: bytes) -> Reference:
+    return _refer_to(rlp.wrap_list(items))
 
 
 def _refer_to(node: bytes) -> Reference:

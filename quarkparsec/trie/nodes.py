@@ -151,7 +151,7 @@ def encode(node: Node) -> bytes:
 
 
 def leaf_path(path: bytes) -> bytes:
-    """The first member of a leaf, encoded. A branch could only begin with it after a collision of hashes."""
+    """The first item of a leaf, encoded. A branch could only begin with it after a collision of hashes."""
     return rlp.encode_bytes(pack(path, is_leaf=True))
 
 
@@ -159,39 +159,39 @@ def decode(encoded: bytes) -> Node:
     """Read the output of `encode`. Raises InvalidInput for anything else."""
     if (branch := children_of(encoded)) and encode(branch) == encoded:
         return _branch(branch)
-    members = rlp.split_list(encoded)
-    if len(members) == BRANCH_WIDTH:
-        for member in members[:-1]:
-            if not is_hash_reference(member) and member != EMPTY:
-                _check_inline(member)
-        return _branch(members)
-    if len(members) != 2:
-        raise InvalidInput("trie: a node has 2 or 17 members")
-    path, is_leaf = unpack(_string(members[0]))
+    items = rlp.split_list(encoded)
+    if len(items) == BRANCH_WIDTH:
+        for item in items[:-1]:
+            if not is_hash_reference(item) and item != EMPTY:
+                _check_inline(item)
+        return _branch(items)
+    if len(items) != 2:
+        raise InvalidInput("trie: a node has 2 or 17 items")
+    path, is_leaf = unpack(_string(items[0]))
     if is_leaf:
-        return Leaf(path, _value(members[1]))
-    return _extension(path, members[1])
+        return Leaf(path, _value(items[1]))
+    return _extension(path, items[1])
 
 
 def children_of(encoded: bytes) -> Branch | None:
-    """The members of a branch without inline children; None for any other node. It checks less than `decode`."""
+    """The items of a branch without inline children; None for any other node. It checks less than `decode`."""
     found = _CHILDREN.fullmatch(encoded)
     return list(found.groups()) if found else None
 
 
 def around_child(encoded: bytes, nibble: int) -> tuple[bytes, ...] | None:
-    """A branch without inline children in three pieces: the members before one child, that child, and those after
+    """A branch without inline children in three pieces: the items before one child, that child, and those after
     it."""
     found = _AROUND_CHILD[nibble].fullmatch(encoded)
     return found.groups() if found else None
 
 
-def _branch(members: list[bytes]) -> Branch:
-    if members[-1] != EMPTY:
+def _branch(items: list[bytes]) -> Branch:
+    if items[-1] != EMPTY:
         raise InvalidInput("trie: a branch has no value")
-    if members.count(EMPTY) > BRANCH_WIDTH - 2:
+    if items.count(EMPTY) > BRANCH_WIDTH - 2:
         raise InvalidInput("trie: a branch has at least two children")
-    return members
+    return items
 
 
 def _extension(path: bytes, child: bytes) -> Extension:
@@ -202,20 +202,20 @@ def _extension(path: bytes, child: bytes) -> Extension:
     return Extension(path, child)
 
 
-def _check_inline(member: bytes) -> None:
-    if len(member) > INLINE_BYTES_MAX or member[0] < _LIST_PREFIX_MIN:
+def _check_inline(item: bytes) -> None:
+    if len(item) > INLINE_BYTES_MAX or item[0] < _LIST_PREFIX_MIN:
         raise InvalidInput("trie: a child is a hash or a short node")
 
 
-def _value(member: bytes) -> bytes:
-    value = _string(member)
+def _value(item: bytes) -> bytes:
+    value = _string(item)
     if not value:
         raise InvalidInput("trie: a leaf has a value")
     return value
 
 
-def _string(member: bytes) -> bytes:
-    value = rlp.decode(member)
+def _string(item: bytes) -> bytes:
+    value = rlp.decode(item)
     if not isinstance(value, bytes):
         raise InvalidInput("trie: expected a byte string, found a list")
     return value

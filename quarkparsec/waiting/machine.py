@@ -1,4 +1,4 @@
-"""Primary-backup replication of txpools, by one rule:
+"""Primary-secondary replication of txpools, by one rule:
 
     A slave keeps a transaction until the present leader of its shard tells it to forget it.
 

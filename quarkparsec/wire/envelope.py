@@ -32,9 +32,9 @@ from quarkparsec.errors import (
 from quarkparsec.wire.copies import CopyMessage
 from quarkparsec.wire.development import DevelopmentMessage
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced
+from quarkparsec.wire.health import HealthMessage
 from quarkparsec.wire.lanes import LaneMessages
 from quarkparsec.wire.load import LoadMessage
-from quarkparsec.wire.member_status import MemberStatusMessage
 from quarkparsec.wire.moves import MoveOrder, MoveReport
 from quarkparsec.wire.network import NetworkMessage
 from quarkparsec.wire.operations import OperationMessage
@@ -82,7 +82,7 @@ Message = (
     | ReplicationMessage
     | RootQueryMessage
     | SimulationMessage
-    | MemberStatusMessage
+    | HealthMessage
     | NetworkMessage
     | DevelopmentMessage
     | TraceMessage

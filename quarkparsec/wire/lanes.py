@@ -29,7 +29,7 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import Annotated
 
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, field
 
 from quarkparsec.types import LockType, ShardId
 from quarkparsec.wire.amounts import AmountField
@@ -238,7 +238,7 @@ class Fetched(Struct, frozen=True, tag=True, array_like=True):
     copies: tuple[EntryCopy, ...]
 
 
-class MemberWrites(Struct, frozen=True, array_like=True):
+class CallWrites(Struct, frozen=True, array_like=True):
     """What one call of a batch has changed, and its place in the lane's serial order."""
 
     position: CountField
@@ -254,13 +254,13 @@ class CommitTicket(Struct, frozen=True, tag=True, array_like=True):
     position: CountField
     returned: tuple[EntryCopy, ...]
     """Always empty. The field keeps the place of the next one."""
-    by_members: tuple[MemberWrites, ...] = ()
+    by_calls: tuple[CallWrites, ...] = field(default=(), name="by_members")
     """What the calls of its batch have changed here."""
 
     @property
     def last_position(self) -> int:
         """The highest position of the lane's serial order that this commits."""
-        return self.by_members[-1].position if self.by_members else self.position
+        return self.by_calls[-1].position if self.by_calls else self.position
 
 
 class TicketCommitted(Struct, frozen=True, tag=True, array_like=True):

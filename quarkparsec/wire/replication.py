@@ -1,6 +1,6 @@
 """The messages between the replicas of a shard. One of them leads, and the others follow.
 
-    backup replica                          leader
+    secondary                               leader
       │ ─── StreamReport ─────────────────▶ │   twice a second, and after each write: "I have this much"
       │ ◀── Attached ────────────────────── │   "at your position, the next write has this number"
       │ ◀── Behind ──────────────────────── │   "I don't keep the writes since then: catch up another way"
@@ -8,7 +8,7 @@
       │ ◀── SplitWrite ────────────────────── │   a split: divide the database, as the leader does
 
 A leader numbers its writes from 0 in a *stream*. A later leadership has a greater stream. Messages may be lost,
-repeated and delayed: a backup replica only takes the write that comes next, and its reports tell the leader what to
+repeated and delayed: a secondary only takes the write that comes next, and its reports tell the leader what to
 send again.
 """
 
@@ -37,7 +37,7 @@ class StreamId(Struct, frozen=True, order=True, array_like=True):
 
 
 class Reached(Struct, frozen=True, array_like=True):
-    """A backup replica's place in a stream."""
+    """A secondary's place in a stream."""
 
     stream: StreamId | None
     """The stream that the replica follows; None until it is attached."""
@@ -58,7 +58,7 @@ class AppliedPosition(Struct, frozen=True, array_like=True):
 class StreamReport(
     Struct, frozen=True, tag="FollowerReport", rename={"applied_position": "standing"}
 ):
-    """To the leader: what a backup replica has."""
+    """To the leader: what a secondary has."""
 
     shard_id: ShardId
     reached: Reached
@@ -66,7 +66,7 @@ class StreamReport(
 
 
 class Attached(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):
-    """To a backup replica: from this applied position, the stream continues with this number."""
+    """To a secondary: from this applied position, the stream continues with this number."""
 
     shard_id: ShardId
     stream: StreamId
@@ -75,7 +75,7 @@ class Attached(Struct, frozen=True, tag=True, rename={"applied_position": "stand
 
 
 class Behind(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):
-    """To a backup replica: the stream doesn't reach back to this applied position."""
+    """To a secondary: the stream doesn't reach back to this applied position."""
 
     shard_id: ShardId
     stream: StreamId
@@ -83,7 +83,7 @@ class Behind(Struct, frozen=True, tag=True, rename={"applied_position": "standin
 
 
 class Write(Struct, frozen=True, tag=True):
-    """To a backup replica: apply a write batch. Large ones come in several parts."""
+    """To a secondary: apply a write batch. Large ones come in several parts."""
 
     shard_id: ShardId
     stream: StreamId
@@ -95,7 +95,7 @@ class Write(Struct, frozen=True, tag=True):
 
 
 class SplitWrite(Struct, frozen=True, tag="Division"):
-    """To a backup replica: make the database of the new half, which begins after root block `born`."""
+    """To a secondary: make the database of the new half, which begins after root block `born`."""
 
     shard_id: ShardId
     stream: StreamId

@@ -48,7 +48,7 @@ class Books:
         self.genesis = genesis
         self.master = master
         self.shards = shards
-        self.backups: dict[ShardId, dict[str, MemoryStore]] = {}
+        self.secondaries: dict[ShardId, dict[str, MemoryStore]] = {}
         """Further replicas, by slave."""
 
     def copy(self) -> Books:
@@ -86,7 +86,7 @@ class Books:
 
     def auditor(self, *, at_rest: bool = True) -> Auditor:
         replicas = {
-            shard_id: {"leader": store, **self.backups.get(shard_id, {})}
+            shard_id: {"leader": store, **self.secondaries.get(shard_id, {})}
             for shard_id, store in self.shards.items()
         }
         databases = Databases(

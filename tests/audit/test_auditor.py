@@ -459,22 +459,20 @@ def _forget_last_root_block(made: Books) -> None:
 
 
 @pytest.mark.parametrize("table", [ACCOUNT, ACCOUNT_NODE, block_rows.ENTRY])
-def test_damage_in_a_backup_replica_is_found_and_names_its_slave(table: bytes) -> None:
+def test_damage_in_a_secondary_is_found_and_names_its_slave(table: bytes) -> None:
     made = books()
-    backup = made.shard.snapshot()
-    made.backups[made.busy] = {"backup replica": backup, "other": made.shard.snapshot()}
+    secondary = made.shard.snapshot()
+    made.secondaries[made.busy] = {"secondary": secondary, "other": made.shard.snapshot()}
     assert made.findings() == []
-    *_, (key, value) = rows(backup, table)
-    put(backup, key, value[:-1] + bytes([value[-1] ^ 1]))
+    *_, (key, value) = rows(secondary, table)
+    put(secondary, key, value[:-1] + bytes([value[-1] ^ 1]))
     found = made.findings()
-    assert {(finding.shard_id, finding.slave) for finding in found} == {
-        (made.busy, "backup replica")
-    }
+    assert {(finding.shard_id, finding.slave) for finding in found} == {(made.busy, "secondary")}
 
 
-def test_a_backup_replica_that_lags_is_checked_up_to_its_last_block() -> None:
+def test_a_secondary_that_lags_is_checked_up_to_its_last_block() -> None:
     made, old = books(), early_shards()
-    made.backups[made.busy] = {"late": old[made.busy]}
+    made.secondaries[made.busy] = {"late": old[made.busy]}
     auditor = made.audit()
     ((place, epoch),) = auditor.lagging.items()
     assert place == (made.busy, "late")

@@ -27,7 +27,7 @@ from tests.simulation.halves import small_pieces
 from tests.simulation.scenery import genesis_of
 from tests.simulation.split_work import SEED, work
 from tests.simulation.theft.blocks import HONEST, MEMBERS, forge_of
-from tests.simulation.theft.joining import HANDOFF, LAST, Offer
+from tests.simulation.theft.joining import BOUNDARY, LAST, Offer
 from tests.simulation.theft.master import Master, store_of
 
 LACKS = {
@@ -51,7 +51,7 @@ def prove(lack, revision, anchor=None):
 @pytest.mark.parametrize("lack", LACKS)
 def test_an_unproved_backup_is_refused_unless_it_may_be_old_and_no_anchor_is_named(lack):
     assert lack in prove(lack, 4)[-1]
-    for arguments in ((5,), (4, HANDOFF)):
+    for arguments in ((5,), (4, BOUNDARY)):
         with pytest.raises(Rejected, match=lack):
             prove(lack, *arguments)
 
@@ -74,8 +74,8 @@ def test_a_refusal_blames_an_anchor_from_before_the_members():
 @pytest.mark.parametrize("is_accepted", [False, True])
 def test_a_member_signs_on_an_unproved_state_only_once_it_is_certified_or_accepted(is_accepted):
     offer = Offer(False, revision=4)
-    offer.withhold(rows.CERTIFIED_ROW, rows.HANDOFFS_ROW)
-    offer.certify(HANDOFF, HONEST)
+    offer.withhold(rows.CERTIFIED_ROW, rows.BOUNDARIES_ROW)
+    offer.certify(BOUNDARY, HONEST)
     member = Master(offer.genesis, offer.store, member="M0")
     assert "no certificate vouches" in member.role.attester.obstacle(address_of("M0"))
     assert not member.attest()

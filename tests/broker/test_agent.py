@@ -13,7 +13,7 @@ from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import EntryCopy
-from quarkparsec.wire.lanes import MemberWrites, Needs, Outgoing
+from quarkparsec.wire.lanes import CallWrites, Needs, Outgoing
 from tests.broker.lock_keys import write
 
 ONE, TWO, THREE = map(ShardId, (1, 2, 3))
@@ -117,10 +117,10 @@ def test_a_ticket_goes_from_locking_to_finished() -> None:
 
 def test_each_shard_gets_back_only_what_it_lent_but_all_hear_the_last_position_12() -> None:
     led = Led(ONE, TWO).go_to(AgentStage.EXECUTING)
-    changed = MemberWrites(4, 99, (copy_of(at(ONE), b"richer"),))
+    changed = CallWrites(4, 99, (copy_of(at(ONE), b"richer"),))
     said: dict[ShardId, Any] = dict(led.agent.commit(0, 7, {ONE: [changed], TWO: []}))
-    assert [each for each in said[ONE].by_members if each.returned] == [changed]
-    assert [each for each in said[TWO].by_members if each.returned] == []
+    assert [each for each in said[ONE].by_calls if each.returned] == [changed]
+    assert [each for each in said[TWO].by_calls if each.returned] == []
     assert [(each.returned, each.last_position) for each in said.values()] == [((), 7)] * 2
 
 

@@ -207,7 +207,7 @@ def _run(holdings, transaction, context):
 
 
 def _holdings(shown, before):
-    """The accounts in an answer of prestateTracer. A member that it lacks stays as it is in `before`."""
+    """The accounts in an answer of prestateTracer. A field that it lacks stays as it is in `before`."""
     found = {}
     for name, account in shown.items():
         at = bytes.fromhex(name[2:])

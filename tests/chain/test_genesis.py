@@ -96,10 +96,10 @@ def test_users_have_no_key_of_a_contract() -> None:
 
 @pytest.mark.parametrize("name", fields())
 def test_a_missing_field_is_named(name: str) -> None:
-    members = fields()
-    del members[name]
+    given = fields()
+    del given[name]
     with pytest.raises(InvalidInput, match=name):
-        parse_genesis(json.dumps(members).encode())
+        parse_genesis(json.dumps(given).encode())
 
 
 @pytest.mark.parametrize(
@@ -255,11 +255,11 @@ def test_the_hash_leaves_operation_alone(changes: dict[str, Any]) -> None:
 
 
 def test_the_hash_does_not_depend_on_spelling() -> None:
-    members = fields()
-    shuffled = dict(reversed(members.items()))
+    given = fields()
+    shuffled = dict(reversed(given.items()))
     shuffled["alloc"] = {
         spelled.upper().replace("0X", "0x"): account
-        for spelled, account in reversed(members["alloc"].items())
+        for spelled, account in reversed(given["alloc"].items())
     }
     assert parse_genesis(json.dumps(shuffled, indent=4).encode()).hash == parse().hash
 

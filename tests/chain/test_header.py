@@ -95,14 +95,14 @@ def test_changed_bytes_are_refused_or_another_header(ours: Header, place: int, b
 
 @pytest.mark.parametrize("count", [0, 20, 22])
 def test_a_header_has_21_fields(count: int) -> None:
-    members = (reference.decode(header().encode()) * 2)[:count]
+    fields = (reference.decode(header().encode()) * 2)[:count]
     with pytest.raises(InvalidInput, match="21 fields"):
-        Header.decode(reference.encode(members))
+        Header.decode(reference.encode(fields))
 
 
 @pytest.mark.parametrize("place", range(21))
 def test_no_field_is_a_list(place: int) -> None:
-    members = reference.decode(header().encode())
-    members[place] = []
+    fields = reference.decode(header().encode())
+    fields[place] = []
     with pytest.raises(InvalidInput):
-        Header.decode(reference.encode(members))
+        Header.decode(reference.encode(fields))

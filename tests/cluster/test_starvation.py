@@ -15,7 +15,7 @@ from quarkparsec.jsonrpc.methods.qp import get_cluster
 from quarkparsec.jsonrpc.pages import page
 from quarkparsec.root.schedule import Schedule
 from quarkparsec.shard.txpool import starvation
-from quarkparsec.wire.member_status import Measurements, ReadMeasurements
+from quarkparsec.wire.health import Measurements, ReadMeasurements
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, running, transfer
 from tests.cluster.steady_loop import run_steadily

@@ -1,4 +1,4 @@
-"""The parts of a large object have exactly its members."""
+"""The parts of a large object have exactly its fields."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ VALUES = st.recursive(
 )
 
 
-def members_of(large: LargeObject) -> dict[str, Any]:
+def fields_of(large: LargeObject) -> dict[str, Any]:
     found: dict[str, Any] = {}
     for part in large.parts():
         some = json.loads(part.alone())
         assert found.keys().isdisjoint(some)
-        found |= some if part.large is None else dict.fromkeys(some, members_of(part.large))
+        found |= some if part.large is None else dict.fromkeys(some, fields_of(part.large))
     return found
 
 
@@ -36,7 +36,7 @@ def members_of(large: LargeObject) -> dict[str, Any]:
 def test_any_object_is_the_sum_of_its_parts(value: Any, size: int, indent: int | None) -> None:
     text = json.dumps(value, indent=indent, ensure_ascii=False).encode()
     with patch.object(json_parts, "PART_BYTES", size):
-        assert members_of(LargeObject(text, 0)) == value
+        assert fields_of(LargeObject(text, 0)) == value
 
 
 def test_no_part_is_larger_than_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -48,7 +48,7 @@ def test_no_part_is_larger_than_the_limit(monkeypatch: pytest.MonkeyPatch) -> No
     (storage,) = second.large.parts()
     assert storage.large is not None
     assert max(len(each.alone()) for each in storage.large.parts()) <= 1_002
-    assert members_of(storage.large) == slots
+    assert fields_of(storage.large) == slots
 
 
 @pytest.mark.parametrize("text", [b'{"a": {', b'{"a": "b', b'{"a": 1'])

@@ -33,8 +33,8 @@ MALFORMED = {
     "a length of eight bytes": "bfffffffffffffffff",
     "bytes after a string": "8211223f",
     "bytes after a list": "c0c0",
-    "a member longer than its list": "c28211",
-    "a member's length beyond its list": "c1b8",
+    "an item longer than its list": "c28211",
+    "an item's length beyond its list": "c1b8",
 }
 
 
@@ -85,7 +85,7 @@ def test_only_a_whole_list_is_a_list(encoded: str) -> None:
 
 
 @given(LISTS)
-def test_a_split_list_keeps_its_members_encoded(items: list[Any]) -> None:
+def test_a_split_list_keeps_its_items_encoded(items: list[Any]) -> None:
     encoded = [reference.encode(item) for item in items]
     assert rlp.split_list(reference.encode(items)) == encoded
     assert rlp.encode_sequence(encoded) == reference.encode(items)

@@ -24,7 +24,7 @@ CASES = [
 def item(described: Any) -> rlp.Item:
     """The item that a test describes with text, numbers (large ones start with #) and lists."""
     if isinstance(described, list):
-        return [item(member) for member in described]
+        return [item(each) for each in described]
     if isinstance(described, int):
         return rlp.scalar_bytes(described)
     if described.startswith("#"):

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.slow
 
 @cache
 def history():
-    """M0 … hand off to N0 and N1, which then appoint an heir with the member P0."""
+    """M0 … give way to N0 and N1, which then appoint an heir with the member P0."""
     run = Consortium(0, (3, 2))
     for name in ("N0", "N1"):
         run.add_member(name, "A")
@@ -76,7 +76,7 @@ def test_every_finalized_block_is_proved():
     assert len(vouchers) == 2
 
 
-def _handoff_by(*names):
+def _boundary_by(*names):
     def alter(it):
         (block, certificate), *rest = it.member_changes
         return replace(it, member_changes=[(block, signed_again(certificate, *names)), *rest])
@@ -99,12 +99,12 @@ ALTERED = {
         lambda it: replace(it, member_changes=it.member_changes[1:]),
         "haven't appointed",
     ),
-    "a handoff without a certificate": (
+    "a boundary without a certificate": (
         lambda it: replace(it, member_changes=[(it.member_changes[0][0], b"")]),
         "without a certificate",
     ),
-    "a handoff that one member has signed": (_handoff_by("M0"), "only 1 did"),
-    "a handoff that the new members have signed": (_handoff_by("N0", "N1"), "no member's"),
+    "a boundary that one member has signed": (_boundary_by("M0"), "only 1 did"),
+    "a boundary that the new members have signed": (_boundary_by("N0", "N1"), "no member's"),
     "a certificate of former members": (
         lambda it: replace(it, certificate=signed_again(it.certificate, "M0", "M1", since=0)),
         "other members",

@@ -135,7 +135,7 @@ class MemoryCluster:
     first_kept = 0
     client_version = "QuarkParsec/v0.1.0/test"
     first_rules = ChainRules(0, "prague", 30_000_000, 2**24, bytes(20))
-    member_status = NOBODY
+    cluster_health = NOBODY
     was_next = False
 
     def __init__(self) -> None:
@@ -318,7 +318,7 @@ class MemoryCluster:
         slaves = (SlaveStatus("slave-0", True), SlaveStatus("slave-1", False))
         network = self.network.status, len(self.network.met)
         return ClusterView(
-            tuple(shards), slaves, "master-0", self.member_status, 1, self.trouble, *network
+            tuple(shards), slaves, "master-0", self.cluster_health, 1, self.trouble, *network
         )
 
     async def request(self, query: Query[Any, Result]) -> Result:

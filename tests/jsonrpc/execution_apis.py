@@ -1,6 +1,6 @@
 """The schemas and recorded conversations of ethereum/execution-apis, from a checkout.
 
-Its sources say `allOf` where they mean "these members, too", under parents that allow no further members; its
+Its sources say `allOf` where they mean "these fields, too", under parents that allow no further fields; its
 own build merges them, and so does `_merge`.
 """
 
@@ -56,7 +56,7 @@ def blocks() -> Iterator[tuple[bytes, list[bytes]]]:
 
 
 def _parts(encoded: bytes) -> list[bytes]:
-    """The encoded members of an encoded list."""
+    """The encoded items of an encoded list."""
     offset, parts = rlp.list_payload_offset(encoded), []
     while offset < len(encoded):
         end = _end(encoded, offset)
@@ -115,7 +115,7 @@ def _contents(folder: str) -> Iterator[Any]:
 
 def _merge(node: Any) -> Any:
     if isinstance(node, list):
-        return [_merge(member) for member in node]
+        return [_merge(item) for item in node]
     if not isinstance(node, dict):
         return node
     merged = {key: _merge(value) for key, value in node.items() if key != "allOf"}

@@ -6,13 +6,13 @@ import pytest
 
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.pages import page
-from quarkparsec.wire.member_status import MemberStatus, ReplicaStage, ReplicaView, Starving
+from quarkparsec.wire.health import ClusterHealth, ReplicaStage, ReplicaView, Starving
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import NetworkStatus
 from tests.jsonrpc.cluster import MemoryCluster
 
 HOST = "127.0.0.1:8545"
-STARVING_IN_SHARD_1 = MemberStatus(
+STARVING_IN_SHARD_1 = ClusterHealth(
     [],
     [
         [ReplicaView("slave-0", ReplicaStage.LEADING, 0, None, "")],
@@ -46,13 +46,13 @@ def test_a_cluster_is_healthy_until_something_is_in_trouble(cluster: MemoryClust
 def test_a_transaction_that_starves_while_blocks_come_is_only_a_warning(cluster) -> None:
     starving = Starving(b"\xab" * 32, 31, is_stalled=False)
     leader = ReplicaView("slave-0", ReplicaStage.LEADING, 0, None, "", starving)
-    cluster.member_status = MemberStatus([], [[leader]])
+    cluster.cluster_health = ClusterHealth([], [[leader]])
     words = f"shard 0: transaction 0x{'ab' * 32} could run, but has waited for 31 s"
     assert page(cluster, "/health", HOST) == (200, f"ok\nwarning: {words}\n")
 
 
 def test_a_producer_is_not_healthy_while_a_transaction_starves_without_blocks(cluster) -> None:
-    cluster.member_status = STARVING_IN_SHARD_1
+    cluster.cluster_health = STARVING_IN_SHARD_1
     words = f"shard 1: transaction 0x{'ab' * 32} could run, but has waited for 31 s\n"
     assert page(cluster, "/health", HOST) == (503, words)
     cluster.shard_troubles[3] = "slave-1 can't be reached"
@@ -62,7 +62,7 @@ def test_a_producer_is_not_healthy_while_a_transaction_starves_without_blocks(cl
 def test_what_is_left_in_the_pool_of_a_follower_does_not_starve(
     cluster: MemoryCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cluster.member_status = STARVING_IN_SHARD_1
+    cluster.cluster_health = STARVING_IN_SHARD_1
     view = cluster.cluster_view()._replace(network=NetworkStatus(follows=True))
     monkeypatch.setattr(cluster, "cluster_view", lambda: view)
     assert page(cluster, "/health", HOST) == (200, "ok\n")

@@ -82,7 +82,7 @@ def test_an_id_of_another_type_makes_no_request(request_id: object) -> None:
     assert read_request(message) == InvalidRequest(None)
 
 
-def test_without_an_id_member_a_request_is_a_notification() -> None:
+def test_without_an_id_field_a_request_is_a_notification() -> None:
     request = read_request({"jsonrpc": "2.0", "method": "m"})
     assert isinstance(request, Request)
     assert request.is_notification

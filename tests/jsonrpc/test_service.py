@@ -96,7 +96,7 @@ def test_a_batch_is_answered_in_its_order_with_every_id(door: Door) -> None:
     assert [answer["id"] for answer in answers] == ids
 
 
-def test_a_bad_member_of_a_batch_does_not_disturb_the_others(door: Door) -> None:
+def test_a_bad_request_of_a_batch_does_not_disturb_the_others(door: Door) -> None:
     batch = [message("eth_chainId"), message("nope"), 7, message("eth_getBalance"), {"id": 5}]
     answers = door.exchange(batch)
     codes = [answer.get("error", {}).get("code") for answer in answers]
@@ -188,7 +188,7 @@ def test_a_postponed_read_runs_alone_and_keeps_its_place(cluster: MemoryCluster)
 
 
 @pytest.mark.parametrize("reads", [1, 2])
-def test_a_read_that_could_be_postponed_begins_before_later_members(cluster, reads) -> None:
+def test_a_read_that_could_be_postponed_begins_before_later_requests(cluster, reads) -> None:
     begun = []
 
     def recording(name):

@@ -23,7 +23,7 @@ from tests.jsonrpc.cluster import (
 
 ADDRESS = "0x" + TOKEN.hex()
 HASH = "0x" + TRANSFER.hex()
-CALL_MEMBERS = [
+CALL_FIELDS = [
     *["from", "to", "gas", "gasPrice", "value", "data", "input", "accessList", "chainId", "nonce"],
     *["maxFeePerGas", "maxPriorityFeePerGas", "authorizationList", "blobs", "address", "topics"],
     *["fromBlock", "toBlock", "blockHash", "blockNumber", "requireCanonical", "storageKeys"],
@@ -46,7 +46,7 @@ words = st.sampled_from(
 )
 numbers = st.integers(-(2**63), 2**64 - 1) | st.floats(allow_nan=False, allow_infinity=False)
 scalars = st.none() | st.booleans() | numbers | words | st.text(max_size=8)
-names = st.sampled_from(CALL_MEMBERS) | st.text(max_size=4)
+names = st.sampled_from(CALL_FIELDS) | st.text(max_size=4)
 values: st.SearchStrategy[Any] = st.recursive(
     scalars,
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(names, inner, max_size=5),

@@ -44,11 +44,11 @@ IGNORED: Final = ("hash", "parentHash", "blockHash", "stateRoot", "logIndex")
 def comparable(answer: Any) -> Any:
     """An answer without what may differ."""
     if isinstance(answer, list):
-        return [comparable(member) for member in answer]
+        return [comparable(item) for item in answer]
     if not isinstance(answer, dict):
         return answer
-    members = {name: comparable(value) for name, value in answer.items() if name not in IGNORED}
-    return members | {"message": ""} if "message" in members else members
+    fields = {name: comparable(value) for name, value in answer.items() if name not in IGNORED}
+    return fields | {"message": ""} if "message" in fields else fields
 
 
 @execution_apis.needed

@@ -1,4 +1,4 @@
-"""Every answer matches its schema in execution-apis, without additional members if the schema forbids them."""
+"""Every answer matches its schema in execution-apis, without additional fields if the schema forbids them."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def test_what_is_found_by_hash_has_the_published_shape(door: Door) -> None:
 
 
 @execution_apis.needed
-def test_the_checker_sees_a_missing_member_and_one_too_many(door: Door) -> None:
+def test_the_checker_sees_a_missing_field_and_one_too_many(door: Door) -> None:
     block = door.request("eth_getBlockByNumber", "0x1", False)
     receipt = door.request("eth_getTransactionReceipt", block["transactions"][0])
     check = execution_apis.complaint

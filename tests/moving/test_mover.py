@@ -10,8 +10,8 @@ import pytest
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Tick, WakeAt
 from quarkparsec.moving.mover import (
+    MOVE_CUTOVER_MS,
     MOVE_DEFERRAL_MS,
-    MOVE_HANDOVER_MS,
     MOVE_LEADERS_MAX,
     MOVE_RETRY_MS,
     MOVE_SILENCE_MS,
@@ -36,7 +36,7 @@ from quarkparsec.moving.states import (
     Tell,
     WritingTopology,
 )
-from quarkparsec.root.membership import REJOIN_MS
+from quarkparsec.root.shard_tracker import REJOIN_MS
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import Move, SlavePlace, Topology, alone, first_topology
 from quarkparsec.types import Hash32, ShardId
@@ -247,12 +247,12 @@ def test_a_copy_without_progress_times_out() -> None:
     assert scene.mover.statuses[-1].reason == "slave-2 didn't report in time"
 
 
-def test_a_handover_has_a_time_limit() -> None:
+def test_a_cutover_has_a_time_limit() -> None:
     scene = Scene()
     scene.begin()
     scene.hear(C, CopyCaughtUp(SHARD, ID), 1_000)
-    assert scene.mover.step(1_000, Tick()) == [WakeAt(1_000 + MOVE_HANDOVER_MS)]
-    effects = scene.mover.step(1_000 + MOVE_HANDOVER_MS, Tick())
+    assert scene.mover.step(1_000, Tick()) == [WakeAt(1_000 + MOVE_CUTOVER_MS)]
+    effects = scene.mover.step(1_000 + MOVE_CUTOVER_MS, Tick())
     assert ReleaseShard(SHARD) in effects
     assert scene.mover.statuses[-1].reason == "the shard didn't leave the epochs in time"
 
@@ -347,7 +347,7 @@ def test_a_move_waits_for_a_hold_that_is_refused_at_first() -> None:
     scene = Scene()
     scene.bring_to(AwaitingHold)
     assert scene.mover.step(0, RejectedByRoot("shard 1 is being moved")) == [WakeAt(MOVE_RETRY_MS)]
-    assert scene.mover.step(0, Held(SHARD, LAST)) == [], "that hold is a handover's"
+    assert scene.mover.step(0, Held(SHARD, LAST)) == [], "that hold is a leader transfer's"
     assert scene.mover.step(MOVE_RETRY_MS, Tick())[-1] == HoldShard(SHARD)
     assert told(scene.mover.step(MOVE_RETRY_MS, Held(SHARD, LAST))) == [(A, ClosePool)]
 

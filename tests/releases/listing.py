@@ -86,21 +86,21 @@ def described(document):
     """The fields in the answer to rpc.discover."""
     schemas = document["components"]["schemas"]
 
-    def members(path, schema, within=()):
+    def fields(path, schema, within=()):
         if (name := schema.get("$ref", "").rpartition("/")[2]) and name not in within:
-            yield from members(path, schemas[name], (*within, name))
+            yield from fields(path, schemas[name], (*within, name))
         for name, inner in schema.get("properties", {}).items():
             yield f"schema {path}.{name}"
-            yield from members(f"{path}.{name}", inner, within)
+            yield from fields(f"{path}.{name}", inner, within)
         inners = [schema.get("items"), schema.get("additionalProperties")]
         for inner in (*inners, *schema.get("anyOf", ()), *schema.get("oneOf", ())):
             if isinstance(inner, dict):
-                yield from members(path, inner, within)
+                yield from fields(path, inner, within)
 
     for method in document["methods"]:
-        yield from members(method["name"], method["result"]["schema"])
+        yield from fields(method["name"], method["result"]["schema"])
         for place, parameter in enumerate(method["params"]):
-            yield from members(f"{method['name']}<{place + 1}>", parameter["schema"])
+            yield from fields(f"{method['name']}<{place + 1}>", parameter["schema"])
 
 
 def fields(path, value):

@@ -42,7 +42,7 @@ def script(name, *arguments):
 
 
 def holds(was, now):
-    """Whether an answer has everything that it had. Objects may have gained members."""
+    """Whether an answer has everything that it had. Objects may have gained fields."""
     if isinstance(was, dict) and isinstance(now, dict):
         return all(name in now and holds(was[name], now[name]) for name in was)
     if isinstance(was, list) and isinstance(now, list):

@@ -43,7 +43,7 @@ The archives, each with its data format and its contents:
     4397567          10   like `f803192`, with revision 4 of the rules
     4397567-backup   10   a backup of that chain
     4397567-dev      10   like `ffb7593-dev`, with revision 4 of the rules
-    4397567-members  10   members with certificates, two approved changes, a handoff, a role and a split
+    4397567-members  10   members with certificates, two approved changes, a boundary, a role and a split
     0769842          10   release 0.9.0: like `dcadde9`, with revision 4 of the rules
     0769842-backup   10   a backup of that chain
     0769842-pruned   10   such a chain after pruning

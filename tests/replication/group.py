@@ -10,8 +10,8 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.interfaces.effects import Persist, Persisted, Send, Tick, WakeAt
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
 from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.secondary import FellBehind, Secondary
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.shard.blocks import rows
 from quarkparsec.state.place import Place
@@ -44,7 +44,7 @@ class Replica:
     def __init__(self, name: str) -> None:
         self.name: Final = name
         self.disk = Disk(MemoryStore({PLACE_KEY: Place(SHARD, 1).encode()}))
-        self.machine: Leader | BackupReplica | None = None
+        self.machine: Leader | Secondary | None = None
         self.scribe: Scribe | None = None
         """The machine of a leader."""
         self.term, self.leader = 1, "ann"
@@ -111,7 +111,7 @@ class Group:
         applied_positions = {
             read_applied_position(replica.disk) for replica in self.replicas.values()
         }
-        require(len(applied_positions) == 1, "a backup replica is left behind")
+        require(len(applied_positions) == 1, "a secondary is left behind")
 
     def _take_steps(self) -> None:
         for _ in range(STEPS):
@@ -120,7 +120,7 @@ class Group:
     # --- the master
 
     def act(self) -> None:
-        """Begin an epoch, or appoint another leader if this one isn't ready for long."""
+        """Begin an epoch, or promote another replica if the leader isn't ready for long."""
         self.check()
         if self.is_ready:
             self.waited = 0
@@ -136,7 +136,7 @@ class Group:
             best = [
                 name for name in able if applied_positions[name] == max(applied_positions.values())
             ]
-            self.appoint(self.random.choice(best))
+            self.promote(self.random.choice(best))
 
     def can_lead(self, name: str) -> bool:
         """Whether a running replica has the block that the root chain's head names."""
@@ -146,7 +146,7 @@ class Group:
             sealed(replica.disk),
         )
 
-    def appoint(self, name: str) -> None:
+    def promote(self, name: str) -> None:
         if name != self.leader:
             self.term, self.leader = self.term + 1, name
         self.waited, self.is_ready = 0, False
@@ -202,7 +202,7 @@ class Group:
                 replica.scribe, SHARD, stream, applied_position, kept, frozenset(NAMES)
             )
         else:
-            replica.machine, replica.scribe = BackupReplica(SHARD, replica.disk, self.term), None
+            replica.machine, replica.scribe = Secondary(SHARD, replica.disk, self.term), None
         self.carry_out(replica, replica.machine.start(self.now_ms))
 
     def crash(self, name: str) -> None:
@@ -279,7 +279,7 @@ class Group:
         if isinstance(message, StreamReport):
             if isinstance(machine, Leader):
                 self.feed(receiver, ReplicaSaid(sender, message))
-        elif isinstance(machine, BackupReplica):
+        elif isinstance(machine, Secondary):
             self.feed(receiver, message)
 
 

@@ -1,4 +1,4 @@
-"""A leader that is cut off from its backup replicas gives way, and one that was only paused goes on."""
+"""A leader that is cut off from its secondaries gives way, and one that was only paused goes on."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ def leader() -> Leader:
 
 
 def look(leader: Leader, first_ms: int, last_ms: int) -> None:
-    """Let time pass without a backup replica."""
+    """Let time pass without a secondary."""
     for now_ms in range(first_ms, last_ms, POLL_MS):
         leader.step(now_ms, Tick())
 
 
 def goes_on(leader: Leader, first_ms: int, last_ms: int) -> bool:
-    """Whether the leader is still running after this time without a backup replica."""
+    """Whether the leader is still running after this time without a secondary."""
     try:
         look(leader, first_ms, last_ms)
     except Unavailable:
@@ -43,14 +43,14 @@ def goes_on(leader: Leader, first_ms: int, last_ms: int) -> bool:
     return True
 
 
-def test_a_leader_stops_when_all_backup_replicas_fall_silent(leader: Leader) -> None:
+def test_a_leader_stops_when_all_secondaries_fall_silent(leader: Leader) -> None:
     leader.step(0, ReplicaSaid("bob", REPORT))
     look(leader, 0, MAJORITY_TIMEOUT_MS)
     with pytest.raises(Unavailable, match="can't reach a majority"):
         look(leader, MAJORITY_TIMEOUT_MS, MAJORITY_TIMEOUT_MS + 2 * POLL_MS)
 
 
-def test_one_of_two_backup_replicas_is_enough(leader: Leader) -> None:
+def test_one_of_two_secondaries_is_enough(leader: Leader) -> None:
     leader.step(0, ReplicaSaid("cat", REPORT))
     for now_ms in range(0, 10 * MAJORITY_TIMEOUT_MS, POLL_MS):
         leader.step(now_ms, ReplicaSaid("bob", REPORT))
@@ -68,5 +68,5 @@ def test_a_leader_that_was_paused_listens_before_it_stops(leader: Leader) -> Non
     assert not goes_on(leader, later_ms, later_ms + 2 * MAJORITY_TIMEOUT_MS)
 
 
-def test_a_leader_that_never_had_backup_replicas_waits_for_them(leader: Leader) -> None:
+def test_a_leader_that_never_had_secondaries_waits_for_them(leader: Leader) -> None:
     assert goes_on(leader, 0, 10 * MAJORITY_TIMEOUT_MS)

@@ -37,7 +37,7 @@ class Splitting:
 
 
 def report(number: int) -> ReplicaSaid:
-    """A backup replica has written everything below this number."""
+    """A secondary has written everything below this number."""
     return ReplicaSaid(
         "bob", StreamReport(SHARD, Reached(STREAM, number), read_applied_position(STORE))
     )

@@ -10,9 +10,9 @@ import pytest
 from quarkparsec.errors import InvariantBroken
 from quarkparsec.interfaces.effects import Tick
 from quarkparsec.interfaces.store import WriteBatch
-from quarkparsec.replication import backup_replica, leader
-from quarkparsec.replication.backup_replica import BackupReplica
+from quarkparsec.replication import leader, secondary
 from quarkparsec.replication.leader import Leader
+from quarkparsec.replication.secondary import Secondary
 from quarkparsec.replication.stream import WriteStream
 from quarkparsec.wire.replication import Attached, Reached, StreamReport, Write
 from tests.plants import SEEDS, Symptom, expect
@@ -37,36 +37,36 @@ def a_new_leader_keeps_its_sealed_record_to_itself(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(Leader, "__init__", forgetful)
 
 
-def a_backup_replica_attaches_anywhere(monkeypatch: pytest.MonkeyPatch) -> None:
+def a_secondary_attaches_anywhere(monkeypatch: pytest.MonkeyPatch) -> None:
     def attach(self: WriteStream, now_ms: int, slave: str, applied_position: object) -> None:
         self._follow(now_ms, slave, self.next)
 
     monkeypatch.setattr(WriteStream, "_attach", attach)
 
 
-def a_backup_replica_confirms_what_it_has_not_written(monkeypatch: pytest.MonkeyPatch) -> None:
-    def report(self: BackupReplica) -> None:
+def a_secondary_confirms_what_it_has_not_written(monkeypatch: pytest.MonkeyPatch) -> None:
+    def report(self: Secondary) -> None:
         self._effects.send(
             StreamReport(
                 self._shard_id, Reached(self._written.stream, self._next), self._applied_position
             )
         )
 
-    monkeypatch.setattr(BackupReplica, "_report", report)
+    monkeypatch.setattr(Secondary, "_report", report)
 
 
-def a_backup_replica_takes_any_sealed_record(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(BackupReplica, "_must_keep_record", lambda *_: False)
+def a_secondary_takes_any_sealed_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Secondary, "_must_keep_record", lambda *_: False)
 
 
-def a_restarted_backup_replica_forgets_its_sealed_record(monkeypatch: pytest.MonkeyPatch) -> None:
-    plain = BackupReplica.__init__
+def a_restarted_secondary_forgets_its_sealed_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    plain = Secondary.__init__
 
-    def forgetful(self: BackupReplica, *arguments: Any) -> None:
+    def forgetful(self: Secondary, *arguments: Any) -> None:
         plain(self, *arguments)
-        self._sealed = backup_replica._round_in(None)
+        self._sealed = secondary._round_in(None)
 
-    monkeypatch.setattr(BackupReplica, "__init__", forgetful)
+    monkeypatch.setattr(Secondary, "__init__", forgetful)
 
 
 def anybody_leads(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -78,7 +78,7 @@ def anybody_leads(monkeypatch: pytest.MonkeyPatch) -> None:
 def flow(group, *, deaf=(), slow=(), until=lambda: False):
     """Deliver messages and finish writes until nothing is left. Messages to the `deaf` are lost, and the disks of
     the `slow` wait. The master checks the disks after each step."""
-    for _ in range(3):  # a backup replica repeats its report
+    for _ in range(3):  # a secondary repeats its report
         for name in NAMES:
             group.feed(name, Tick())
         while not until():
@@ -93,7 +93,7 @@ def flow(group, *, deaf=(), slow=(), until=lambda: False):
             group.check()
 
 
-def both_backups_are_slow_to_write(group):
+def both_secondaries_are_slow_to_write(group):
     group.act()
     flow(group, slow=("bob", "cat"))
     assert all(group.replicas[name].writes for name in ("bob", "cat"))
@@ -108,7 +108,7 @@ def the_leader_restarts_with_a_record_that_only_it_has(group):
     assert group.head == (1, 1)
 
 
-def a_backup_restarts_after_two_attempts_at_an_epoch(group):
+def a_secondary_restarts_after_two_attempts_at_an_epoch(group):
     group.act()
     flow(group, deaf=("ann",))
     group.opened_ms = -ATTEMPT_MS
@@ -149,12 +149,12 @@ def messages_of_the_leaders_former_start_arrive_late(group):
 
 
 FOUND_IN = {
-    a_backup_replica_takes_any_sealed_record: messages_of_the_leaders_former_start_arrive_late,
-    a_write_is_safe_on_one_disk: both_backups_are_slow_to_write,
-    a_backup_replica_confirms_what_it_has_not_written: both_backups_are_slow_to_write,
+    a_secondary_takes_any_sealed_record: messages_of_the_leaders_former_start_arrive_late,
+    a_write_is_safe_on_one_disk: both_secondaries_are_slow_to_write,
+    a_secondary_confirms_what_it_has_not_written: both_secondaries_are_slow_to_write,
     a_new_leader_keeps_its_sealed_record_to_itself: the_leader_restarts_with_a_record_that_only_it_has,
-    a_backup_replica_attaches_anywhere: the_leader_restarts_with_a_record_that_only_it_has,
-    a_restarted_backup_replica_forgets_its_sealed_record: a_backup_restarts_after_two_attempts_at_an_epoch,
+    a_secondary_attaches_anywhere: the_leader_restarts_with_a_record_that_only_it_has,
+    a_restarted_secondary_forgets_its_sealed_record: a_secondary_restarts_after_two_attempts_at_an_epoch,
     anybody_leads: only_a_replica_without_the_last_block_runs,
 }
 
@@ -184,4 +184,4 @@ def test_a_planted_bug_is_found(plant: Any, seed: int, monkeypatch: pytest.Monke
 def test_a_leader_stops_rather_than_promise_a_write_without_a_quorum(monkeypatch) -> None:
     a_write_is_safe_on_one_disk(monkeypatch)
     with pytest.raises(InvariantBroken, match="replication rule 4"):
-        play(both_backups_are_slow_to_write, 0)
+        play(both_secondaries_are_slow_to_write, 0)

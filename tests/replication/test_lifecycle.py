@@ -4,7 +4,6 @@ import pytest
 
 from quarkparsec.errors import Corrupt, Incompatible, Outdated, PrunedHistory, Unavailable
 from quarkparsec.interfaces.effects import Tick
-from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.lifecycle import (
     REPLICA_RETRY_MS,
     CloseReplica,
@@ -18,8 +17,9 @@ from quarkparsec.replication.lifecycle import (
     ReplayBlocks,
     Task,
 )
+from quarkparsec.replication.secondary import FellBehind
 from quarkparsec.root.topology import SlavePlace, first_topology
-from quarkparsec.wire.member_status import ReplicaStage
+from quarkparsec.wire.health import ReplicaStage
 
 TOPOLOGY = first_topology(tuple(SlavePlace(it, it, 1) for it in ("ann", "bob", "cat")), 1, 3)
 

@@ -1,4 +1,4 @@
-"""What a leader tells and sends a backup replica."""
+"""What a leader tells and sends a secondary."""
 
 from __future__ import annotations
 
@@ -21,35 +21,35 @@ ROOT = Hash32(b"r" * 32)
 LEADER = AppliedPosition(Epoch(4), ROOT, 2)
 
 
-def answer(leader: AppliedPosition, backup: AppliedPosition) -> type | None:
-    """The first message that a new backup replica gets."""
+def answer(leader: AppliedPosition, secondary: AppliedPosition) -> type | None:
+    """The first message that a new secondary gets."""
     stream = WriteStream(SHARD, STREAM, leader)
-    stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), backup))
+    stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), secondary))
     found: list[ToReplica] = stream.take()
     return type(found[0].message) if found else None
 
 
-def test_a_backup_replica_attaches_where_it_stands() -> None:
+def test_a_secondary_attaches_where_it_stands() -> None:
     assert answer(LEADER, LEADER) is Attached
 
 
-def test_a_backup_replica_that_missed_a_block_or_a_split_is_behind() -> None:
+def test_a_secondary_that_missed_a_block_or_a_split_is_behind() -> None:
     assert answer(LEADER, AppliedPosition(Epoch(3), ROOT, 2)) is Behind
     assert answer(LEADER, AppliedPosition(Epoch(4), ROOT, 1)) is Behind
 
 
-def test_a_backup_replica_that_was_never_on_the_root_chain_is_behind_a_leader_at_block_0() -> None:
+def test_a_secondary_that_was_never_on_the_root_chain_is_behind_a_leader_at_block_0() -> None:
     assert (
         answer(AppliedPosition(Epoch(0), ROOT, 2), AppliedPosition(Epoch(0), ZERO_HASH, 2))
         is Behind
     )
 
 
-def test_a_leader_waits_until_it_has_what_a_backup_replica_has() -> None:
+def test_a_leader_waits_until_it_has_what_a_secondary_has() -> None:
     assert answer(LEADER, AppliedPosition(Epoch(5), ROOT, 2)) is None
 
 
-def test_a_backup_replica_gets_a_write_again_that_a_power_cut_has_cost_it() -> None:
+def test_a_secondary_gets_a_write_again_that_a_power_cut_has_cost_it() -> None:
     stream = WriteStream(SHARD, STREAM, LEADER)
     stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
     stream.write(0, {b"row": b"value"}, sync=False)
@@ -61,11 +61,11 @@ def test_a_backup_replica_gets_a_write_again_that_a_power_cut_has_cost_it() -> N
     ]
 
 
-def test_a_backup_replica_at_block_0_attaches_to_a_leader_that_has_lost_that_block() -> None:
+def test_a_secondary_at_block_0_attaches_to_a_leader_that_has_lost_that_block() -> None:
     assert answer(AppliedPosition(0, ZERO_HASH, 2), AppliedPosition(0, ROOT, 2)) is Attached
 
 
-def test_a_backup_replica_at_the_leaders_position_attaches_although_writes_are_gone(
+def test_a_secondary_at_the_leaders_position_attaches_although_writes_are_gone(
     monkeypatch,
 ) -> None:
     monkeypatch.setattr("quarkparsec.replication.stream.KEPT_WRITES_BYTES_MAX", 1)

@@ -10,8 +10,8 @@ from quarkparsec.limits import RESPONSE_TIMEOUT_MS
 from quarkparsec.root.health import HealthTracker, ProcessId, Site
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import Epoch, ShardId
-from quarkparsec.wire.member_status import (
-    MemberStatus,
+from quarkparsec.wire.health import (
+    ClusterHealth,
     ProcessView,
     ReplicaReport,
     ReplicaStage,
@@ -27,7 +27,7 @@ START_S: Final = 1_700_000_000
 class Scene:
     """A roll call whose clocks a test moves on."""
 
-    def __init__(self, before: MemberStatus | None = None) -> None:
+    def __init__(self, before: ClusterHealth | None = None) -> None:
         self.now_ms = 0
         self.calls = HealthTracker(0) if before is None else HealthTracker(0, before)
 
@@ -38,7 +38,7 @@ class Scene:
         ]
         self.calls.hear_of_replicas(slave.name, HEAD, reports)
 
-    def look(self, after_ms: int = 0) -> MemberStatus:
+    def look(self, after_ms: int = 0) -> ClusterHealth:
         self.now_ms += after_ms
         self.calls.hear(MASTER, leads=True)
         now_s = START_S + self.now_ms // 1000

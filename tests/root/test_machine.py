@@ -12,7 +12,7 @@ from quarkparsec.interfaces.effects import Tick
 from quarkparsec.limits import RESEND_MS, RESPONSE_TIMEOUT_MS
 from quarkparsec.root import states
 from quarkparsec.root.machine import TRANSITIONS
-from quarkparsec.root.membership import WORKING_TIMEOUT_MS
+from quarkparsec.root.shard_tracker import WORKING_TIMEOUT_MS
 from quarkparsec.root.states import ClockRead, Event, Excluded, LinkDown, LinkUp
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import Epoch, ShardId
@@ -146,7 +146,7 @@ def test_tips_are_kept_while_the_coinbases_home_is_absent() -> None:
     assert from_amount(driven.lane_ended(driven.said[-1], tips=1)[0].fees) == 10  # type: ignore[union-attr]
 
 
-def test_no_epoch_opens_while_a_member_must_catch_up() -> None:
+def test_no_epoch_opens_while_a_shard_must_catch_up() -> None:
     driven, home, other = sealing()
     driven.give(driven.sealed(home, tips=3))
     driven.give(driven.sealed(other, tips=4))
@@ -244,7 +244,7 @@ def test_a_shard_that_is_down_is_excluded_at_once_with_its_reason() -> None:
     driven.work(OTHER, after_ms=0)
     said = driven.give(wire.Down(OTHER, "its disk is damaged"))
     assert [each.shard_id for each in said if isinstance(each, wire.Abort)] == [HOME, OTHER]
-    assert driven.machine.members[OTHER].absence == "its disk is damaged"
+    assert driven.machine.shards[OTHER].absence == "its disk is damaged"
     driven.give(wire.Down(OTHER, "its disk is damaged"))
     assert driven.excluded == [Excluded(OTHER, "its disk is damaged")]
     (welcome,) = driven.join(OTHER, number=2)

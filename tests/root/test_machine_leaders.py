@@ -28,7 +28,7 @@ def sealing():
     return driven, *map(driven.sealed, opened)
 
 
-def appoint(driven, *, deposes):
+def promote(driven, *, deposes):
     """Let a replica lead that has the last committed block, and no later one."""
     head = driven.machine.head
     replica = ReplicaState(head.number, 2, (head.summaries[HOME].block_hash,))
@@ -42,16 +42,16 @@ def outcome(driven):
 def test_deposing_a_leader_aborts_the_round_that_it_has_sealed():
     driven, home, other = sealing()
     driven.give(home)
-    appoint(driven, deposes=True)
+    promote(driven, deposes=True)
     driven.give(other)
     assert outcome(driven) == ("right", 1)
 
 
 @pytest.mark.parametrize("deposes", [False, True])
-def test_an_appointment_aborts_the_round_in_which_a_join_has_counted_as_sealed(deposes):
+def test_a_promotion_aborts_the_round_in_which_a_join_has_counted_as_sealed(deposes):
     driven, home, other = sealing()
     driven.join(HOME, 2, home)
-    appoint(driven, deposes=deposes)
+    promote(driven, deposes=deposes)
     driven.give(other)
     assert outcome(driven) == ("right", 1)
 
@@ -59,19 +59,19 @@ def test_an_appointment_aborts_the_round_in_which_a_join_has_counted_as_sealed(d
 def test_a_leader_that_takes_part_stays_unless_it_is_deposed():
     driven, home, other = sealing()
     with pytest.raises(Rejected, match="takes part"):
-        appoint(driven, deposes=False)
+        promote(driven, deposes=False)
     driven.give(home)
     driven.give(other)
     assert outcome(driven) == ("left", 2)
 
 
 @pytest.mark.parametrize("deposes", [False, True])
-def test_nobody_is_appointed_while_a_root_block_is_being_written(deposes):
+def test_nobody_is_promoted_while_a_root_block_is_being_written(deposes):
     driven, home, other = sealing()
     driven.holding = True
     driven.give(home)
     driven.give(other)
     with pytest.raises(Rejected, match="a root block is being written"):
-        appoint(driven, deposes=deposes)
+        promote(driven, deposes=deposes)
     driven.persist()
     assert outcome(driven) == ("left", 2)

@@ -10,7 +10,7 @@ import pytest
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Persisted, Tick
-from quarkparsec.root.membership import REJOIN_MS
+from quarkparsec.root.shard_tracker import REJOIN_MS
 from quarkparsec.root.states import LinkDown, LinkUp, Rearranged
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Move, SlavePlace
@@ -91,7 +91,7 @@ def test_the_root_block_and_the_topology_are_written_atomically() -> None:
     driven.persist()
     assert [each.holders for each in driven.rearranged] == [("left", "right", "left", "right")]
     again = Driven(driven.store).machine
-    assert again.head.shard_count == again.topology.shard_count == len(again.members) == 4
+    assert again.head.shard_count == again.topology.shard_count == len(again.shards) == 4
 
 
 def test_the_topology_changes_before_shards_learn_of_the_split() -> None:
@@ -283,15 +283,15 @@ def test_a_released_shard_continues_on_its_slave() -> None:
 
 def test_a_shard_is_changing_from_its_hold_until_it_has_joined_or_is_overdue() -> None:
     driven = joined()
-    member = driven.machine.members[OTHER]
-    assert not member.is_changing(driven.now_ms)
+    shard = driven.machine.shards[OTHER]
+    assert not shard.is_changing(driven.now_ms)
     hold(driven)
-    assert member.is_changing(driven.now_ms + 10 * REJOIN_MS)
+    assert shard.is_changing(driven.now_ms + 10 * REJOIN_MS)
     move(driven)
-    assert member.is_changing(driven.now_ms + REJOIN_MS - 1)
-    assert not member.is_changing(driven.now_ms + REJOIN_MS)
+    assert shard.is_changing(driven.now_ms + REJOIN_MS - 1)
+    assert not shard.is_changing(driven.now_ms + REJOIN_MS)
     driven.join(OTHER, number=2)
-    assert not member.is_changing(driven.now_ms)
+    assert not shard.is_changing(driven.now_ms)
 
 
 def test_a_hold_can_be_cancelled_before_it_takes_effect() -> None:

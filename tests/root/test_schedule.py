@@ -7,7 +7,6 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.chain.genesis.definition import USUAL_CONFIRMATIONS
-from quarkparsec.root.membership import Member
 from quarkparsec.root.schedule import (
     BUSY_EPOCH_MS,
     CAUTION_MS,
@@ -19,6 +18,7 @@ from quarkparsec.root.schedule import (
     SlowWork,
     participants,
 )
+from quarkparsec.root.shard_tracker import TrackedShard
 from quarkparsec.root.topology import Topology, alone
 from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.amounts import to_amount
@@ -30,8 +30,8 @@ START_MS = 10_000
 HEAD = Epoch(3)
 
 
-def member(shard_id: int, work: Work = Work.NONE, applied: int | None = HEAD) -> Member:
-    made = Member(ShardId(shard_id))
+def shard(shard_id: int, work: Work = Work.NONE, applied: int | None = HEAD) -> TrackedShard:
+    made = TrackedShard(ShardId(shard_id))
     made.begin_join_attempt(JoinAttempt(1, 1))
     made.joined = True
     if applied is not None:
@@ -68,12 +68,12 @@ def report(shard_id: int = 0, **fields) -> LaneEnded:
 def test_a_chain_makes_blocks_without_a_pause_until_its_start_block() -> None:
     made = Pace(replace(genesis_of(2, 50, 0), start_block=HEAD + 1))
     made.opened(START_MS)
-    assert made.due_ms([member(0)], HEAD) == START_MS
-    assert made.due_ms([member(0, applied=HEAD + 1)], Epoch(HEAD + 1)) is None
+    assert made.due_ms([shard(0)], HEAD) == START_MS
+    assert made.due_ms([shard(0, applied=HEAD + 1)], Epoch(HEAD + 1)) is None
 
 
 def test_epochs_with_work_keep_the_interval_of_the_genesis_file() -> None:
-    assert pace(50).due_ms([member(0, Work.READY)], HEAD) == START_MS + 50
+    assert pace(50).due_ms([shard(0, Work.READY)], HEAD) == START_MS + 50
 
 
 @pytest.mark.parametrize(
@@ -91,30 +91,30 @@ def test_a_backlog_lengthens_the_next_epoch_while_blocks_are_quick_and_have_room
 ) -> None:
     flooded = pace(10)
     flooded.committed(START_MS + took_ms, transactions, has_room=has_room)
-    assert flooded.due_ms([member(0, Work.READY)], HEAD) == START_MS + interval_ms
+    assert flooded.due_ms([shard(0, Work.READY)], HEAD) == START_MS + interval_ms
     assert flooded.backlog_ms == interval_ms - 150
     flooded.committed(START_MS + took_ms, 1)
-    assert flooded.due_ms([member(0, Work.READY)], HEAD) == START_MS + 10
+    assert flooded.due_ms([shard(0, Work.READY)], HEAD) == START_MS + 10
 
 
 def test_the_pace_follows_the_load_in_both_directions() -> None:
     following = pace(10)
     for transactions, interval_ms in ((1, 10), (16, 10), (40, 56), (700, 150), (1, 10)):
         following.committed(START_MS, transactions)
-        assert following.due_ms([member(0, Work.READY)], HEAD) == START_MS + interval_ms
+        assert following.due_ms([shard(0, Work.READY)], HEAD) == START_MS + interval_ms
 
 
 def test_underpriced_transactions_cause_an_occasional_empty_block() -> None:
-    assert pace(50).due_ms([member(0, Work.PATIENT)], HEAD) == START_MS + SLOW_EPOCH_MS
+    assert pace(50).due_ms([shard(0, Work.PATIENT)], HEAD) == START_MS + SLOW_EPOCH_MS
 
 
 def test_an_idle_cluster_only_makes_heartbeat_blocks() -> None:
-    assert pace().due_ms([member(0)], HEAD) is None
-    assert pace(heartbeat_ms=700).due_ms([member(0)], HEAD) == START_MS + 700
+    assert pace().due_ms([shard(0)], HEAD) is None
+    assert pace(heartbeat_ms=700).due_ms([shard(0)], HEAD) == START_MS + 700
 
 
 def test_a_few_blocks_quickly_confirm_the_last_transaction() -> None:
-    idle = [member(0)]
+    idle = [shard(0)]
     quick = pace(heartbeat_ms=700)
     quick.committed(START_MS, 1)
     now_ms = START_MS
@@ -129,22 +129,22 @@ def test_confirmations_never_come_more_slowly_than_heartbeats_nor_without_them()
     for heartbeat_ms, due_ms in ((100, START_MS + 100), (0, None)):
         quick = pace(heartbeat_ms=heartbeat_ms)
         quick.committed(START_MS, 1)
-        assert quick.due_ms([member(0)], HEAD) == due_ms
+        assert quick.due_ms([shard(0)], HEAD) == due_ms
 
 
 def test_there_is_no_heartbeat_without_shards_or_with_a_full_disk() -> None:
     assert pace(heartbeat_ms=700).due_ms([], HEAD) is None
-    assert pace(heartbeat_ms=700).due_ms([member(0)], HEAD, heartbeat_ms=0) is None
-    ready = [member(0, Work.READY)]
+    assert pace(heartbeat_ms=700).due_ms([shard(0)], HEAD, heartbeat_ms=0) is None
+    ready = [shard(0, Work.READY)]
     assert pace(50, 700).due_ms(ready, HEAD, heartbeat_ms=0) == START_MS + 50
 
 
 def test_no_epoch_opens_while_a_shard_lags() -> None:
-    assert pace().due_ms([member(0, Work.READY), member(1, applied=2)], HEAD) is None
+    assert pace().due_ms([shard(0, Work.READY), shard(1, applied=2)], HEAD) is None
 
 
 def test_transactions_that_need_an_absent_shard_are_retried_occasionally() -> None:
-    assert pace(50).due_ms([member(0, Work.STUCK)], HEAD) == START_MS + SLOW_EPOCH_MS
+    assert pace(50).due_ms([shard(0, Work.STUCK)], HEAD) == START_MS + SLOW_EPOCH_MS
 
 
 def test_after_a_long_epoch_heavy_transactions_pause_for_as_long() -> None:
@@ -155,8 +155,8 @@ def test_after_a_long_epoch_heavy_transactions_pause_for_as_long() -> None:
     assert not takes_heavy(busy, end_ms)
     assert not takes_heavy(busy, end_ms + LONG_EPOCH_MS - 1)
     assert takes_heavy(busy, end_ms + LONG_EPOCH_MS)
-    assert busy.due_ms([member(0, Work.READY)], HEAD) == START_MS + 50
-    assert busy.due_ms([member(0, Work.HEAVY)], HEAD) == end_ms + LONG_EPOCH_MS
+    assert busy.due_ms([shard(0, Work.READY)], HEAD) == START_MS + 50
+    assert busy.due_ms([shard(0, Work.HEAVY)], HEAD) == end_ms + LONG_EPOCH_MS
 
 
 def test_after_the_pause_a_slaves_shards_take_turns_with_heavy_transactions() -> None:
@@ -184,7 +184,7 @@ def test_after_a_short_epoch_heavy_transactions_continue_at_once() -> None:
     quick.lanes_ended([report(heavy_ms=LONG_EPOCH_MS - 1)])
     quick.committed(START_MS + LONG_EPOCH_MS - 1, 1)
     assert takes_heavy(quick, START_MS + LONG_EPOCH_MS - 1) == {0, 1, 2, 3}
-    assert quick.due_ms([member(0, Work.HEAVY)], HEAD) == START_MS + 50
+    assert quick.due_ms([shard(0, Work.HEAVY)], HEAD) == START_MS + 50
 
 
 def test_an_epoch_that_is_long_without_slow_work_keeps_no_heavy_transaction_waiting() -> None:
@@ -245,15 +245,15 @@ def test_after_a_long_turn_the_next_one_gives_way_to_waiting_transactions_by_its
 
 
 def test_an_awaited_block_is_due_even_without_work() -> None:
-    assert pace(50).due_ms([member(0)], HEAD, is_awaited=True) == START_MS + 50
-    assert pace(50).due_ms([member(0, applied=2)], HEAD, is_awaited=True) is None
+    assert pace(50).due_ms([shard(0)], HEAD, is_awaited=True) == START_MS + 50
+    assert pace(50).due_ms([shard(0, applied=2)], HEAD, is_awaited=True) is None
 
 
 def test_shards_with_work_and_the_coinbases_home_take_part() -> None:
-    members = [member(0), member(1, Work.READY), member(2, Work.PATIENT), member(3)]
-    assert participants(members, ShardId(3)) == (1, 3)
-    members[3].joined = False
-    assert participants(members, ShardId(3)) == (1,)
+    shards = [shard(0), shard(1, Work.READY), shard(2, Work.PATIENT), shard(3)]
+    assert participants(shards, ShardId(3)) == (1, 3)
+    shards[3].joined = False
+    assert participants(shards, ShardId(3)) == (1,)
 
 
 def lingering(took_ms: int) -> Pace:
@@ -267,21 +267,21 @@ def lingering(took_ms: int) -> Pace:
     ("took_ms", "after_ms"), [(0, 20), (3, 3 * LINGER_FACTOR), (90, BUSY_EPOCH_MS)]
 )
 def test_an_epoch_lingers_by_the_cost_of_the_last_one(took_ms: int, after_ms: int) -> None:
-    assert lingering(took_ms).due_ms([member(0, Work.READY)], HEAD) == START_MS + after_ms
+    assert lingering(took_ms).due_ms([shard(0, Work.READY)], HEAD) == START_MS + after_ms
 
 
 @pytest.mark.parametrize(("asked_ms", "after_ms"), [(12, 20), (70, 70)])
 def test_lingering_never_delays_a_client_that_waits(asked_ms: int, after_ms: int) -> None:
     made = lingering(10)
     made.hurry(START_MS + asked_ms)
-    assert made.due_ms([member(0, Work.READY)], HEAD) == START_MS + after_ms
+    assert made.due_ms([shard(0, Work.READY)], HEAD) == START_MS + after_ms
 
 
 def test_what_has_arrived_while_lingering_does_not_make_a_block_busy() -> None:
     made, opened_ms = lingering(10), START_MS + BUSY_EPOCH_MS
     made.opened(opened_ms)
     made.committed(opened_ms + 10, 75)
-    assert made.due_ms([member(0, Work.READY)], HEAD) == opened_ms + 20
+    assert made.due_ms([shard(0, Work.READY)], HEAD) == opened_ms + 20
 
 
 def test_confirmations_also_come_without_a_heartbeat() -> None:
@@ -289,10 +289,10 @@ def test_confirmations_also_come_without_a_heartbeat() -> None:
     made.opened(START_MS)
     made.committed(START_MS, 1)
     for count in range(1, 13):
-        assert made.due_ms([member(0)], HEAD) == START_MS + count * CONFIRMATION_MS
-        assert made.due_ms([member(0)], HEAD, heartbeat_ms=0) is None, "the disk is nearly full"
+        assert made.due_ms([shard(0)], HEAD) == START_MS + count * CONFIRMATION_MS
+        assert made.due_ms([shard(0)], HEAD, heartbeat_ms=0) is None, "the disk is nearly full"
         make_block(made, START_MS + count * CONFIRMATION_MS)
-    assert made.due_ms([member(0)], HEAD) is None
+    assert made.due_ms([shard(0)], HEAD) is None
 
 
 @pytest.mark.slow
@@ -309,7 +309,7 @@ def test_empty_blocks_never_push_an_event_out_of_the_range_of_ethers_5(
     events = [START_MS + number * apart_ms for number in range(count)]
     blocks = []
     for now_ms in range(START_MS, events[-1] + 15_000, 10):
-        due_ms = made.due_ms([member(0, work)], HEAD)
+        due_ms = made.due_ms([shard(0, work)], HEAD)
         if now_ms in events or (due_ms is not None and due_ms <= now_ms):
             make_block(made, now_ms, int(now_ms in events))
             blocks.append(now_ms)
@@ -321,7 +321,7 @@ def test_empty_blocks_never_push_an_event_out_of_the_range_of_ethers_5(
 def test_empty_blocks_keep_to_the_pace_of_the_chain() -> None:
     made = Pace(parse_genesis(text(min_epoch_ms=3_000, heartbeat_ms=1_000)))
     make_block(made, START_MS, 1)
-    assert made.due_ms([member(0)], HEAD) == START_MS + 3_000
+    assert made.due_ms([shard(0)], HEAD) == START_MS + 3_000
 
 
 def test_at_a_slow_pace_heavy_transactions_may_use_their_whole_time_in_every_block() -> None:

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from quarkparsec.root.health import HealthTracker, ProcessId, Site
 from quarkparsec.root.survival import Quorum, present_survival, survival, survival_text
-from quarkparsec.wire.member_status import MemberStatus, ProcessView, ReplicaStage, ReplicaView
+from quarkparsec.wire.health import ClusterHealth, ProcessView, ReplicaStage, ReplicaView
 
 HOSTS = "abcde"
 QUORUMS = st.builds(
@@ -50,7 +50,7 @@ def five_hosts(away=(), stage=ReplicaStage.FOLLOWING, since_s=None, lag=0):
         for it in HOSTS
     ]
     replicas = [ReplicaView("slave" + it, ReplicaStage.FOLLOWING, 0, None, "") for it in "abcd"]
-    return MemberStatus(processes, [[*replicas, ReplicaView("slavee", stage, 0, since_s, "")]])
+    return ClusterHealth(processes, [[*replicas, ReplicaView("slavee", stage, 0, since_s, "")]])
 
 
 @pytest.mark.parametrize(

@@ -82,7 +82,7 @@ def test_the_rows_of_a_contract_follow_their_owners() -> None:
         assert keys_of(call(CAROL, owner)) == [b"".join(row_of(TOKEN, owner, word(5), keccak))]
 
 
-def test_a_member_of_a_struct_is_found_behind_the_hash() -> None:
+def test_a_field_of_a_struct_is_found_behind_the_hash() -> None:
     layout = Layout()
     keys = [layout.slot(3, BOB, offset=offset) for offset in (0, 1, 7)]
     found = predictor(call(ALICE, BOB), keys, layout.hashed)(call(ALICE, CAROL))

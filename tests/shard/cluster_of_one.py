@@ -16,7 +16,7 @@ from quarkparsec.interfaces.effects import STOPPED, JobDone, Persist, Persisted,
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import BlockCommitted, HandOver, RoundFailed, SplitDatabase
+from quarkparsec.shard.events import BlockCommitted, RoundFailed, SplitDatabase, SplitPool
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.types import Epoch, Hash32, ShardId, ShardKey
 from quarkparsec.wire import epoch as wire
@@ -55,7 +55,7 @@ class Driven:
         self.said: list[Said] = []
         self.announced: list[BlockCommitted] = []
         self.divides: list[SplitDatabase] = []
-        self.handed_over: list[HandOver] = []
+        self.split_pools: list[SplitPool] = []
         self.held: list[Any] = []
         """Effects that the test hasn't carried out yet."""
         self.hold: type | None = None
@@ -90,8 +90,8 @@ class Driven:
             self.announced.append(effect)
         elif isinstance(effect, SplitDatabase):
             self.divides.append(effect)
-        elif isinstance(effect, HandOver):
-            self.handed_over.append(effect)
+        elif isinstance(effect, SplitPool):
+            self.split_pools.append(effect)
         elif isinstance(effect, RoundFailed):
             raise effect.error
 

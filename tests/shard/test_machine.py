@@ -301,7 +301,7 @@ def test_a_welcome_for_another_join_attempt_is_ignored() -> None:
     assert driven.state_name() == "Joining"
 
 
-def test_an_old_invitation_does_not_make_a_member_join_again() -> None:
+def test_an_old_invitation_does_not_make_a_shard_join_again() -> None:
     driven = joined()
     assert driven.give(wire.Invite(ShardId(0), TERM, wire.JoinAttempt(0, 0))) == []
     (join,) = driven.give(wire.Invite(ShardId(0), TERM, wire.JoinAttempt(1, 1)))

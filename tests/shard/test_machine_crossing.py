@@ -256,7 +256,7 @@ def test_a_call_is_executed_on_the_other_shard_and_paid_for_here() -> None:
     assert (lent.recipient, before.balance) == (ALICE.recipient, 10**18)
     after = before._replace(nonce=Nonce(1), balance=Wei(10**18 - 30_000 * 3 * GWEI - 5))
     back = EntryCopy(ALICE.recipient, after.encode())
-    hear(driven, lanes.CommitTicket(7, 1, 4, (), (lanes.MemberWrites(4, 9, (back,)),)))
+    hear(driven, lanes.CommitTicket(7, 1, 4, (), (lanes.CallWrites(4, 9, (back,)),)))
     (answer,) = ended(hear(driven, lanes.SubmitResponse(submit.number, 0, ())))
     assert (answer.lane, answer.wants) == (2, ())
     driven.open_lane(3)

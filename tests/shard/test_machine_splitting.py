@@ -99,11 +99,11 @@ def test_the_shard_reports_the_commit_once_it_is_durably_one_half() -> None:
     assert read_place(driven.store).shard_count == 2
 
 
-def test_waiting_transactions_of_the_new_half_are_handed_over() -> None:
+def test_waiting_transactions_of_the_new_half_are_passed_on() -> None:
     driven = divided()
-    (hand_over,) = driven.handed_over
-    (given,) = hand_over.waiting
-    assert (hand_over.shard_id, given.arrived_ms) == (CHILD, 7)
+    (split_pool,) = driven.split_pools
+    (given,) = split_pool.waiting
+    assert (split_pool.shard_id, given.arrived_ms) == (CHILD, 7)
     assert given.transaction.sender == GOES.recipient
     assert [item.transaction.sender for item in driven.machine.pool] == [STAYS.recipient]
 

@@ -15,7 +15,7 @@ from unittest.mock import patch
 from quarkparsec.shard.blocks import pruning
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.events import DatabaseSplit, HandOver, SplitDatabase
+from quarkparsec.shard.events import DatabaseSplit, SplitDatabase, SplitPool
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.state import sweeping
 from tests.serializability.violation import require
@@ -43,7 +43,7 @@ class Halves:
             self._world.add_shard(effect.shard_id, Disk(contents))
         return DatabaseSplit(effect.shard_id)
 
-    def hand_over(self, process: Process, effect: HandOver) -> None:
+    def split_pool(self, process: Process, effect: SplitPool) -> None:
         """Move waiting transactions to the new half's pool. Each must end up in exactly one of the two pools."""
         machine = process.machine
         assert machine is not None

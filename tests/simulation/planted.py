@@ -187,21 +187,21 @@ _BY_SCENARIO: Final = (
         replicas.a_slave_dies_in_a_split_while_databases_take_seconds_to_open,
         "a slow leader counts as lost",
     ),
-    (replicas.both_backups_are_slow, "a leader counts itself only"),
+    (replicas.both_secondaries_are_slow, "a leader counts itself only"),
     (
-        replicas.the_leader_dies_while_a_backup_lacks_the_last_block,
-        "a replica without the last block is appointed",
+        replicas.the_leader_dies_while_a_secondary_lacks_the_last_block,
+        "a replica without the last block is promoted",
     ),
     (
         replicas.an_old_topology_comes_after_a_new_one,
-        "a backup replica attaches to a leader of an older topology",
+        "a secondary attaches to a leader of an older topology",
     ),
     (
         replicas.the_leader_of_a_shard_without_blocks_loses_its_disk,
         "a leader that has lost its disk begins its old stream again",
     ),
     (
-        replicas.a_backup_catches_up_by_blocks_while_garbage_is_deleted,
+        replicas.a_secondary_catches_up_by_blocks_while_garbage_is_deleted,
         "replicas delete different garbage",
     ),
     (

@@ -55,8 +55,8 @@ class CommitsBeforePersisting(Root):
         after = super()._store_if_sealed(now)
         if isinstance(after, root_states.WritingRootBlock):
             before, self._head = self._head, after.block
-            for member in self._members:
-                order = commit_order(self._head, self.term, member.shard_id)
+            for shard in self._shards:
+                order = commit_order(self._head, self.term, shard.shard_id)
                 self._effects.send(order)
             self._head = before
         return after
@@ -73,11 +73,11 @@ class WelcomesTooEarly(Root):
     """Welcomes a shard while the block that the shard reports may still be committed."""
 
     def _join(self, now: root_states.State, event: wire.Join) -> root_states.State:
-        member = self._members[event.shard_id]
-        if event.join_attempt > member.join_attempt:
-            member.begin_join_attempt(event.join_attempt)
-        self._members.include(member, self.last_block.number)
-        self._orders.welcome(self._now_ms, member, event)
+        shard = self._shards[event.shard_id]
+        if event.join_attempt > shard.join_attempt:
+            shard.begin_join_attempt(event.join_attempt)
+        self._shards.include(shard, self.last_block.number)
+        self._orders.welcome(self._now_ms, shard, event)
         return now
 
 

@@ -90,8 +90,8 @@ def _commits_twice(
 
 def _loses_writes(self: Participant, source: ShardId, item: lanes.TicketCommand) -> list[Outgoing]:
     if isinstance(item, lanes.CommitTicket):
-        members = [replace(each, returned=each.returned[1:]) for each in item.by_members]
-        item = replace(item, by_members=tuple(members))
+        calls = [replace(each, returned=each.returned[1:]) for each in item.by_calls]
+        item = replace(item, by_calls=tuple(calls))
     return _HEAR_AGENT(self, source, item)
 
 
@@ -137,8 +137,8 @@ def _commits_runs_on_stale_copies(self: Decider, *arguments: Any) -> Any:
 def _tells_readers_no_position(self: Agent, *arguments: Any) -> list[Outgoing]:
     """Tells the batch's last position only to the lenders that get something back."""
     for shard, commit in _COMMIT(self, *arguments):
-        if not any(each.returned for each in commit.by_members):
-            self._awaited[shard] = replace(commit, position=0, by_members=())
+        if not any(each.returned for each in commit.by_calls):
+            self._awaited[shard] = replace(commit, position=0, by_calls=())
     return self.repeat(self.said_ms)
 
 

@@ -56,8 +56,8 @@ def _alloc(
     money = 10**24 if has_tables else 10**18
     alloc = {
         wallet.recipient: GenesisEntry(home_key(wallet.recipient), 0, money, b"", {})
-        for members in wallets(groups, WALLETS_PER_SHARD).values()
-        for wallet in members
+        for residents in wallets(groups, WALLETS_PER_SHARD).values()
+        for wallet in residents
     }
     for group in range(groups):
         alloc[ledger_of(group)] = GenesisEntry(ShardKey(group), 1, 10**9, LEDGER, {})

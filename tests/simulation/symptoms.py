@@ -119,10 +119,10 @@ SYMPTOMS: Final = {
     ),
     "a master writes without the fence": Symptom("a master that doesn't lead writes to the log"),
     "a master begins the log again": Symptom("etcd has an older log than this master", Corrupt),
-    "a replica without the last block is appointed": LOST_BLOCK,
+    "a replica without the last block is promoted": LOST_BLOCK,
     "a slow leader counts as lost": Symptom("a healthy leader is replaced"),
     "a leader counts itself only": Symptom("a committed block is on a minority of disks"),
-    "a backup replica attaches to a leader of an older topology": Symptom(
+    "a secondary attaches to a leader of an older topology": Symptom(
         "a replica turns to a former leader again"
     ),
     "a leader that has lost its disk begins its old stream again": Symptom(

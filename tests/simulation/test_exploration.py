@@ -8,9 +8,9 @@ import pytest
 from quarkparsec.moving import mover
 from quarkparsec.moving.states import AwaitingClosedPool
 from quarkparsec.replication import leader
-from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
 from quarkparsec.replication.leader import Leader
 from quarkparsec.replication.lifecycle import Lifecycle
+from quarkparsec.replication.secondary import FellBehind, Secondary
 from quarkparsec.root import machine
 from quarkparsec.root.failover import shard_failover
 from quarkparsec.root.rearrangement import Rearrangement
@@ -49,17 +49,17 @@ def the_first_write_lacks_the_sealed_record(patch):
 
 
 def a_replica_takes_any_sealed_record(patch):
-    patch.setattr(BackupReplica, "_must_keep_record", lambda *_: False)
+    patch.setattr(Secondary, "_must_keep_record", lambda *_: False)
 
 
 def a_replica_skips_a_write(patch):
-    step = BackupReplica.step
+    step = Secondary.step
 
     def skipping(self, now_ms, event):
         self._next = max(self._next, getattr(event, "number", 0))
         return step(self, now_ms, event)
 
-    patch.setattr(BackupReplica, "step", skipping)
+    patch.setattr(Secondary, "step", skipping)
 
 
 def a_replica_never_catches_up(patch):
@@ -71,12 +71,12 @@ def a_replica_never_catches_up(patch):
     )
 
 
-def any_replica_is_appointed(patch):
+def any_replica_is_promoted(patch):
     for module in (machine, shard_failover):
         patch.setattr(module, "has_block", lambda replica, _: replica is not None)
 
 
-def an_appointment_ignores_the_round(patch):
+def a_promotion_ignores_the_round(patch):
     def lead(self, now_ms, shard_id, slave, *_):
         return self.request(now_ms, self._rearrangement.lead, shard_id, slave)
 
@@ -95,7 +95,7 @@ def an_earlier_change_ends_the_hold(patch):
     written = Rearrangement.written
 
     def hasty(self, now_ms, token):
-        self._moved = dict.fromkeys([token] * len(self._moved), self._members[0])
+        self._moved = dict.fromkeys([token] * len(self._moved), self._shards[0])
         written(self, now_ms, token)
 
     patch.setattr(Rearrangement, "written", hasty)
@@ -113,8 +113,8 @@ PLANTED = {
     the_first_write_lacks_the_sealed_record: ("restarts, late messages", MINORITY),
     a_replica_takes_any_sealed_record: ("restarts, late messages", MINORITY),
     a_replica_never_catches_up: ("a short stream", DETACHED),
-    any_replica_is_appointed: ("a lost leader", LACKING),
-    an_appointment_ignores_the_round: ("a lost leader", LACKING),
+    any_replica_is_promoted: ("a lost leader", LACKING),
+    a_promotion_ignores_the_round: ("a lost leader", LACKING),
     a_group_changes_before_the_copy_is_whole: ("two moves of an idle shard", MINORITY),
     a_round_overtakes_the_topology: ("growth", MINORITY),
     an_earlier_change_ends_the_hold: ("a move beside another change", MINORITY),

@@ -11,7 +11,7 @@ from random import Random
 
 import pytest
 
-from quarkparsec.root.failover import appointments
+from quarkparsec.root.failover import promotions
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer
 from tests.plants import Symptom, expect
@@ -85,7 +85,7 @@ def test_the_cases_that_show_the_planted_bugs_pass_without_them(breaks):
 PLANTED = {
     "a master never gives way": (LeaderTransfer, "gives_way", False, LEADER_WITHOUT_BUS),
     "a master is content with a majority": (LeaderTransfer, "asks", False, LEADER_AT_AN_END),
-    "an unable leader stays": (appointments, "with_unable_leaders", [], BETWEEN_STANDBYS),
+    "an unable leader stays": (promotions, "with_unable_leaders", [], BETWEEN_STANDBYS),
     "broken links are ignored": (Eligibility, "unreachable", (), BETWEEN_STANDBYS),
 }
 

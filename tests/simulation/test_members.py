@@ -194,7 +194,7 @@ PLANTED = {
     ),
     "new members count before the former ones have certified": (
         Certificates,
-        "next_handoff",
+        "next_boundary",
         None,
         the_former_members_follow_the_thief,
         TWO_FINALIZED,

@@ -170,7 +170,7 @@ def test_a_planted_bug_about_the_producers_keys_is_found(name, monkeypatch):
 
 
 @pytest.mark.parametrize("other", ["claims demand", "forks", "records", "forks, records"])
-def test_members_recover_from_a_split_by_a_demand_at_a_checkpoint_or_at_a_handoff(other):
+def test_members_recover_from_a_split_by_a_demand_at_a_checkpoint_or_at_a_boundary(other):
     """A split needs more steps than the gate enumerates."""
     few, most = live.TARGETS
     later = [("send", PRESENT, each, most) for each in other.split(", ")]

@@ -95,7 +95,7 @@ class World:
     has_lookups = True
     """Whether clients look up transactions."""
     has_waits = True
-    """Whether every waiting payment must soon be executed. One in the pool of a backup replica never is."""
+    """Whether every waiting payment must soon be executed. One in the pool of a secondary never is."""
     sends_every_ms = (30, 300)
     """How often a client may send what has no receipt yet."""
     min_epochs_ms = (0, 50, 500)
@@ -340,8 +340,8 @@ class World:
             require(not self._is_calm, f"a shard that is there is left out: {effect.reason}")
         elif isinstance(effect, shard_events.SplitDatabase):
             self._halves.divide(process, effect)
-        elif isinstance(effect, shard_events.HandOver):
-            self._halves.hand_over(process, effect)
+        elif isinstance(effect, shard_events.SplitPool):
+            self._halves.split_pool(process, effect)
 
     def stepped(self, process: Process) -> None:
         """Check a shard when it has applied a root block or has restarted."""

@@ -41,7 +41,7 @@ ITEMS = (
     lanes.Prepared(1, 2, 3),
     lanes.Fetch(1, 2, 3, NEEDS),
     lanes.Fetched(1, 2, 3, COPIES),
-    lanes.CommitTicket(1, 2, 3, COPIES, (lanes.MemberWrites(4, 5, COPIES),)),
+    lanes.CommitTicket(1, 2, 3, COPIES, (lanes.CallWrites(4, 5, COPIES),)),
     lanes.TicketCommitted(1, 2),
     lanes.Rollback(1, 2),
     lanes.RolledBack(1, 2),

@@ -1,7 +1,7 @@
 """Copies of all that one host has, for `backup --salvage`. It asks no other host, and changes nothing here.
 
 A standby master is a little behind the root log, and a power cut takes its last writes. So its copy first gets the
-entries that this host's member of etcd has. quarkparsec/audit/salvaging.py does the rest.
+entries that this host's etcd member has. quarkparsec/audit/salvaging.py does the rest.
 """
 
 from __future__ import annotations

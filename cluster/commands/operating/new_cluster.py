@@ -32,7 +32,7 @@ from cluster.configuration.cluster_file import (
 )
 from cluster.disk.durable import make_folder, write_file
 from cluster.etcd.certificates import create_authority
-from cluster.etcd.member import Member
+from cluster.etcd.member import EtcdMember
 from cluster.following.keys import KEY_FILE, add_key
 from cluster.hosts.bundle import pack
 from cluster.hosts.control_plane import apart_first
@@ -176,9 +176,9 @@ def _survival_line(config: ClusterConfig, shards: int) -> str:
 
 
 def _write_etcd(folder: Path, config: EtcdConfig) -> None:
-    """Write the files of all members. They share a certificate with the masters."""
+    """Write the files of all etcd members. They share a certificate with the masters."""
     make_folder(folder / "etcd")
     write_file(folder / "etcd/password", f"{secrets.token_hex(16)}\n".encode(), private=True)
     create_authority(folder, [endpoint.host for endpoint in config.endpoints])
     for name in config.names:
-        Member(folder, config, name).write_configuration()
+        EtcdMember(folder, config, name).write_configuration()

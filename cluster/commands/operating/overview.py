@@ -109,7 +109,7 @@ def _shards(view: View, now_s: float) -> Table:
     for heading in ("shard", "last block", "term"):
         table.add_column(heading, justify="right")
     table.add_column("leader")
-    table.add_column("backup replicas", overflow="fold")
+    table.add_column("secondaries", overflow="fold")
     for shard in view["shards"]:
         by_name = {each["name"]: each for each in shard["replicas"]}
         leader = by_name.pop(shard["slave"], None)

@@ -63,7 +63,7 @@ async def _reshard(wanted: int, data_dir: Path, console: Console) -> None:
 
 
 async def _spread(admin: RpcClient, console: Console) -> None:
-    """Move shards to slaves that hold none. A slave that only has backup replicas will lead some of them by
+    """Move shards to slaves that hold none. A slave that only has secondaries will lead some of them by
     itself."""
     status = await _status(admin)
     holders = {replica["name"] for shard in status["shards"] for replica in shard["replicas"]}

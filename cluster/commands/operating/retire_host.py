@@ -18,9 +18,9 @@ from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import data_dir_option
 from cluster.commands.operating.moving import OVER, drain_host
 from cluster.configuration.cluster_file import load_config
-from cluster.hosts.control_plane import names_on, silent_members
+from cluster.hosts.control_plane import names_on, silent_etcd_members
 from cluster.hosts.presence import check_runs, host_of
-from cluster.hosts.retiring import Retirement, known_hosts, plan, remove_member
+from cluster.hosts.retiring import Retirement, known_hosts, plan, remove_etcd_member
 from cluster.hosts.roster import Roster
 from cluster.limits import HOST_CHANGE_MS, REPORT_MS
 from cluster.local.directory.admin_port import admin_client
@@ -46,7 +46,7 @@ Result = TypeVar("Result")
 def main(host: str, yes: bool, dry_run: bool, data_dir: Path) -> None:
     """Take a host out of the running cluster for good, whether it still runs or is lost.
 
-    Its replicas move to the other hosts, and a host without a master takes over its master and its member of etcd.
+    Its replicas move to the other hosts, and a host without a master takes over its master and its etcd member.
     Run this on any host. If it is interrupted, run it again.
     """
     directory = DataDirectory(data_dir)
@@ -113,7 +113,7 @@ class _Steps:
         if agreed is not None:
             await _patiently(self._drain, Rejected, Unavailable)
             await _patiently(lambda: self._record(agreed), Unavailable)
-        await _patiently(self._remove_member, Rejected, Unavailable)
+        await _patiently(self._remove_etcd_member, Rejected, Unavailable)
         await _patiently(self._check_successor, Unavailable)
 
     async def _drain(self) -> None:
@@ -146,11 +146,11 @@ class _Steps:
                 f"This cluster has no etcd to tell {self._host}, so stop its run-host yourself."
             )
 
-    async def _remove_member(self) -> None:
-        remove_member(self._directory.path, self._roster, self._host)
+    async def _remove_etcd_member(self) -> None:
+        remove_etcd_member(self._directory.path, self._roster, self._host)
 
     async def _check_successor(self) -> None:
-        """Raise Unavailable until the master and the member run on their new host, and the old one is forgotten."""
+        """Raise Unavailable until the master and etcd member run on their new host, and the old one is forgotten."""
         view, config = await self._admin.call("admin_status"), self._roster.config
         for each in view["processes"]:
             name, place = each["name"], host_of(view, each)
@@ -158,7 +158,7 @@ class _Steps:
                 raise Unavailable(f"the leading master still expects {name} on {place}")
             if [self._host] != self._roster.history.get(name, [])[-2:-1]:
                 continue
-            if each["kind"] == "etcd" and (silent := silent_members(config, place)):
+            if each["kind"] == "etcd" and (silent := silent_etcd_members(config, place)):
                 click.echo(
                     f"Warning: {name} can only start once {silent[0]} is back or retired, too"
                 )

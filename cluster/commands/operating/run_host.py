@@ -19,7 +19,7 @@ from cluster.command_line.options import (
     zone_name,
 )
 from cluster.configuration.cluster_file import load_config
-from cluster.hosts import own_member, running
+from cluster.hosts import own_etcd, running
 from cluster.hosts.bundle import unpack
 from cluster.hosts.joining import NewHost, join
 from cluster.hosts.replacing import take_over
@@ -47,7 +47,7 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
     "--etcd/--no-etcd",
     "runs_etcd",
     default=None,
-    help="Run this host's member of etcd, too, and give a new etcd its password.",
+    help="Run this host's etcd member, too, and give a new etcd its password.",
     show_default="as before, or yes with --bundle, --join or --replace",
 )
 @click.option(
@@ -97,7 +97,7 @@ def main(
     """Run this machine's part of a cluster on several hosts, until Ctrl-C.
 
     That is every master, slave and gateway in cluster.json whose address belongs to this machine, and with --etcd its
-    member of etcd. Those that crash are started again.
+    etcd member. Those that crash are started again.
     """
     new, is_new = _new_host(options, lost, joins=joins), joins or lost is not None
     directory, console = DataDirectory(data_dir), open_console(logs)
@@ -113,7 +113,7 @@ def main(
         config, roster = load_config(directory.config), Roster(directory)
         check_access(directory.path, config)
         is_usual = bundle is not None or is_new
-        runs_etcd = own_member.supervises(directory, config, runs_etcd, is_usual=is_usual)
+        runs_etcd = own_etcd.supervises(directory, config, runs_etcd, is_usual=is_usual)
         if is_new and runs_etcd:
             check_installed()
         if lost is not None:
@@ -127,11 +127,13 @@ def main(
         )
         running.put_aside_what_has_moved(host)
         if is_new:
-            own_member.enter(directory, roster)
+            own_etcd.enter(directory, roster)
         if runs_etcd:
-            own_member.take_charge(directory, host.members(config), rollback, etcd_runs=etcd_runs)
+            own_etcd.take_charge(
+                directory, host.etcd_members(config), rollback, etcd_runs=etcd_runs
+            )
         else:
-            own_member.leave_to_operator(directory)
+            own_etcd.leave_to_operator(directory)
         rollback.watch_folders(directory.logs)
         rollback.watch_folders(directory.run)
         directory.make_folders()

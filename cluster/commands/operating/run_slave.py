@@ -124,7 +124,7 @@ async def _join(
     progress: StartProgress,
     rollback: Rollback,
 ) -> None:
-    """Ask the cluster to add the slave until it is a member. Raises Rejected, Unavailable."""
+    """Ask the cluster to add the slave until it has done so. Raises Rejected, Unavailable."""
     async with admin_client(directory.path) as admin:
         await add_slave(admin, slave, timeout_s, lambda: progress.advanced_s, rollback.commit)
     rollback.commit()

@@ -251,7 +251,7 @@ class HttpConnection(asyncio.BufferedProtocol):
             end = received.find(END_OF_HEAD, 0, PLAIN_HEAD_BYTES_MAX)
             head = self._head = self._port.recognise(bytes(received[:end])) if end > 0 else None
             if head is None:
-                self._hand_over()
+                self._pass_on()
                 return
             del received[: end + len(END_OF_HEAD)]
             if len(received) < head.body_bytes:
@@ -266,7 +266,7 @@ class HttpConnection(asyncio.BufferedProtocol):
             elif self._has_work is not None and not self._has_work.done():
                 self._has_work.set_result(None)
 
-    def _hand_over(self) -> None:
+    def _pass_on(self) -> None:
         self.transport.resume_reading()
         self._general = self._port.general_protocol()
         self._general.connection_made(self.transport)

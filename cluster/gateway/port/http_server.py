@@ -152,7 +152,7 @@ class HttpServer:
             connections_max // (share.scoreboard.processes if share else 1)
         )
         self._somebody_left: Final = asyncio.Event()
-        self._handed_over = 0
+        self._passed_on = 0
         """Connections that aiohttp has taken over."""
         self._listener: asyncio.Server | Acceptor | None = None
         self._general: Final = _general_server(self._handle)
@@ -238,8 +238,8 @@ class HttpServer:
                 await connection.send(LAST_CHUNK, b"")
 
     def general_protocol(self) -> asyncio.Protocol:
-        self._handed_over += 1
-        if self._handed_over % UNCOLLECTED_CONNECTIONS_MAX == 0:
+        self._passed_on += 1
+        if self._passed_on % UNCOLLECTED_CONNECTIONS_MAX == 0:
             gc.collect()
         return self._general()
 

@@ -21,7 +21,7 @@ BLOCK_LINES_MAX: Final = 10
 
 
 Block = Mapping[str, str]
-"""A member of the answer of `admin_getBlocks`."""
+"""An item of the answer of `admin_getBlocks`."""
 
 
 class BlockLines:

@@ -131,7 +131,7 @@ def for_development(text: bytes, now_s: int) -> bytes:
 def _time_of_accounts(text: bytes) -> int:
     """The time that contracts may have stored, if the accounts are from another chain's block; else 0."""
     file = Fields(plain_fields(text))
-    if "start_block" not in file.members:
+    if "start_block" not in file.entries:
         return 0
     return min(file.get("timestamp", read_number), CHOSEN_TIME_S_MAX)
 

@@ -1,4 +1,4 @@
-"""What the launcher knows of the members of etcd, which keep the log of several masters. cluster/etcd/ runs them.
+"""What the launcher knows of the etcd members, which keep the log of several masters. cluster/etcd/ runs them.
 
 When all members are new, their folders get a mark. So a folder without data and mark has lost its data.
 """
@@ -17,7 +17,7 @@ from quarkparsec.errors import Unavailable
 NEW_MARK: Final = "new"
 
 
-def member_names(config: ClusterConfig) -> list[str]:
+def etcd_member_names(config: ClusterConfig) -> list[str]:
     """The names of the members that the launcher runs."""
     return config.etcd.names if config.etcd else []
 

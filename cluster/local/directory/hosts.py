@@ -83,8 +83,8 @@ def other_hosts(config: ClusterConfig) -> list[str]:
     return sorted(host for host in hosts if not is_ours(host))
 
 
-def members_here(config: EtcdConfig) -> list[str]:
-    """The members of etcd whose address belongs to this machine."""
+def etcd_members_here(config: EtcdConfig) -> list[str]:
+    """The etcd members whose address belongs to this machine."""
     members = zip(config.names, config.endpoints, strict=True)
     return [name for name, endpoint in members if is_ours(endpoint.host)]
 

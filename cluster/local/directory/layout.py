@@ -61,7 +61,7 @@ from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.gateway.page.faucet_key import FAUCET_FILE
 from cluster.local.directory.chosen_chain import continue_chain, new_chain
-from cluster.local.directory.etcd_member import mark_as_new, member_names
+from cluster.local.directory.etcd_member import etcd_member_names, mark_as_new
 from cluster.local.directory.first_keys import FirstKeys, first_keys, give_keys
 from cluster.local.directory.pace_override import Override, own_pace, record
 from cluster.local.directory.ports import PortReservations, check_can_listen
@@ -280,7 +280,7 @@ class DataDirectory:
 
     def write(self, plan: Plan, joining: Joining, rollback: Rollback) -> None:
         """Create what is missing, and save the configuration. Raises OSError."""
-        members = [self.path / name for name in member_names(plan.config)]
+        members = [self.path / name for name in etcd_member_names(plan.config)]
         rollback.watch_folders(self.path)
         rollback.watch(self.unfinished_sync, *members)
         rollback.watch_folders(self.logs)

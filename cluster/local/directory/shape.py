@@ -1,7 +1,7 @@
 """The shape of a cluster on one machine: which processes it has, and their ports.
 
 With one replica, that is a master with a gateway inside, and slaves. With three or five, there are as many masters,
-gateways and members of etcd, and at least as many slaves. The first gateway may have several processes.
+gateways and etcd members, and at least as many slaves. The first gateway may have several processes.
 
 The ports for clients are chosen at each start. The first gateway has those that the user asked for, and the others
 have the next free ones. Port 0 stands for any free one. All other ports stay the same.
@@ -124,7 +124,7 @@ def with_replicas(
         MasterConfig(name, LOOPBACK, port)
         for name, port in zip(_free_names("master", used), row[: replicas - 1], strict=False)
     ]
-    # Each member of etcd also has the port after this one, for the other members (cluster/etcd/member.py).
+    # Each etcd member also has the port after this one, for the other members (cluster/etcd/member.py).
     endpoints = tuple(Endpoint(LOOPBACK, port) for port in row[replicas - 1 :: 2])
     return msgspec.structs.replace(
         config,

@@ -35,7 +35,7 @@ def choose(cores: int, shards: int, replicas: int = 1, slaves: int | None = None
     if slaves is None:
         shards_of_each = math.ceil(shards / _room_for_slaves(cores))
         slaves = max(replicas, math.ceil(shards / shards_of_each))
-    # Each further replica brings a gateway of its own, a master and a member of etcd.
+    # Each further replica brings a gateway of its own, a master and an etcd member.
     left = (cores - slaves) // replicas
     return Choice(slaves, max(1, min(left, slaves, GATEWAY_PROCESSES_MAX)))
 

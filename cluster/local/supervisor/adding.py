@@ -21,7 +21,7 @@ async def add_slave(
     advanced_s: Callable[[], float],
     on_added: Callable[[], None] = lambda: None,
 ) -> None:
-    """Ask until it is a connected member. Raises Rejected or Unavailable after `timeout_s` without progress.
+    """Ask until it is added and connected. Raises Rejected or Unavailable after `timeout_s` without progress.
 
     `advanced_s` returns the time of the latest progress. `on_added` is called once the cluster counts on the slave.
     """

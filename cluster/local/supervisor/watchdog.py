@@ -40,7 +40,7 @@ STOP_TIMEOUT_MS: Final = 10_000
 """A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""
 
 ETCD_STOP_MS: Final = 1_000
-"""The next member of etcd is stopped after this at the latest, so that those that hang are awaited together."""
+"""The next etcd member is stopped after this at the latest, so that those that hang are awaited together."""
 
 LOG_POLL_MS: Final = 250
 """How often the launcher looks for new lines in the logs of its processes."""

@@ -48,7 +48,7 @@ class CallNode:
     calls: list[CallNode] = field(default_factory=list)
     logs: list[PlacedLog] = field(default_factory=list)
     details: dict[str, Any] = field(default_factory=dict)
-    """Further members that a tracer shows."""
+    """Further fields that a tracer shows."""
 
     @property
     def is_creation(self) -> bool:

@@ -1,6 +1,6 @@
 """erc7562Tracer: the calls of a transaction, each with the instructions, slots and contracts that it has used.
 
-An ERC-4337 bundler checks with it that the validation of an operation keeps the rules of ERC-7562. The members and
+An ERC-4337 bundler checks with it that the validation of an operation keeps the rules of ERC-7562. The fields and
 their meanings are those of geth's tracer of this name. The comments name the rules.
 
 A contract in Lua can read the block without an instruction. So that no bundler takes it for harmless, its call counts

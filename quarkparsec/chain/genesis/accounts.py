@@ -152,7 +152,7 @@ def _encode_storage(words: Mapping[Slot, int]) -> bytes:
 
 def read_alloc(alloc: Fields, track: Track) -> Entries:
     """Read the accounts of a file. Empty ones are left out: they don't exist (EIP-161). Raises InvalidInput."""
-    names = track_if_many(track, READING, alloc.members)
+    names = track_if_many(track, READING, alloc.entries)
     return read_named_accounts(((alloc, each) for each in names), track)
 
 
@@ -219,7 +219,7 @@ def _read_storage(
     account: Fields, track: Track, keeps: Callable[[Slot], bool] | None = None
 ) -> dict[Slot, int]:
     storage: dict[Slot, int] = {}
-    if "storage" not in account.members:
+    if "storage" not in account.entries:
         return storage
     for words, text in account.names_in("storage", "reading genesis storage", track):
         if text != COMMENT:
@@ -245,7 +245,7 @@ def _wanted_storage(
         )
     if wanted(ShardKey(account.get("shard_key", _read_key, int(address.shard_key)))):
         return _read_storage(account, track)
-    return {} if "code" in account.members else None  # its home has a reference to a contract
+    return {} if "code" in account.entries else None  # its home has a reference to a contract
 
 
 def write_account(entry: GenesisEntry) -> dict[str, object]:

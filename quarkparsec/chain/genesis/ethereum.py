@@ -79,7 +79,7 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     top = in_lower_case(file)
     written = top.inner("config")
     config = in_lower_case(written)
-    if "chainid" in config.members:
+    if "chainid" in config.entries:
         chain_id = config.get("chainid", read_number)
         draft.take("chain_id", chain_id, f"chain id {chain_id}")
     else:
@@ -98,20 +98,20 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     _take_coinbase(top, "coinbase", draft)
     draft.leave_out(
         "the rest of upgrades" if name == "upgrades" and draft.is_base else name
-        for name in written.members
+        for name in written.entries
         if name.lower() not in used and not name.lower().startswith(_EARLIER_FORKS)
     )
-    draft.leave_out(name for name in file.members if name.lower() not in _USED)
+    draft.leave_out(name for name in file.entries if name.lower() not in _USED)
     _take_extra_data(top, draft)
     draft.take_accounts(entries)
     # Of GoQuorum's transitions, only the code size is used.
     unused = {
         name: it
-        for name, it in written.members.items()
+        for name, it in written.entries.items()
         if name.lower() not in used - {"transitions"}
     }
     warn_of_fields(
-        unused | {name: it for name, it in file.members.items() if name.lower() not in _USED},
+        unused | {name: it for name, it in file.entries.items() if name.lower() not in _USED},
         draft,
     )
     warn_of_airdrop(top, draft)
@@ -128,8 +128,8 @@ def _read_short_address(draft: Translation, value: object) -> Recipient:
 
 
 def head_of_dump(dump: Fields) -> Fields:
-    """The member of a state dump that has its `number` and `timestamp`: `head` in ours, `block` in anvil's."""
-    return dump.inner("head" if "head" in dump.members else "block")
+    """The field of a state dump that has its `number` and `timestamp`: `head` in ours, `block` in anvil's."""
+    return dump.inner("head" if "head" in dump.entries else "block")
 
 
 def translate_dump(file: Fields, draft: Translation, funded: Entries | None = None) -> None:
@@ -140,10 +140,10 @@ def translate_dump(file: Fields, draft: Translation, funded: Entries | None = No
     block = file.inner("block")
     head = block if draft.as_before_0_4 else head_of_dump(file)
     _take_block(block, head, draft)
-    if "number" in head.members:
+    if "number" in head.entries:
         number = head.get("number", number_of(63), 0)
         draft.take("start_block", number, f"the block number {number:,}")
-    others = (name for name, value in file.members.items() if value)
+    others = (name for name, value in file.entries.items() if value)
     draft.leave_out(
         name for name in others if name not in ("block", "head", "best_block_number", "accounts")
     )
@@ -162,13 +162,13 @@ def _take_block(block: Fields, head: Fields, draft: Translation) -> None:
     draft.chosen.append(f"the fork {draft.fields['fork']}")
     draft.take_timestamp(head, "timestamp")
     draft.take_gas_limit(block.get("gas_limit", read_number, 0))
-    if "basefee" in block.members:
+    if "basefee" in block.entries:
         _take_base_fee(block.get("basefee", read_number, _FIRST_BASE_FEE), draft)
     else:
         draft.choose(
             "base_fee", hex(_FIRST_BASE_FEE), f"a first base fee of {_FIRST_BASE_FEE:,} wei"
         )
-    _take_coinbase(block, "coinbase" if "coinbase" in block.members else "beneficiary", draft)
+    _take_coinbase(block, "coinbase" if "coinbase" in block.entries else "beneficiary", draft)
 
 
 def _take_fork(config: Fields, draft: Translation) -> None:
@@ -196,7 +196,7 @@ def _take_fork(config: Fields, draft: Translation) -> None:
 def _name_later_forks(config: Fields, draft: Translation) -> set[str]:
     """Say which scheduled forks this node lacks. Returns the names of their fields."""
     names = set()
-    for name, time in config.members.items():
+    for name, time in config.entries.items():
         found = _FORK_BY_TIME.fullmatch(name)
         if found and time is not None and not name.startswith(_EARLIER_FORKS):
             names.add(name)
@@ -213,16 +213,16 @@ def _take_quorum_code_size(config: Fields, draft: Translation) -> set[str]:
     """
     with suppress(InvalidInput):  # Besu's `transitions` is an object, and has no such limit
         sizes = [config.get("maxcodesize", read_number, 0)]
-        for field, member in (("maxcodesizeconfig", "size"), ("transitions", "contractsizelimit")):
+        for field, key in (("maxcodesizeconfig", "size"), ("transitions", "contractsizelimit")):
             sizes += [
-                in_lower_case(step).get(member, read_number, 0) for step in _steps(config, field)
+                in_lower_case(step).get(key, read_number, 0) for step in _steps(config, field)
             ]
         if kib := next(filter(None, reversed(sizes)), 0):
             draft.take_code_size_limit(1024 * kib)
             draft.leave_out(
                 f"{name} of transitions"
                 for name in dict.fromkeys(
-                    name for step in _steps(config, "transitions") for name in step.members
+                    name for step in _steps(config, "transitions") for name in step.entries
                 )
                 if name.lower() not in ("block", "contractsizelimit")
             )
@@ -243,8 +243,8 @@ def _subnet_gas_limit(config: Fields, draft: Translation) -> int:
 
 
 def _take_prices(top: Fields, config: Fields, alloc: Entries, draft: Translation) -> set[str]:
-    """Take the base fee, its rules and the allow-lists. Returns the names of the members that are dealt with."""
-    has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.members)
+    """Take the base fee, its rules and the allow-lists. Returns the names of the fields that are dealt with."""
+    has_fees = any(name.startswith(("london", "shanghai", *FORKS)) for name in config.entries)
     wei = top.get("basefeepergas", read_number, _FIRST_BASE_FEE if has_fees else 0)
     is_free = config.get("zerobasefee", read_flag, False)
     wei = 0 if is_free else wei

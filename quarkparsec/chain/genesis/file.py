@@ -146,7 +146,7 @@ def parse_some_accounts(text: bytes | mmap, wanted: Wanted, track: Track = untra
 
 
 def raw_fields(text: bytes) -> dict[str, msgspec.Raw]:
-    """The members of a file, still encoded. Raises InvalidInput."""
+    """The fields of a file, still encoded. Raises InvalidInput."""
     text = plain_json(text)
     try:
         return read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
@@ -156,7 +156,7 @@ def raw_fields(text: bytes) -> dict[str, msgspec.Raw]:
 
 
 def encode_file(fields: Mapping[str, object]) -> bytes:
-    """The text of a file with these members."""
+    """The text of a file with these fields."""
     return msgspec.json.format(_ENCODER.encode(fields)) + b"\n"
 
 
@@ -196,12 +196,12 @@ def for_new_chain(text: bytes) -> bytes:
 
 
 def plain_fields(text: bytes) -> dict[str, Any]:
-    """The members of a file for a new chain, but no accounts. Raises InvalidInput."""
-    return _load(for_new_chain(without_accounts(text))).members
+    """The fields of a file for a new chain, but no accounts. Raises InvalidInput."""
+    return _load(for_new_chain(without_accounts(text))).entries
 
 
 def write_well_known(contract: Mapping[str, object], entry: GenesisEntry) -> dict[str, object]:
-    """The member of `well_known` for a contract that has the state of `entry`."""
+    """The entry of `well_known` for a contract that has the state of `entry`."""
     kept = {name: contract[name] for name in ("name", "has_storage") if name in contract}
     return {**kept, "nonce": hex(entry.nonce), **write_account(entry)}
 
@@ -267,7 +267,7 @@ def _read_allowed(value: object) -> AllowList:
 def _read_well_known(section: Fields) -> tuple[Entries, frozenset[Recipient]]:
     """The contracts, and those of them that have no storage."""
     contracts, everywhere = {}, set()
-    for text in section.members:
+    for text in section.entries:
         if text == COMMENT:
             continue
         recipient = section.key(text, read_address)
@@ -283,7 +283,7 @@ def _read_well_known(section: Fields) -> tuple[Entries, frozenset[Recipient]]:
 
 
 def _read_migration(migrated: Fields) -> Migration | None:
-    if not migrated.only(("first_block", "first_hash", "digest", "block_0")).members:
+    if not migrated.only(("first_block", "first_hash", "digest", "block_0")).entries:
         return None
     return Migration(
         migrated.get("block_0", lambda value: RootBlock.decode(read_data(value))),

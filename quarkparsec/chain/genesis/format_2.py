@@ -45,8 +45,8 @@ ADDED_CONTRACTS: Final = frozenset(
 """The well-known contracts that all those versions lack: CreateX and the ERC-1820 registry."""
 
 
-def members_of(text: bytes) -> dict[str, msgspec.Raw]:
-    """The members of a JSON object, still encoded. Anything else has none, and its parser will say why."""
+def fields_of(text: bytes) -> dict[str, msgspec.Raw]:
+    """The fields of a JSON object, still encoded. Anything else has none, and its parser will say why."""
     try:
         return read_typed_json(text, dict[str, msgspec.Raw], genesis_limits(text))
     except MALFORMED:
@@ -64,7 +64,7 @@ class _OldGenesis(msgspec.Struct):
 
 def current_genesis(text: bytes) -> bytes:
     """A genesis file with today's fields. Only one of format 2 changes. Raises InvalidInput."""
-    fields = members_of(text)
+    fields = fields_of(text)
     if "universal" not in fields or "well_known" in fields:
         return text
     with malformed_as(InvalidInput, "genesis"):

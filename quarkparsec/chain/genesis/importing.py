@@ -113,7 +113,7 @@ def _of_ours(text: bytes, shards: int | None) -> Imported:
 
 
 def _opened(text: bytes) -> tuple[bytes, set[str]]:
-    """Plain JSON, and the names of its members in lower case."""
+    """Plain JSON, and the names of its fields in lower case."""
     text = plain_json(_unpacked(text))
     return text, {name.lower() for name in raw_fields(text)}
 

@@ -49,9 +49,9 @@ def warn_of_fields(unused: Mapping[str, object], draft: Translation) -> None:
 
 def warn_of_airdrop(file: Fields, draft: Translation) -> None:
     """subnet-evm reads the accounts of an airdrop from another file. `file` has its names in lower case."""
-    if _is_set("airdrophash", file.members.get("airdrophash")):
+    if _is_set("airdrophash", file.entries.get("airdrophash")):
         draft.warn(
-            f"the airdrop of {shown(file.members.get('airdropamount'))} wei for each account isn't paid, because "
+            f"the airdrop of {shown(file.entries.get('airdropamount'))} wei for each account isn't paid, because "
             "another file lists them; add them to alloc, or with `new-genesis --fund`"
         )
 

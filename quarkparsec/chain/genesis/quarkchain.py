@@ -41,12 +41,12 @@ _NOTHING: Final = GenesisEntry(ShardKey(0), 0, 0, b"", {})
 def translate_config(file: Fields, draft: Translation, read_file: ReadFile) -> None:
     """The file that pyquarkchain's `--cluster_config` takes."""
     config = file.inner("QUARKCHAIN")
-    section = "SHARD_LIST" if "SHARD_LIST" in config.members else "CHAINS"
+    section = "SHARD_LIST" if "SHARD_LIST" in config.entries else "CHAINS"
     listed = config.get(section, read_list)
     chains = [Fields(each, f"QUARKCHAIN.{section}.{number}") for number, each in enumerate(listed)]
     if not chains:
         raise config.error(section, "there is no chain")
-    if "BASE_ETH_CHAIN_ID" in config.members:
+    if "BASE_ETH_CHAIN_ID" in config.entries:
         chain_id = config.get("BASE_ETH_CHAIN_ID", read_number) + 1
         draft.take("chain_id", chain_id, f"chain id {chain_id}, that of its first chain")
     else:
@@ -85,14 +85,14 @@ class _Balances:
 
     def read(self, alloc: Fields) -> None:
         """Add the ALLOC of one chain. An account is a number, a map of tokens, or has code and storage, too."""
-        for text, value in alloc.members.items():
+        for text, value in alloc.entries.items():
             recipient = alloc.key(text, read_long_address).recipient
             if not isinstance(value, dict):
                 self.add(recipient, _NOTHING._replace(balance=alloc.get(text, read_number)))
                 continue
             account = alloc.inner(text)
             tokens = account.inner("balances") if "balances" in value else account
-            self.other_tokens.update(tokens.members.keys() - {self._token, "code", "storage"})
+            self.other_tokens.update(tokens.entries.keys() - {self._token, "code", "storage"})
             entry = read_account(account, ShardKey(0), nonce=int("code" in value))
             if entry.code and self.entries.get(recipient, _NOTHING).code:
                 raise alloc.error(text, "another shard has a contract at this address, too")

@@ -39,7 +39,7 @@ _MARKS: Final = frozenset(
         *(each.name.lower() for each in CONTRACTS),
     }
 )
-"""Members of `config` that only subnet-evm has."""
+"""Fields of `config` that only subnet-evm has."""
 
 _USUAL_MIN_BASE_FEE: Final = 25 * 10**9
 """subnet-evm's lowest base fee for a file without `feeConfig`."""
@@ -47,7 +47,7 @@ _USUAL_MIN_BASE_FEE: Final = 25 * 10**9
 
 def is_subnet(config: Fields, draft: Translation) -> bool:
     """Whether a file is read as one of subnet-evm."""
-    return not draft.as_before_0_7 and not _MARKS.isdisjoint(config.members)
+    return not draft.as_before_0_7 and not _MARKS.isdisjoint(config.entries)
 
 
 def managed_gas_limit(config: Fields, gas_limit: int, draft: Translation) -> int:
@@ -64,14 +64,14 @@ def managed_gas_limit(config: Fields, gas_limit: int, draft: Translation) -> int
 
 
 def take_subnet(config: Fields, draft: Translation, alloc: Entries | None = None) -> set[str]:
-    """Take what subnet-evm adds to geth's `config`. Returns the names of the members that are dealt with."""
+    """Take what subnet-evm adds to geth's `config`. Returns the names of the fields that are dealt with."""
     manager = in_lower_case(config.inner("feemanagerconfig"))
     fees = manager.inner("initialfeeconfig")
-    if not fees.members or is_left_off(manager, "feeManagerConfig", draft):
+    if not fees.entries or is_left_off(manager, "feeManagerConfig", draft):
         fees = config.inner("feeconfig")
     _take_fees(in_lower_case(fees), draft)
     if (
-        not fees.members
+        not fees.entries
         and is_subnet(config, draft)
         and draft.may_correct(
             "without feeConfig, subnet-evm has a lowest base fee of 25 gwei", "this chain hasn't"
@@ -84,8 +84,8 @@ def take_subnet(config: Fields, draft: Translation, alloc: Entries | None = None
 
 
 def _take_fees(fees: Fields, draft: Translation) -> None:
-    if "minbasefee" in fees.members:
+    if "minbasefee" in fees.entries:
         draft.take_price("min_base_fee", fees.get("minbasefee", read_number), "a lowest base fee")
     for names, instead in _LOST_PRICES:
-        if found := [name for name in names if fees.members.get(name.lower())]:
+        if found := [name for name in names if fees.entries.get(name.lower())]:
             draft.warn(f"of feeConfig, the chain doesn't keep {', '.join(found)}: {instead}")

@@ -55,7 +55,7 @@ _ROLES: Final = {
     "manageraddresses": ListRole.MANAGER,
     "adminaddresses": ListRole.ADMIN,
 }
-"""The members that list the accounts in each role. An account that is listed twice gets the later role."""
+"""The fields that list the accounts in each role. An account that is listed twice gets the later role."""
 
 
 class _Activation(NamedTuple):
@@ -68,12 +68,12 @@ class _Activation(NamedTuple):
 
 
 def is_on(precompile: Fields) -> bool:
-    """Whether subnet-evm ever activates the contract that a member of `config` describes."""
-    return precompile.members.get("blocktimestamp") is not None
+    """Whether subnet-evm ever activates the contract that a field of `config` describes."""
+    return precompile.entries.get("blocktimestamp") is not None
 
 
 def is_left_off(precompile: Fields, name: str, draft: Translation) -> bool:
-    """Whether a member of `config` is ignored, because it never takes effect in subnet-evm."""
+    """Whether a field of `config` is ignored, because it never takes effect in subnet-evm."""
     if is_on(precompile):
         return False
     theirs = f"{name} has no blockTimestamp, so subnet-evm ignores it"
@@ -124,7 +124,7 @@ def _first_activation(
     contract: SubnetContract, config: Fields, draft: Translation
 ) -> list[_Activation]:
     name, is_minter = contract.name, contract.address == MINTER
-    given = config.members.get(name.lower())
+    given = config.entries.get(name.lower())
     if given is None or (is_minter and not given):
         return []
     theirs, ours = (
@@ -134,7 +134,7 @@ def _first_activation(
     if is_minter and not draft.may_correct(theirs, ours):
         return []
     listed = in_lower_case(config.inner(name.lower()))
-    if listed.members.get("disable") is True or is_left_off(listed, name, draft):
+    if listed.entries.get("disable") is True or is_left_off(listed, name, draft):
         return []
     return [_read_activation(contract, listed)]
 
@@ -147,14 +147,14 @@ def _pop_upgrades(
         listed: list[object] = in_lower_case(config.inner("upgrades")).get(
             "precompileupgrades", read_list, []
         )
-        own = [each for each in map(Fields, listed) if contract.name in each.members]
+        own = [each for each in map(Fields, listed) if contract.name in each.entries]
         found = [
             _read_activation(contract, in_lower_case(each.inner(contract.name))) for each in own
         ]
     except InvalidInput:  # releases have taken files with anything here
         return []
     for each in own:
-        del each.members[contract.name]
+        del each.entries[contract.name]
     theirs = f"an upgrade of {contract.name} changes who may {contract.verb}"
     return found if found and draft.may_correct(theirs, "here it doesn't") else []
 
@@ -186,7 +186,7 @@ def _take_roles(contract: SubnetContract, roles: Roles, draft: Translation) -> N
 
 def _read_activation(contract: SubnetContract, listed: Fields) -> _Activation:
     time = listed.get("blocktimestamp", read_number, 0)
-    if listed.members.get("disable") is True:
+    if listed.entries.get("disable") is True:
         return _Activation(time, None, {})
     roles = {
         account: role
@@ -197,7 +197,7 @@ def _read_activation(contract: SubnetContract, listed: Fields) -> _Activation:
     return _Activation(
         time,
         roles,
-        {gifts.key(it, read_address): gifts.get(it, read_number) for it in gifts.members},
+        {gifts.key(it, read_address): gifts.get(it, read_number) for it in gifts.entries},
     )
 
 

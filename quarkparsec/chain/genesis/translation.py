@@ -103,9 +103,9 @@ class Translation:
             self.take(name, hex(wei), f"{words} of {wei:,} wei")
 
     def take_timestamp(self, fields: Fields, name: str) -> None:
-        """Take the time of block 0 from a member of the other file."""
+        """Take the time of block 0 from a field of the other file."""
         seconds = fields.get(name, number_of(64), 0)
-        note = self.take if name in fields.members else self.choose
+        note = self.take if name in fields.entries else self.choose
         note("timestamp", hex(seconds), f"the timestamp {seconds}")
 
     def take_gas_limit(self, wanted: int) -> None:
@@ -228,18 +228,18 @@ class Translation:
         """Read an object of accounts. A contract of roles keeps its empty slots, because they take roles away."""
         entries: dict[Recipient, GenesisEntry] = {}
         others: dict[str, None] = {}
-        for text in alloc.members:
+        for text in alloc.entries:
             if text.lower() == "comment":
                 continue
             recipient = alloc.key(text, read_name)
             if recipient in entries:
                 raise alloc.error(text, "this account appears twice")
             account = in_lower_case(alloc.inner(text))
-            others |= dict.fromkeys(account.members)
-            account.members.pop("shard_key", None)
+            others |= dict.fromkeys(account.entries)
+            account.entries.pop("shard_key", None)
             entry = entries[recipient] = read_account(account, ShardKey(0))
             if recipient in ROLE_CONTRACTS:
-                names = account.inner("storage").members.keys() - {COMMENT}
+                names = account.inner("storage").entries.keys() - {COMMENT}
                 empty = {Slot(read_word(each).to_bytes(SLOT_BYTES)): 0 for each in sorted(names)}
                 entries[recipient] = entry._replace(storage={**empty, **entry.storage})
         known = ("balance", "nonce", "code", "storage", "comment")
@@ -275,12 +275,12 @@ class Translation:
 
 def in_lower_case(fields: Fields) -> Fields:
     """The fields with their names in lower case, because geth and Besu read them in any case. Raises InvalidInput."""
-    members = {}
-    for name, value in fields.members.items():
-        if name.lower() in members:
+    lowered = {}
+    for name, value in fields.entries.items():
+        if name.lower() in lowered:
             raise fields.error(name, "this field appears twice")
-        members[name.lower()] = value
-    return Fields(members, fields.path)
+        lowered[name.lower()] = value
+    return Fields(lowered, fields.path)
 
 
 def gas_limit_max(fork: Fork) -> int:

@@ -54,7 +54,7 @@ def load_object(text: bytes, limits: JsonLimits | None = None) -> dict[str, Any]
 
 
 def load_in_parts(text: bytes | mmap) -> dict[str, Any]:
-    """Read a well-formed object, but leave its large members as `LargeObject`, which `Fields` reads in parts."""
+    """Read a well-formed object, but leave its large fields as `LargeObject`, which `Fields` reads in parts."""
     return _joined(LargeObject(text, text.find(b"{")))
 
 
@@ -63,16 +63,16 @@ def _joined(large: LargeObject) -> dict[str, Any]:
 
 
 def _parsed(part: Part) -> dict[str, Any]:
-    members = load_object(part.alone())
-    return members if part.large is None else dict.fromkeys(members, part.large)
+    fields = load_object(part.alone())
+    return fields if part.large is None else dict.fromkeys(fields, part.large)
 
 
-def _without_repetition(members: list[tuple[str, object]]) -> dict[str, object]:
-    """JSON readers usually keep the last of two members with one name, without a warning."""
-    found = dict(members)
-    if len(found) < len(members):
+def _without_repetition(fields: list[tuple[str, object]]) -> dict[str, object]:
+    """JSON readers usually keep the last of two fields with one name, without a warning."""
+    found = dict(fields)
+    if len(found) < len(fields):
         seen = set()
-        for name, _ in members:
+        for name, _ in fields:
             if name in seen:
                 raise InvalidInput(f"genesis: {named(name)} appears twice")
             seen.add(name)
@@ -80,19 +80,19 @@ def _without_repetition(members: list[tuple[str, object]]) -> dict[str, object]:
 
 
 class Fields:
-    """The members of an object. An error names the path of the bad one."""
+    """The fields of an object. An error names the path of the bad one."""
 
-    __slots__ = ("members", "path")
+    __slots__ = ("entries", "path")
 
     def __init__(self, value: object, path: str = "") -> None:
         if not isinstance(value, dict):
             raise InvalidInput(f"genesis: {path}: expected an object, got {shown(value)}")
-        self.members: Final[dict[str, Any]] = value
+        self.entries: Final[dict[str, Any]] = value
         self.path: Final = path
 
     def get(self, name: str, read: Callable[[Any], T], default: T = _REQUIRED) -> T:
-        """Read a member. Null counts as missing."""
-        value = self.members.get(name)
+        """Read a field. Null counts as missing."""
+        value = self.entries.get(name)
         if value is None:
             if default is _REQUIRED:
                 raise self.error(name, "this field is missing")
@@ -103,15 +103,15 @@ class Fields:
             raise self.error(name, error) from error
 
     def key(self, name: str, read: Callable[[Any], T]) -> T:
-        """Read the name of a member, such as an address."""
+        """Read the name of a field, such as an address."""
         try:
             return read(name)
         except InvalidInput as error:
             raise self.error(name, error) from error
 
     def inner(self, name: str) -> Fields:
-        """A member that is an object. A missing one is empty."""
-        value = self.members.get(name)
+        """A field that is an object. A missing one is empty."""
+        value = self.entries.get(name)
         if isinstance(value, LargeObject):
             value = _joined(value)
         return Fields({} if value is None else value, self._path_of(name))
@@ -119,25 +119,25 @@ class Fields:
     def names_in(
         self, name: str, stage: str = "", track: Track = untracked
     ) -> Iterator[tuple[Fields, str]]:
-        """The names in a member that is an object, each with the part of the object that has it.
+        """The names in a field that is an object, each with the part of the object that has it.
 
         In a large object, a name may come twice.
         """
-        value = self.members.get(name)
+        value = self.entries.get(name)
         if not isinstance(value, LargeObject):
             whole = self.inner(name)
-            yield from ((whole, each) for each in track_if_many(track, stage, whole.members))
+            yield from ((whole, each) for each in track_if_many(track, stage, whole.entries))
             return
         megabytes = iter(track(f"{stage}, in MB", range(value.size_bytes // PART_BYTES)))
         for part in value.parts():
             next(megabytes, None)
             some = Fields(_parsed(part), self._path_of(name))
-            yield from ((some, each) for each in some.members)
+            yield from ((some, each) for each in some.entries)
         deque(megabytes, maxlen=0)  # the stage is over
 
     def only(self, names: Collection[str]) -> Fields:
-        """Refuse all other members."""
-        for name in self.members:
+        """Refuse all other fields."""
+        for name in self.entries:
             if name not in names and name != COMMENT:
                 close = get_close_matches(name[:_SHOWN_MAX].lower(), list(names), 1)
                 guess = f"did you mean {close[0]}? There" if close else "there"
@@ -145,7 +145,7 @@ class Fields:
         return self
 
     def error(self, name: str, words: object) -> InvalidInput:
-        """The error for a member."""
+        """The error for a field."""
         return InvalidInput(f"genesis: {self._path_of(name)}: {words}")
 
     def _path_of(self, name: str) -> str:
@@ -254,7 +254,7 @@ def shown(value: object) -> str:
 
 
 def named(name: str) -> str:
-    """The name of a member for an error: short, and without control characters."""
+    """The name of a field for an error: short, and without control characters."""
     return name if len(name) <= _SHOWN_MAX and name.isprintable() else shown(name)
 
 

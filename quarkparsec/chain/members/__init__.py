@@ -5,5 +5,5 @@ attestations   a member's node signs the blocks that it has executed; enough of 
 proposals      the members approve each change of the rules, with their wallets
 scheduling     which scheduled changes are withdrawn, so that none holds against their will
 
-`root.members` collects and makes attestations.
+`root.shards` collects and makes attestations.
 """

@@ -1,7 +1,7 @@
 """Reads positional arguments by geth's rules.
 
-`params` is a list; if it is missing or null, it counts as empty. A missing or null member gets the argument's
-default. It is an error if there is no default, or if there are more members than arguments.
+`params` is a list; if it is missing or null, it counts as empty. A missing or null item gets the argument's
+default. It is an error if there is no default, or if there are more items than arguments.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class Argument(NamedTuple):
     parse: Callable[[object], Any]
     """Reads parsed JSON, but never None. Raises InvalidInput with geth's message."""
     default: Any = REQUIRED
-    member: str = ""
+    field: str = ""
     """The argument's name in `params`, for the few methods of anvil whose clients send an object."""
 
 
@@ -32,8 +32,8 @@ def read_arguments(arguments: Sequence[Argument], params: object) -> list[Any]:
     """Read `params`. Raises RpcError."""
     if params is None:
         params = []
-    if type(params) is dict and arguments and all(each.member for each in arguments):
-        params = [params.get(each.member) for each in arguments]
+    if type(params) is dict and arguments and all(each.field for each in arguments):
+        params = [params.get(each.field) for each in arguments]
     if type(params) is not list:
         raise invalid_params("non-array args")
     if len(params) > len(arguments):

@@ -1,7 +1,7 @@
-"""The transaction object of eth_call and eth_estimateGas. All its members are optional, and it isn't signed.
+"""The transaction object of eth_call and eth_estimateGas. All its fields are optional, and it isn't signed.
 
 Tools send different things, so anything with a clear meaning is accepted. `data` and `input` may both be there if
-they are equal (cast does that). Null members count as missing. Unknown members are ignored (web3.js sends `hardfork`
+they are equal (cast does that). Null fields count as missing. Unknown fields are ignored (web3.js sends `hardfork`
 and `networkId`), and so is `type`, as in geth. Blobs are refused.
 
 Every transaction that the node shows is such an object. So `gasPrice` may stand beside a fee cap and a tip, if it is
@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.transaction import AccessList, Authorization
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.members import Members, as_list, parse_members, required
+from quarkparsec.jsonrpc.arguments.fields import FieldNames, as_list, parse_fields, required
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bytes,
     parse_count,
@@ -31,14 +31,14 @@ from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 _NOBODY: Final = Recipient(bytes(RECIPIENT_BYTES))
 """The default sender."""
 
-CALL_MEMBERS: Final = Members(
+CALL_FIELDS: Final = FieldNames(
     "from to gas gasPrice maxFeePerGas maxPriorityFeePerGas value nonce data input accessList chainId "
     "authorizationList maxFeePerBlobGas blobVersionedHashes blobs"
 )
-_ENTRY_MEMBERS: Final = Members("address storageKeys")
-_AUTHORIZATION_MEMBERS: Final = Members("chainId address nonce yParity r s")
+_ENTRY_FIELDS: Final = FieldNames("address storageKeys")
+_AUTHORIZATION_FIELDS: Final = FieldNames("chainId address nonce yParity r s")
 
-_FEE_MEMBERS: Final = frozenset({"gasPrice", "maxFeePerGas", "maxPriorityFeePerGas"})
+_FEE_FIELDS: Final = frozenset({"gasPrice", "maxFeePerGas", "maxPriorityFeePerGas"})
 _FREE: Final = Wei(0), Wei(0)
 
 
@@ -65,11 +65,11 @@ class CallObject(NamedTuple):
 
 def parse_call(value: object) -> CallObject:
     """Read a transaction object. Raises InvalidInput."""
-    members = CALL_MEMBERS.of(value)
-    if members.get("blobVersionedHashes") or members.get("blobs"):
+    fields = CALL_FIELDS.of(value)
+    if fields.get("blobVersionedHashes") or fields.get("blobs"):
         raise InvalidInput("transaction type not supported: blob transactions")
-    given = parse_members(members, _PARSERS)
-    max_fee, tip = _FREE if _FEE_MEMBERS.isdisjoint(given) else _fees(given)
+    given = parse_fields(fields, _PARSERS)
+    max_fee, tip = _FREE if _FEE_FIELDS.isdisjoint(given) else _fees(given)
     data = given.get("data", given.get("input", b""))
     if data != given.get("input", data):
         raise InvalidInput(
@@ -112,7 +112,7 @@ def _fees(given: dict[str, Any]) -> tuple[Wei, Wei]:
 
 
 def _parse_access_list(value: object) -> AccessList:
-    return tuple([_parse_access_list_entry(_ENTRY_MEMBERS.of(entry)) for entry in as_list(value)])
+    return tuple([_parse_access_list_entry(_ENTRY_FIELDS.of(entry)) for entry in as_list(value)])
 
 
 def _parse_access_list_entry(entry: dict[str, Any]) -> tuple[Recipient, tuple[Slot, ...]]:
@@ -122,7 +122,7 @@ def _parse_access_list_entry(entry: dict[str, Any]) -> tuple[Recipient, tuple[Sl
 
 def _parse_authorizations(value: object) -> tuple[Authorization, ...]:
     return tuple(
-        [_parse_authorization(_AUTHORIZATION_MEMBERS.of(entry)) for entry in as_list(value)]
+        [_parse_authorization(_AUTHORIZATION_FIELDS.of(entry)) for entry in as_list(value)]
     )
 
 
@@ -140,7 +140,7 @@ def _parse_authorization(entry: dict[str, Any]) -> Authorization:
 _PARSERS: Final[dict[str, Callable[[object], Any]]] = {
     **dict.fromkeys(("from", "to"), parse_recipient),
     **dict.fromkeys(("data", "input"), parse_bytes),
-    **dict.fromkeys((*_FEE_MEMBERS, "maxFeePerBlobGas", "value", "chainId"), parse_uint256),
+    **dict.fromkeys((*_FEE_FIELDS, "maxFeePerBlobGas", "value", "chainId"), parse_uint256),
     "gas": parse_uint64,
     "nonce": parse_count,
     "accessList": _parse_access_list,

@@ -9,7 +9,7 @@ from quarkparsec.types import Epoch, Fingerprint
 
 
 def parse_fingerprint(value: object) -> Fingerprint:
-    """Read a fingerprint. It has exactly these three members, which may also be JSON numbers. Raises InvalidInput."""
+    """Read a fingerprint. It has exactly these three fields, which may also be JSON numbers. Raises InvalidInput."""
     if type(value) is not dict:
         raise InvalidInput("expected an object with epoch, lane and n")
     unknown = sorted(value.keys() - set(Fingerprint._fields))
@@ -24,7 +24,7 @@ def parse_fingerprint(value: object) -> Fingerprint:
 
 
 _SHOWN_MAX = 80
-"""Characters of an unknown member's name that are shown in the message."""
+"""Characters of an unknown field's name that are shown in the message."""
 
 
 def _number(value: dict[str, object], name: str) -> int:

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.members import as_list, as_object
+from quarkparsec.jsonrpc.arguments.fields import as_list, as_object
 from quarkparsec.jsonrpc.arguments.scalars import parse_recipient, parse_slot
 from quarkparsec.jsonrpc.limits import FEE_HISTORY_PERCENTILES_MAX, PROOF_SLOTS_MAX
 from quarkparsec.types import Recipient, Slot
@@ -52,7 +52,7 @@ def parse_percentiles(value: object) -> tuple[float, ...]:
         raise InvalidInput("expected a list of percentiles")
     if len(value) > FEE_HISTORY_PERCENTILES_MAX:
         raise InvalidInput(f"over the query limit {FEE_HISTORY_PERCENTILES_MAX}")
-    percentiles = tuple([_parse_percentile(member) for member in value])
+    percentiles = tuple([_parse_percentile(item) for item in value])
     for index, (lower, upper) in enumerate(pairwise(percentiles), 1):
         if lower >= upper:
             reason = f"#{index - 1}:{lower:f} >= #{index}:{upper:f}"

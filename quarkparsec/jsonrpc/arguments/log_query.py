@@ -8,13 +8,13 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.log import TOPICS_MAX, LogFilter, TopicAlternatives
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height
-from quarkparsec.jsonrpc.arguments.members import Members
+from quarkparsec.jsonrpc.arguments.fields import FieldNames
 from quarkparsec.jsonrpc.arguments.scalars import parse_hash, parse_recipient
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 from quarkparsec.jsonrpc.rpc_error import invalid_params
 from quarkparsec.types import Hash32, Recipient
 
-_MEMBERS: Final = Members("blockHash fromBlock toBlock address topics")
+_FIELDS: Final = FieldNames("blockHash fromBlock toBlock address topics")
 
 
 class _Unbounded(Enum):
@@ -77,9 +77,9 @@ class FollowedQuery(NamedTuple):
 
 def parse_log_query(value: object) -> LogQuery:
     """Read a filter object. Raises InvalidInput."""
-    members = _MEMBERS.of(value)
-    block_hash = members.get("blockHash")
-    first, last = members.get("fromBlock"), members.get("toBlock")
+    fields = _FIELDS.of(value)
+    block_hash = fields.get("blockHash")
+    first, last = fields.get("fromBlock"), fields.get("toBlock")
     if block_hash is not None and (first is not None or last is not None):
         raise InvalidInput(
             "cannot specify both BlockHash and FromBlock/ToBlock, choose one or the other"
@@ -88,7 +88,7 @@ def parse_log_query(value: object) -> LogQuery:
         None if block_hash is None else parse_hash(block_hash),
         Tag.LATEST if first is None else parse_height(first),
         Tag.LATEST if last is None else parse_height(last),
-        LogFilter(_parse_recipients(members.get("address")), _parse_topics(members.get("topics"))),
+        LogFilter(_parse_recipients(fields.get("address")), _parse_topics(fields.get("topics"))),
     )
 
 
@@ -103,7 +103,7 @@ def _parse_recipients(value: object) -> frozenset[Recipient]:
         return frozenset((parse_recipient(value),))
     if len(value) > LOG_FILTER_ITEMS_MAX:
         raise InvalidInput("exceed max addresses")
-    return frozenset([parse_recipient(member) for member in value])
+    return frozenset([parse_recipient(item) for item in value])
 
 
 def _parse_topics(value: object) -> tuple[TopicAlternatives, ...]:

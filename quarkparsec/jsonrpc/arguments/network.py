@@ -8,7 +8,7 @@ from typing import Final
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.attestation_exchange import SHOWN_MAX
-from quarkparsec.jsonrpc.arguments.members import as_object
+from quarkparsec.jsonrpc.arguments.fields import as_object
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_count
 from quarkparsec.limits import SHARDS_MAX
 
@@ -42,10 +42,10 @@ def parse_base64(value: object) -> bytes:
 
 def parse_place(value: object) -> dict[str, int]:
     """A number for each slave and a few more, as `qp_getArrivals` has returned it."""
-    members = as_object(value)
-    if len(members) > 2 * SHARDS_MAX:
-        raise InvalidInput(f"expected at most {2 * SHARDS_MAX} members")
-    return {name: parse_number(number) for name, number in members.items()}
+    fields = as_object(value)
+    if len(fields) > 2 * SHARDS_MAX:
+        raise InvalidInput(f"expected at most {2 * SHARDS_MAX} fields")
+    return {name: parse_number(number) for name, number in fields.items()}
 
 
 def parse_attestations(value: object) -> list[bytes]:

@@ -1,7 +1,7 @@
 """What a call assumes about accounts and its block: the state overrides and block overrides of geth.
 
 An account has `state`, which replaces its whole storage, or `stateDiff`, which replaces some words. A block may also
-have anvil's `blockHash`, and its names for the other members. A call has no difficulty, which is ignored, and no
+have anvil's `blockHash`, and its names for the other fields. A call has no difficulty, which is ignored, and no
 withdrawals, which are refused.
 """
 
@@ -13,7 +13,7 @@ from typing import Any, Final
 from quarkparsec.chain.rules import CODE_SIZE_LIMIT_MAX
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.members import Members, as_object, optional
+from quarkparsec.jsonrpc.arguments.fields import FieldNames, as_object, optional
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bytes,
     parse_hash,
@@ -35,8 +35,8 @@ _BLOCK_HASHES_MAX: Final = 256
 _DECIMAL: Final = re.compile(r"[0-9]{1,19}")
 """A number in decimal, which is below 2^64."""
 
-_ACCOUNT_MEMBERS: Final = Members("nonce balance code state stateDiff movePrecompileToAddress")
-_BLOCK_MEMBERS: Final = Members(
+_ACCOUNT_FIELDS: Final = FieldNames("nonce balance code state stateDiff movePrecompileToAddress")
+_BLOCK_FIELDS: Final = FieldNames(
     "number time gasLimit feeRecipient prevRandao baseFeePerGas blobBaseFee blockHash beaconRoot withdrawals",
     blockNumber="number",
     timestamp="time",
@@ -56,20 +56,20 @@ def parse_state_overrides(value: object) -> tuple[AccountOverride, ...]:
 
 def parse_block_overrides(value: object) -> BlockOverrides:
     """Read the overrides of a block."""
-    members = _BLOCK_MEMBERS.of(value)
+    fields = _BLOCK_FIELDS.of(value)
     for name in ("beaconRoot", "withdrawals"):
-        if members.get(name):
+        if fields.get(name):
             raise InvalidInput(f'block override "{name}" is not supported for this RPC method')
-    gas_limit = optional(members, "gasLimit", parse_uint64)
+    gas_limit = optional(fields, "gasLimit", parse_uint64)
     return BlockOverrides(
-        number=optional(members, "number", parse_uint64),
-        timestamp=optional(members, "time", parse_uint64),
+        number=optional(fields, "number", parse_uint64),
+        timestamp=optional(fields, "time", parse_uint64),
         gas_limit=None if gas_limit is None else Gas(gas_limit),
-        coinbase=optional(members, "feeRecipient", parse_recipient),
-        prevrandao=optional(members, "prevRandao", parse_hash),
-        base_fee=optional(members, "baseFeePerGas", _parse_amount),
-        blob_base_fee=optional(members, "blobBaseFee", _parse_amount),
-        block_hashes=optional(members, "blockHash", _parse_block_hashes, ()),
+        coinbase=optional(fields, "feeRecipient", parse_recipient),
+        prevrandao=optional(fields, "prevRandao", parse_hash),
+        base_fee=optional(fields, "baseFeePerGas", _parse_amount),
+        blob_base_fee=optional(fields, "blobBaseFee", _parse_amount),
+        block_hashes=optional(fields, "blockHash", _parse_block_hashes, ()),
     )
 
 
@@ -78,19 +78,19 @@ BLOCK_OVERRIDES: Final = Argument("block overrides", parse_block_overrides, Bloc
 
 
 def _parse_account(name: str, value: object) -> AccountOverride:
-    members = _ACCOUNT_MEMBERS.of({} if value is None else value)
-    state = optional(members, "state", _parse_storage)
-    changes = optional(members, "stateDiff", _parse_storage)
+    fields = _ACCOUNT_FIELDS.of({} if value is None else value)
+    state = optional(fields, "state", _parse_storage)
+    changes = optional(fields, "stateDiff", _parse_storage)
     if state is not None and changes is not None:
         raise InvalidInput(f"account {name} has both 'state' and 'stateDiff'")
     return AccountOverride(
         recipient=parse_recipient(name),
-        nonce=optional(members, "nonce", parse_uint64),
-        balance=optional(members, "balance", _parse_amount),
-        code=optional(members, "code", _parse_code),
+        nonce=optional(fields, "nonce", parse_uint64),
+        balance=optional(fields, "balance", _parse_amount),
+        code=optional(fields, "code", _parse_code),
         storage=changes if state is None else state,
         replaces_storage=state is not None,
-        precompile_to=optional(members, "movePrecompileToAddress", parse_recipient),
+        precompile_to=optional(fields, "movePrecompileToAddress", parse_recipient),
     )
 
 

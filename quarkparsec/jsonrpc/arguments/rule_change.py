@@ -1,4 +1,4 @@
-"""The argument of admin_changeRules. A change is for ever, so a member with an unknown name is refused."""
+"""The argument of admin_changeRules. A change is for ever, so a field with an unknown name is refused."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from quarkparsec.chain.rules import ALLOWED_MAX, AllowList, RuleChange
 from quarkparsec.codec.times import TIME_MAX_S
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES, with_usual_parity
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.members import as_object, optional
+from quarkparsec.jsonrpc.arguments.fields import as_object, optional
 from quarkparsec.jsonrpc.arguments.network import parse_short_bytes
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bool,
@@ -44,7 +44,7 @@ _VALUES: Final = (
     "childrenAtHome",
     "revision",
 )
-_MEMBERS: Final = (*_VALUES, "atBlock", "dryRun", "expires", "signatures")
+_FIELDS: Final = (*_VALUES, "atBlock", "dryRun", "expires", "signatures")
 
 
 class WantedChange(NamedTuple):
@@ -56,40 +56,40 @@ class WantedChange(NamedTuple):
 
 def parse_rule_change(value: object) -> WantedChange:
     """Read new values for some rules, and the block from which they hold."""
-    members = as_object(value)
-    if unknown := sorted(members.keys() - set(_MEMBERS)):
-        raise InvalidInput(f"unknown field {unknown[0][:64]!r}; there are {', '.join(_MEMBERS)}")
+    fields = as_object(value)
+    if unknown := sorted(fields.keys() - set(_FIELDS)):
+        raise InvalidInput(f"unknown field {unknown[0][:64]!r}; there are {', '.join(_FIELDS)}")
     change = RuleChange(
-        optional(members, "atBlock", _parse_positive, 0),
-        optional(members, "fork", _parse_fork),
-        optional(members, "gasLimit", _parse_positive),
-        optional(members, "transactionGasLimit", _parse_positive),
-        optional(members, "coinbase", parse_recipient),
-        optional(members, "codeSizeLimit", _parse_positive),
-        optional(members, "senders", _parse_allowed),
-        optional(members, "deployers", _parse_allowed),
-        optional(members, "producer", parse_recipient),
-        optional(members, "owner", parse_recipient),
-        optional(members, "spreadContracts", parse_bool),
-        base_fee_doubling_s=optional(members, "baseFeeDoublingSeconds", _parse_number),
-        min_base_fee=optional(members, "minBaseFee", _parse_number),
-        fixed_base_fee=optional(members, "fixedBaseFee", _parse_number),
-        denied_senders=optional(members, "deniedSenders", _parse_allowed),
-        sender_roles=optional(members, "senderRoles", parse_bool),
-        deployer_roles=optional(members, "deployerRoles", parse_bool),
-        role_admins=optional(members, "roleAdmins", _parse_allowed),
-        members=optional(members, "members", parse_members),
-        threshold=optional(members, "threshold", _parse_positive),
-        reserve_refills=optional(members, "reserveRefills", _parse_number),
-        direct_mints=optional(members, "directMints", parse_bool),
-        children_at_home=optional(members, "childrenAtHome", parse_bool),
-        next_revision=optional(members, "revision", _parse_positive),
-        expires=optional(members, "expires", parse_expiry),
-        signatures=optional(members, "signatures", parse_signatures) or None,
+        optional(fields, "atBlock", _parse_positive, 0),
+        optional(fields, "fork", _parse_fork),
+        optional(fields, "gasLimit", _parse_positive),
+        optional(fields, "transactionGasLimit", _parse_positive),
+        optional(fields, "coinbase", parse_recipient),
+        optional(fields, "codeSizeLimit", _parse_positive),
+        optional(fields, "senders", _parse_allowed),
+        optional(fields, "deployers", _parse_allowed),
+        optional(fields, "producer", parse_recipient),
+        optional(fields, "owner", parse_recipient),
+        optional(fields, "spreadContracts", parse_bool),
+        base_fee_doubling_s=optional(fields, "baseFeeDoublingSeconds", _parse_number),
+        min_base_fee=optional(fields, "minBaseFee", _parse_number),
+        fixed_base_fee=optional(fields, "fixedBaseFee", _parse_number),
+        denied_senders=optional(fields, "deniedSenders", _parse_allowed),
+        sender_roles=optional(fields, "senderRoles", parse_bool),
+        deployer_roles=optional(fields, "deployerRoles", parse_bool),
+        role_admins=optional(fields, "roleAdmins", _parse_allowed),
+        members=optional(fields, "members", parse_members),
+        threshold=optional(fields, "threshold", _parse_positive),
+        reserve_refills=optional(fields, "reserveRefills", _parse_number),
+        direct_mints=optional(fields, "directMints", parse_bool),
+        children_at_home=optional(fields, "childrenAtHome", parse_bool),
+        next_revision=optional(fields, "revision", _parse_positive),
+        expires=optional(fields, "expires", parse_expiry),
+        signatures=optional(fields, "signatures", parse_signatures) or None,
     )
     if not change.values:
         raise InvalidInput(f"nothing to change: name at least one of {', '.join(_VALUES)}")
-    return WantedChange(change, optional(members, "dryRun", parse_bool, False))
+    return WantedChange(change, optional(fields, "dryRun", parse_bool, False))
 
 
 def parse_quorum(value: object) -> RuleChange:

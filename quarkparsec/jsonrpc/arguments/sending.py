@@ -7,14 +7,14 @@ from typing import Final, NamedTuple
 
 from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, LEGACY, SET_CODE
 from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.arguments.call import CALL_MEMBERS, CallObject, parse_call
-from quarkparsec.jsonrpc.arguments.members import Members, optional
+from quarkparsec.jsonrpc.arguments.call import CALL_FIELDS, CallObject, parse_call
+from quarkparsec.jsonrpc.arguments.fields import FieldNames, optional
 from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_uint256
 from quarkparsec.limits import NONCE_MAX
 
 _PADDING: Final = re.compile("^0x0+(?=[0-9a-fA-F])")
 _DECIMAL: Final = re.compile("[0-9]{1,20}")
-_TYPE: Final = Members("type")
+_TYPE: Final = FieldNames("type")
 
 
 class Sending(NamedTuple):
@@ -39,18 +39,18 @@ class Sending(NamedTuple):
 
 def parse_sending(value: object) -> Sending:
     """Read the transaction object. Raises InvalidInput."""
-    call, members = parse_call(value), CALL_MEMBERS.of(value)
-    price = optional(members, "gasPrice", parse_uint256)
-    tip = optional(members, "maxPriorityFeePerGas", parse_uint256, price)
-    fee_cap = optional(members, "maxFeePerGas", parse_uint256, price)
+    call, fields = parse_call(value), CALL_FIELDS.of(value)
+    price = optional(fields, "gasPrice", parse_uint256)
+    tip = optional(fields, "maxPriorityFeePerGas", parse_uint256, price)
+    fee_cap = optional(fields, "maxFeePerGas", parse_uint256, price)
     uses = {
         "accessList": (ACCESS_LIST, call.request.access_list),
-        "maxFeePerGas": (DYNAMIC_FEE, members.get("maxFeePerGas") is not None),
-        "maxPriorityFeePerGas": (DYNAMIC_FEE, members.get("maxPriorityFeePerGas") is not None),
+        "maxFeePerGas": (DYNAMIC_FEE, fields.get("maxFeePerGas") is not None),
+        "maxPriorityFeePerGas": (DYNAMIC_FEE, fields.get("maxPriorityFeePerGas") is not None),
         "authorizationList": (SET_CODE, call.request.authorizations),
     }
     needs = {name: least for name, (least, is_used) in uses.items() if is_used}
-    priced = LEGACY if members.get("accessList") is None else ACCESS_LIST
+    priced = LEGACY if fields.get("accessList") is None else ACCESS_LIST
     usual = max([DYNAMIC_FEE if price is None else priced, *needs.values()])
     kind = optional(_TYPE.of(value), "type", parse_loose_count, usual)
     if kind not in (LEGACY, ACCESS_LIST, DYNAMIC_FEE, SET_CODE) or call.max_fee_per_blob_gas:
@@ -63,7 +63,7 @@ def parse_sending(value: object) -> Sending:
         raise InvalidInput("a transaction of type 4 needs an authorizationList")
     if call.nonce is not None and call.nonce > NONCE_MAX:
         raise InvalidInput(f"nonce has max value: {call.nonce}")
-    return Sending(call, kind, members.get("from") is not None, tip, fee_cap)
+    return Sending(call, kind, fields.get("from") is not None, tip, fee_cap)
 
 
 def parse_loose_count(value: object) -> int:

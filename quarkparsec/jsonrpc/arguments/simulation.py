@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
-from quarkparsec.jsonrpc.arguments.members import Members, as_list, optional
+from quarkparsec.jsonrpc.arguments.fields import FieldNames, as_list, optional
 from quarkparsec.jsonrpc.arguments.overrides import parse_block_overrides, parse_state_overrides
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool
 from quarkparsec.jsonrpc.limits import SIMULATED_CALLS_MAX
@@ -33,27 +33,27 @@ class SimulationObject(NamedTuple):
 
 _NO_BLOCK: Final = BlockOverrides()
 
-_MEMBERS: Final = Members("blockStateCalls traceTransfers validation returnFullTransactions")
-_BLOCK_MEMBERS: Final = Members("stateOverrides blockOverrides calls")
+_FIELDS: Final = FieldNames("blockStateCalls traceTransfers validation returnFullTransactions")
+_BLOCK_FIELDS: Final = FieldNames("stateOverrides blockOverrides calls")
 
 
 def parse_simulation(value: object) -> SimulationObject:
     """Read the payload. Raises InvalidInput and RpcError."""
-    members = _MEMBERS.of(value)
-    blocks = optional(members, "blockStateCalls", as_list, [])
+    fields = _FIELDS.of(value)
+    blocks = optional(fields, "blockStateCalls", as_list, [])
     if not blocks:
         raise invalid_params("empty input")
     if len(blocks) > SIMULATED_BLOCKS_MAX:
         raise RpcError(CLIENT_LIMIT_EXCEEDED, "too many blocks")
-    objects = [_BLOCK_MEMBERS.of(block) for block in blocks]
+    objects = [_BLOCK_FIELDS.of(block) for block in blocks]
     count = sum(len(optional(block, "calls", as_list, [])) for block in objects)
     if count > SIMULATED_CALLS_MAX:
         raise RpcError(CLIENT_LIMIT_EXCEEDED, f"too many calls: {count} > {SIMULATED_CALLS_MAX}")
     return SimulationObject(
         tuple(map(_parse_block, objects)),
-        optional(members, "traceTransfers", parse_bool, default=False),
-        optional(members, "validation", parse_bool, default=False),
-        optional(members, "returnFullTransactions", parse_bool, default=False),
+        optional(fields, "traceTransfers", parse_bool, default=False),
+        optional(fields, "validation", parse_bool, default=False),
+        optional(fields, "returnFullTransactions", parse_bool, default=False),
     )
 
 

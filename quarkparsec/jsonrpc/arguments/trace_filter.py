@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.block import Height, Tag, parse_height, resolve_epoch
-from quarkparsec.jsonrpc.arguments.members import optional
+from quarkparsec.jsonrpc.arguments.fields import optional
 from quarkparsec.jsonrpc.arguments.scalars import parse_count, parse_recipient
 from quarkparsec.jsonrpc.limits import LOG_FILTER_ITEMS_MAX
 from quarkparsec.jsonrpc.node import Node
@@ -54,7 +54,7 @@ def parse_trace_filter(value: object) -> TraceFilter:
 
 
 def _parse_accounts(value: object) -> frozenset[bytes]:
-    members = value if type(value) is list else [] if value is None else [value]
-    if len(members) > LOG_FILTER_ITEMS_MAX:
+    items = value if type(value) is list else [] if value is None else [value]
+    if len(items) > LOG_FILTER_ITEMS_MAX:
         raise InvalidInput("exceed max addresses")
-    return frozenset([parse_recipient(member) for member in members])
+    return frozenset([parse_recipient(item) for item in items])

@@ -1,6 +1,6 @@
 """The options of debug_trace*: which tracer, and what it shows.
 
-Unknown members are ignored, and so are `reexec` and `debug`, which mean nothing here. A short `timeout` is respected,
+Unknown fields are ignored, and so are `reexec` and `debug`, which mean nothing here. A short `timeout` is respected,
 but not one that is longer than the node allows. `txIndex` is refused: shards can show each other their states after a
 block, but not within one.
 """
@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.members import Members, as_list, optional
+from quarkparsec.jsonrpc.arguments.fields import FieldNames, as_list, optional
 from quarkparsec.jsonrpc.arguments.overrides import parse_block_overrides, parse_state_overrides
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_uint64
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
@@ -50,13 +50,13 @@ _TRACER_SWITCHES: Final = {
     "includePrecompiles": "include_precompiles",
     "convertParityErrors": "convert_errors",
 }
-"""The members of `tracerConfig`."""
+"""The fields of `tracerConfig`."""
 
-_MEMBERS: Final = Members(
+_FIELDS: Final = FieldNames(
     "tracer tracerConfig timeout limit " + " ".join(_STEP_SWITCHES | _OPPOSITES)
 )
-_CONFIG_MEMBERS: Final = Members("ignoredOpcodes " + " ".join(_TRACER_SWITCHES))
-_CALL_MEMBERS: Final = Members("stateOverrides blockOverrides txIndex")
+_CONFIG_FIELDS: Final = FieldNames("ignoredOpcodes " + " ".join(_TRACER_SWITCHES))
+_CALL_FIELDS: Final = FieldNames("stateOverrides blockOverrides txIndex")
 
 _NAME_SHOWN_MAX: Final = 80
 _OPCODE_MAX: Final = 0xFF
@@ -64,20 +64,20 @@ _OPCODE_MAX: Final = 0xFF
 
 def parse_trace_options(value: object) -> TraceOptions:
     """Read the options. Raises InvalidInput, and RpcError for an unknown tracer."""
-    members = _MEMBERS.of(value)
-    limit = members.get("limit") or 0
+    fields = _FIELDS.of(value)
+    limit = fields.get("limit") or 0
     if type(limit) is not int or limit < 0:
         raise InvalidInput("limit: expected a number")
-    tracer = _tracer(members.get("tracer"))
-    opposites = _switches(members, _OPPOSITES)
+    tracer = _tracer(fields.get("tracer"))
+    opposites = _switches(fields, _OPPOSITES)
     switches: dict[str, Any] = {name: not is_off for name, is_off in opposites.items()}
-    switches |= _switches(members, _STEP_SWITCHES)
+    switches |= _switches(fields, _STEP_SWITCHES)
     if tracer:
-        config = optional(members, "tracerConfig", _CONFIG_MEMBERS.of, {})
+        config = optional(fields, "tracerConfig", _CONFIG_FIELDS.of, {})
         switches = _switches(config, _TRACER_SWITCHES)
         if tracer == "erc7562Tracer":
             switches["ignored_opcodes"] = optional(config, "ignoredOpcodes", _opcodes)
-    time_ms = _time_ms(members.get("timeout"))
+    time_ms = _time_ms(fields.get("timeout"))
     options = TraceOptions(tracer=tracer, limit=limit, time_ms=time_ms, **switches)
     if tracer == "prestateTracer" and options.diff_mode and options.include_empty:
         raise InvalidInput("cannot use diffMode with includeEmpty")
@@ -94,13 +94,13 @@ class CallTraceOptions(NamedTuple):
 
 def parse_call_trace_options(value: object) -> CallTraceOptions:
     """Read the options for a call. Raises the same errors."""
-    members = _CALL_MEMBERS.of(value)
-    if members.get("txIndex") is not None:
+    fields = _CALL_FIELDS.of(value)
+    if fields.get("txIndex") is not None:
         raise InvalidInput("txIndex is not supported: a call runs after a block, not within it")
     return CallTraceOptions(
         parse_trace_options(value),
-        optional(members, "stateOverrides", parse_state_overrides) or (),
-        optional(members, "blockOverrides", parse_block_overrides) or BlockOverrides(),
+        optional(fields, "stateOverrides", parse_state_overrides) or (),
+        optional(fields, "blockOverrides", parse_block_overrides) or BlockOverrides(),
     )
 
 
@@ -108,8 +108,8 @@ TRACE_OPTIONS: Final = Argument("options", parse_trace_options, TraceOptions())
 CALL_TRACE_OPTIONS: Final = Argument("options", parse_call_trace_options, CallTraceOptions())
 
 
-def _switches(members: dict[str, Any], names: dict[str, str]) -> dict[str, Any]:
-    given = {ours: members.get(theirs) for theirs, ours in names.items()}
+def _switches(fields: dict[str, Any], names: dict[str, str]) -> dict[str, Any]:
+    given = {ours: fields.get(theirs) for theirs, ours in names.items()}
     return {name: parse_bool(value) for name, value in given.items() if value is not None}
 
 

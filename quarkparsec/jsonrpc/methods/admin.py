@@ -63,7 +63,7 @@ async def status(operator: Operator) -> dict[str, Any]:
     """The answer of qp_getCluster, the running version, where each process runs, and the shards that are moving."""
     seen = operator.cluster_view()
     view = cluster_view(operator.chain_id, operator.last_seen_head(), seen, operator.first_rules)
-    places = places_view(seen.member_status.processes)
+    places = places_view(seen.cluster_health.processes)
     moves = moves_view(await operator.operate(ReadMoves()))
     return {"version": operator.client_version, **view, "places": places, **moves}
 
@@ -154,7 +154,7 @@ async def move_shard(
     operator: Operator, shard_id: int, slave: str, instead_of: str
 ) -> dict[str, Any]:
     """Start moving a shard to another slave, while it keeps working. A second slave says which replica moves."""
-    if instead_of and operator.cluster_view().member_status.autopilot is None:
+    if instead_of and operator.cluster_view().cluster_health.autopilot is None:
         raise Rejected("this master can only move a shard's leader; leave out the second slave")
     return moves_view(await operator.operate(MoveShard(ShardId(shard_id), slave, instead_of)))
 
@@ -167,10 +167,10 @@ async def set_autopilot(
     replace_after_ms = None if replace_after_s is None else 1_000 * replace_after_s
     if replace_after_ms is not None:
         check_replace_after(replace_after_ms)
-    if operator.cluster_view().member_status.autopilot is None:
+    if operator.cluster_view().cluster_health.autopilot is None:
         raise Rejected(NO_AUTOPILOT)
     await operator.operate(SetAutopilot(is_on, max_shards, replace_after_ms))
-    return autopilot_view(operator.cluster_view().member_status.autopilot)
+    return autopilot_view(operator.cluster_view().cluster_health.autopilot)
 
 
 async def add_slave(operator: Operator, name: str, host: str, port: int) -> dict[str, Any]:

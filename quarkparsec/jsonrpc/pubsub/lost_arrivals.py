@@ -26,7 +26,7 @@ _OPEN_BLOCKS: Final = 2
 """Blocks after the head that a slave may have sealed before it stopped."""
 
 _SEARCHED, _WANTED, _SILENT = "#searched", "#wanted", "#silent"
-"""Members of a place: the last block that needs no search, the last one that needs it, and the slaves without an
+"""Fields of a place: the last block that needs no search, the last one that needs it, and the slaves without an
 answer."""
 
 

@@ -34,7 +34,7 @@ _PROGRESS: Final = frozenset(
         "block",
     }
 )
-"""Members of qp_getCluster's answer that change all the time."""
+"""Fields of qp_getCluster's answer that change all the time."""
 
 _FINAL_STAGES: Final = frozenset({"committed", "refused"})
 

@@ -67,7 +67,7 @@ from quarkparsec.jsonrpc.schemas.notation import (
     component,
     list_of,
     map_of,
-    members,
+    optional_fields,
     or_null,
     record,
     word,
@@ -77,11 +77,11 @@ from quarkparsec.wire.traces import REPLAY_PARTS
 _COUNT: Final = any_of(QUANTITY, {"type": "integer", "minimum": 0})
 _HEIGHT: Final = component("BlockNumberOrTag")
 
-_AUTHORIZATION: Final = members(
+_AUTHORIZATION: Final = optional_fields(
     chainId=QUANTITY, address=RECIPIENT, nonce=QUANTITY, yParity=QUANTITY, r=QUANTITY, s=QUANTITY
 )
 
-_CALL: Final = members(
+_CALL: Final = optional_fields(
     **{"from": RECIPIENT},
     to=RECIPIENT,
     gas=QUANTITY,
@@ -93,11 +93,11 @@ _CALL: Final = members(
     input=DATA,
     data=DATA,
     chainId=QUANTITY,
-    accessList=list_of(members(address=RECIPIENT, storageKeys=list_of(HASH))),
+    accessList=list_of(optional_fields(address=RECIPIENT, storageKeys=list_of(HASH))),
     authorizationList=list_of(_AUTHORIZATION),
 )
 
-_ACCOUNT_OVERRIDE: Final = members(
+_ACCOUNT_OVERRIDE: Final = optional_fields(
     balance=QUANTITY,
     nonce=QUANTITY,
     code=DATA,
@@ -106,7 +106,7 @@ _ACCOUNT_OVERRIDE: Final = members(
     movePrecompileToAddress=RECIPIENT,
 )
 
-_BLOCK_OVERRIDES: Final = members(
+_BLOCK_OVERRIDES: Final = optional_fields(
     number=QUANTITY,
     time=QUANTITY,
     gasLimit=QUANTITY,
@@ -117,9 +117,9 @@ _BLOCK_OVERRIDES: Final = members(
     blockHash=map_of(HASH),
 )
 
-_SIMULATION: Final = members(
+_SIMULATION: Final = optional_fields(
     blockStateCalls=list_of(
-        members(
+        optional_fields(
             stateOverrides=component("StateOverrides"),
             blockOverrides=component("BlockOverrides"),
             calls=list_of(component("Call")),
@@ -130,7 +130,7 @@ _SIMULATION: Final = members(
     returnFullTransactions=BOOLEAN,
 )
 
-_LOG_QUERY: Final = members(
+_LOG_QUERY: Final = optional_fields(
     blockHash=HASH,
     fromBlock=_HEIGHT,
     toBlock=_HEIGHT,
@@ -151,7 +151,7 @@ _TRACE_OPTIONS: Final[Mapping[str, Schema]] = {
     "disableReturnData": BOOLEAN,
 }
 
-_TRACE_FILTER: Final = members(
+_TRACE_FILTER: Final = optional_fields(
     fromBlock=_HEIGHT,
     toBlock=_HEIGHT,
     fromAddress=any_of(RECIPIENT, list_of(RECIPIENT)),
@@ -167,7 +167,9 @@ SHARED: Final[Mapping[str, Schema]] = MappingProxyType(
             QUANTITY, word("latest", "safe", "finalized", "pending", "earliest")
         ),
         "BlockReference": any_of(
-            _HEIGHT, HASH, members(blockHash=HASH, blockNumber=_HEIGHT, requireCanonical=BOOLEAN)
+            _HEIGHT,
+            HASH,
+            optional_fields(blockHash=HASH, blockNumber=_HEIGHT, requireCanonical=BOOLEAN),
         ),
         "Call": _CALL,
         "StateOverrides": map_of(or_null(_ACCOUNT_OVERRIDE)),
@@ -208,8 +210,8 @@ ARGUMENTS: Final[Mapping[Callable[[object], Any], Schema]] = MappingProxyType(
         parse_key_choice: word(*KEY_CHOICES),
         parse_explorer_block: any_of(_COUNT, component("BlockReference")),
         parse_trace_filter: _TRACE_FILTER,
-        parse_trace_options: members(**_TRACE_OPTIONS),
-        parse_call_trace_options: members(
+        parse_trace_options: optional_fields(**_TRACE_OPTIONS),
+        parse_call_trace_options: optional_fields(
             **_TRACE_OPTIONS,
             stateOverrides=component("StateOverrides"),
             blockOverrides=component("BlockOverrides"),

@@ -54,9 +54,9 @@ HEADER: Final[Mapping[str, Schema]] = MappingProxyType(
         "requestsHash": HASH,
     }
 )
-"""The members of a block that come from its header."""
+"""The fields of a block that come from its header."""
 
-BLOCK_MEMBERS: Final[Mapping[str, Schema]] = MappingProxyType(
+BLOCK_FIELDS: Final[Mapping[str, Schema]] = MappingProxyType(
     {
         **HEADER,
         "size": QUANTITY,
@@ -128,7 +128,7 @@ _TRANSACTION: Final = record(
     },
 )
 
-RECEIPT_MEMBERS: Final[Mapping[str, Schema]] = MappingProxyType(
+RECEIPT_FIELDS: Final[Mapping[str, Schema]] = MappingProxyType(
     {
         "type": QUANTITY,
         "status": QUANTITY,
@@ -208,9 +208,9 @@ _FEE_HISTORY: Final = record(
 
 CHAIN: Final[Mapping[str, Schema]] = MappingProxyType(
     {
-        "Block": record(BLOCK_MEMBERS),
+        "Block": record(BLOCK_FIELDS),
         "Transaction": _TRANSACTION,
-        "Receipt": record(RECEIPT_MEMBERS, {"revertReason": DATA}),
+        "Receipt": record(RECEIPT_FIELDS, {"revertReason": DATA}),
         "Log": _LOG,
         "Proof": _PROOF,
         "FeeHistory": _FEE_HISTORY,

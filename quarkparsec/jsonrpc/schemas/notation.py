@@ -1,6 +1,6 @@
 """How schemas are written down: objects, lists, alternatives, and references to the scalars in them.
 
-A result's object has exactly the members that its schema names, so a test notices when a view gains or loses one.
+A result's object has exactly the fields that its schema names, so a test notices when a view gains or loses one.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ def component(name: str) -> Schema:
 
 
 def record(required: Mapping[str, Schema], optional: Mapping[str, Schema] | None = None) -> Schema:
-    """An object with these members and no others."""
+    """An object with these fields and no others."""
     return {
         "type": "object",
         "required": list(required),
@@ -27,8 +27,8 @@ def record(required: Mapping[str, Schema], optional: Mapping[str, Schema] | None
     }
 
 
-def members(**optional: Schema) -> Schema:
-    """An argument's object: any of these members, any of them null. Others are ignored."""
+def optional_fields(**optional: Schema) -> Schema:
+    """An argument's object: any of these fields, any of them null. Others are ignored."""
     return {"type": "object", "properties": {n: or_null(each) for n, each in optional.items()}}
 
 
@@ -38,7 +38,7 @@ def list_of(item: Schema) -> Schema:
 
 
 def map_of(value: Schema) -> Schema:
-    """An object with any members, all of this kind."""
+    """An object with any fields, all of this kind."""
     return {"type": "object", "additionalProperties": value}
 
 

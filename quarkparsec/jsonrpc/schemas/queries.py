@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quarkparsec.chain.fork import FORKS
-from quarkparsec.jsonrpc.schemas.chain import ACCESS_LIST, BLOCK_MEMBERS, LOG, TRANSACTION
+from quarkparsec.jsonrpc.schemas.chain import ACCESS_LIST, BLOCK_FIELDS, LOG, TRANSACTION
 from quarkparsec.jsonrpc.schemas.notation import (
     BOOLEAN,
     DATA,
@@ -35,7 +35,7 @@ _CALL: Final = record(
     {"error": record({"code": INTEGER, "message": TEXT}, {"data": DATA})},
 )
 
-SIMULATED_BLOCK: Final = record({**BLOCK_MEMBERS, "calls": list_of(_CALL)})
+SIMULATED_BLOCK: Final = record({**BLOCK_FIELDS, "calls": list_of(_CALL)})
 
 _FORK: Final = record(
     {

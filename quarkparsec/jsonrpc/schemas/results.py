@@ -8,13 +8,13 @@ from typing import Final
 
 from quarkparsec.jsonrpc.schemas.chain import (
     BLOCK,
-    BLOCK_MEMBERS,
+    BLOCK_FIELDS,
     FEE_HISTORY,
     HEADER,
     LOG,
     PROOF,
     RECEIPT,
-    RECEIPT_MEMBERS,
+    RECEIPT_FIELDS,
     TRANSACTION,
     UNSIGNED_TRANSACTION,
 )
@@ -102,9 +102,9 @@ CALLS: Final = list_of(
 
 OPERATIONS: Final = list_of(record({"type": INTEGER, **_PARTIES, "value": QUANTITY}))
 
-_BLOCK: Final = {**BLOCK_MEMBERS, "transactionCount": INTEGER}
+_BLOCK: Final = {**BLOCK_FIELDS, "transactionCount": INTEGER}
 _BARE_BLOCK: Final = {name: each for name, each in _BLOCK.items() if name != "transactions"}
-_RECEIPT: Final = {**RECEIPT_MEMBERS, "logsBloom": NULL, "timestamp": QUANTITY}
+_RECEIPT: Final = {**RECEIPT_FIELDS, "logsBloom": NULL, "timestamp": QUANTITY}
 
 BLOCK_DETAILS: Final = record(
     {

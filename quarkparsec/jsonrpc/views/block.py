@@ -31,7 +31,7 @@ def block_view(block: RootBlock, entries: Sequence[BodyEntry], full: bool) -> di
 
 
 def header_view(header: Header) -> dict[str, Any]:
-    """The members of a block that come from its header."""
+    """The fields of a block that come from its header."""
     return {
         "hash": data(header.hash),
         "parentHash": data(header.parent_hash),

@@ -16,7 +16,7 @@ from quarkparsec.jsonrpc.views.block import header_view, transaction_hashes
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.types import Address, ShardId, ShardKey, shard_of
 from quarkparsec.wire.autopilot import AutopilotView
-from quarkparsec.wire.member_status import MemberStatus, ProcessView, ReplicaView, Starving
+from quarkparsec.wire.health import ClusterHealth, ProcessView, ReplicaView, Starving
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import TenureStatus
 from quarkparsec.wire.operations import ClockStatus, DrainView, Moves, MoveView
@@ -27,8 +27,8 @@ def cluster_view(
 ) -> dict[str, Any]:
     """The shards and slaves, the progress of each shard, the supply, the rules and the network."""
     swept = [shard.swept_percent for shard in cluster.shards]
-    seen = dict(enumerate(cluster.member_status.replicas))
-    zones = {it.name: it.zone for it in cluster.member_status.processes if it.kind == "slave"}
+    seen = dict(enumerate(cluster.cluster_health.replicas))
+    zones = {it.name: it.zone for it in cluster.cluster_health.processes if it.kind == "slave"}
     return {
         "chainId": quantity(chain_id),
         "shardCount": quantity(head.shard_count),
@@ -43,7 +43,7 @@ def cluster_view(
         "hostCount": quantity(cluster.host_count),
         "hosts": [{"slaves": list(it), "zone": zones.get(it[0]) or None} for it in cluster.hosts],
         "survives": _survival_view(cluster),
-        "autopilot": autopilot_view(cluster.member_status.autopilot),
+        "autopilot": autopilot_view(cluster.cluster_health.autopilot),
         "shards": [
             {
                 "shardId": quantity(shard.shard_id),
@@ -61,8 +61,8 @@ def cluster_view(
         "slaves": [
             {"name": slave.name, "connected": slave.is_connected} for slave in cluster.slaves
         ],
-        "processes": processes_view(cluster.member_status, cluster.network.signs_as),
-        "lastBackup": _moment(cluster.member_status.backed_up_s or None),
+        "processes": processes_view(cluster.cluster_health, cluster.network.signs_as),
+        "lastBackup": _moment(cluster.cluster_health.backed_up_s or None),
         "rules": rules_view(head, first_rules),
         "network": network_view(head, cluster, first_rules),
     }
@@ -70,7 +70,7 @@ def cluster_view(
 
 def _survival_view(cluster: ClusterView) -> dict[str, Any] | None:
     """While the chain has stopped, the master's last word may be old, so there is none."""
-    survival = cluster.member_status.survival
+    survival = cluster.cluster_health.survival
     if survival is None or cluster.trouble:
         return None
     return {
@@ -174,8 +174,8 @@ def address_view(address: Address, shard_count: int) -> dict[str, str]:
     return {"address": data(address.encode()), **shard_key_view(address.shard_key, shard_count)}
 
 
-def processes_view(status: MemberStatus, producer: bytes | None) -> list[dict[str, Any]]:
-    """All processes that the leading master knows of, the members of etcd included."""
+def processes_view(status: ClusterHealth, producer: bytes | None) -> list[dict[str, Any]]:
+    """All processes that the leading master knows of, the etcd members included."""
     return [
         {
             "kind": each.kind,
@@ -257,7 +257,7 @@ def network_view(head: RootBlock, cluster: ClusterView, first_rules: ChainRules)
         "evidence": status.has_evidence,
         "tenure": status.tenure and _tenure_view(status.tenure),
         "lostFrom": quantity(status.lost_from) if status.lost_from else None,
-        "unfinalizedBytes": quantity(cluster.member_status.unfinalized_bytes),
+        "unfinalizedBytes": quantity(cluster.cluster_health.unfinalized_bytes),
         "certification": status.certification and _certification_view(status.certification, head),
     }
 

@@ -1,7 +1,7 @@
 """A transaction in JSON: the TransactionInfo of execution-apis.
 
-Its members depend on its type. A native transaction shows the signed shard keys. `gasPrice` is the price that was
-paid, or the maximum price while the transaction is in the pool. Then all members about its block are null.
+Its fields depend on its type. A native transaction shows the signed shard keys. `gasPrice` is the price that was
+paid, or the maximum price while the transaction is in the pool. Then all fields about its block are null.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from quarkparsec.types import Recipient, ShardKey
 
 def transaction_view(transaction: Transaction, block: BlockMark, index: int) -> dict[str, Any]:
     """A committed transaction. `index` is its index in the cluster's block."""
-    view = _members(transaction, effective_gas_price(transaction, block.base_fee))
+    view = _fields(transaction, effective_gas_price(transaction, block.base_fee))
     view["blockHash"] = block.hash
     view["blockNumber"] = block.number
     view["blockTimestamp"] = block.timestamp
@@ -38,7 +38,7 @@ def transaction_view(transaction: Transaction, block: BlockMark, index: int) -> 
 
 def pending_transaction_view(transaction: Transaction) -> dict[str, Any]:
     """A transaction in a pool."""
-    view = _members(transaction, transaction.max_fee_per_gas)
+    view = _fields(transaction, transaction.max_fee_per_gas)
     in_no_block = ("blockHash", "blockNumber", "blockTimestamp", "transactionIndex")
     return view | dict.fromkeys(in_no_block)
 
@@ -83,7 +83,7 @@ def access_list_view(access_list: AccessList) -> list[dict[str, Any]]:
     ]
 
 
-def _members(transaction: Transaction, gas_price: int) -> dict[str, Any]:
+def _fields(transaction: Transaction, gas_price: int) -> dict[str, Any]:
     view: dict[str, Any] = {
         "type": quantity(transaction.type),
         "hash": data(transaction.hash),

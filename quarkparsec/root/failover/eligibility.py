@@ -18,7 +18,7 @@ from collections.abc import Collection, Iterable
 from typing import Final
 
 from quarkparsec.root.topology import ShardGroup
-from quarkparsec.wire.member_status import Condition
+from quarkparsec.wire.health import Condition
 
 BROKEN_REPORTS: Final = 2
 """A link is broken if a slave names it in so many reports in a row, while both ends are connected to the master."""

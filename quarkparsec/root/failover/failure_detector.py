@@ -1,11 +1,11 @@
 """Failure detector: how long shards have been away, and when one of them needs another leader.
 
 A connection that broke is usually back at once, so a leader that is away has some time to return. If it doesn't join
-for long, it counts as stuck: perhaps it can't reach its backup replicas. When the master starts, all slaves have to
+for long, it counts as stuck: perhaps it can't reach its secondaries. When the master starts, all slaves have to
 connect first, which takes longer.
 
 No fixed time suits every host, and leaders that are always a little too late would replace each other for ever. So
-the time to join doubles with each appointment, until the shard has joined.
+the time to join doubles with each promotion, until the shard has joined.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from quarkparsec.root.membership import DOUBLINGS_MAX, Member
+from quarkparsec.root.shard_tracker import DOUBLINGS_MAX, TrackedShard
 from quarkparsec.types import ShardId
 
 LEADER_GRACE_MS: Final = 300
@@ -32,25 +32,25 @@ CALM_MS: Final = 3_000
 class FailureDetector:
     """The absences that one leading master has seen."""
 
-    def __init__(self, now_ms: int, members: Iterable[Member]) -> None:
+    def __init__(self, now_ms: int, shards: Iterable[TrackedShard]) -> None:
         at_first_ms = now_ms + FIRST_LEADER_GRACE_MS - LEADER_GRACE_MS
-        self._since = {member.shard_id: at_first_ms for member in members}
+        self._since = {shard.shard_id: at_first_ms for shard in shards}
         """Since when each shard has been away."""
         self._could_join_ms: Final[dict[ShardId, int]] = {}
         """When the leader of each shard that is away first had a quorum of open replicas."""
-        self._appointments: Final[dict[ShardId, int]] = {}
+        self._promotions: Final[dict[ShardId, int]] = {}
         """The leaders that each shard has got since it last took part."""
         self._calm_since_ms = now_ms
         """Since when no shard has been away."""
 
-    def tick(self, now_ms: int, members: Iterable[Member]) -> list[ShardId]:
+    def tick(self, now_ms: int, shards: Iterable[TrackedShard]) -> list[ShardId]:
         """Note which shards are away now. Returns those that have been away for long enough to get another leader."""
-        absent = {member.shard_id: member for member in members if not member.joined}
-        for shard_id in self._appointments.keys() - absent.keys():
-            del self._appointments[shard_id]
+        absent = {shard.shard_id: shard for shard in shards if not shard.joined}
+        for shard_id in self._promotions.keys() - absent.keys():
+            del self._promotions[shard_id]
         for shard_id in self._could_join_ms.keys() - absent.keys():
             del self._could_join_ms[shard_id]
-        away = [shard_id for shard_id, member in absent.items() if not member.is_held]
+        away = [shard_id for shard_id, shard in absent.items() if not shard.is_held]
         self._since = {shard_id: self._since.get(shard_id, now_ms) for shard_id in away}
         if away:
             self._calm_since_ms = now_ms
@@ -59,17 +59,17 @@ class FailureDetector:
     def is_stuck(self, now_ms: int, shard_id: ShardId) -> bool:
         """Whether the leader of a shard that is away has had enough time to join."""
         since_ms = self._could_join_ms.get(shard_id, now_ms)
-        doublings = min(self._appointments.get(shard_id, 0), DOUBLINGS_MAX)
+        doublings = min(self._promotions.get(shard_id, 0), DOUBLINGS_MAX)
         return now_ms >= since_ms + (LEADER_STUCK_MS << doublings)
 
     def note_quorum(self, now_ms: int, shard_id: ShardId) -> None:
         """Enough replicas are open for a leader to join. Until then, no other one could do better."""
         self._could_join_ms.setdefault(shard_id, now_ms)
 
-    def appoint(self, now_ms: int, shard_id: ShardId) -> None:
+    def promote(self, now_ms: int, shard_id: ShardId) -> None:
         """A shard has a new leader."""
         self._could_join_ms.pop(shard_id, None)
-        self._appointments[shard_id] = self._appointments.get(shard_id, 0) + 1
+        self._promotions[shard_id] = self._promotions.get(shard_id, 0) + 1
         self._since[shard_id] = self._calm_since_ms = now_ms
 
     def is_calm(self, now_ms: int) -> bool:

@@ -87,8 +87,8 @@ def reach_of(topology: Topology, connected: Set[str], lossy: Set[str] = frozense
         groups = (group.replicas for group in topology.groups)
         return sum(2 * sum(name in slaves for name in each) > len(each) for each in groups)
 
-    members = {each.name for each in topology.slaves} & connected
-    return Reach(quorums(members), quorums(members - lossy), len(members))
+    reached = {each.name for each in topology.slaves} & connected
+    return Reach(quorums(reached), quorums(reached - lossy), len(reached))
 
 
 def is_own_loss(topology: Topology, lossy: Set[str]) -> bool:

@@ -8,7 +8,7 @@ has it, because otherwise the root chain wouldn't name it. Of those replicas, th
 3. It has the latest applied position: it has the most unsynced writes, which the others would have to make again.
 
 The present leader stays if it is as good as any other, even if it hasn't joined yet. It may just have restarted. But
-if it doesn't join for long, another one gets its turn: perhaps the leader can't reach its backup replicas.
+if it doesn't join for long, another one gets its turn: perhaps the leader can't reach its secondaries.
 
 A leader that has joined but is unable is deposed at once, with the epoch that it is in: that epoch may never end.
 """

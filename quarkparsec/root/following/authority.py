@@ -86,11 +86,11 @@ class Tenure(NamedTuple):
 
 
 class QuorumChange(NamedTuple):
-    """The block that proves other members: a handoff, or the first block of an appointment."""
+    """The block that proves other members: a boundary, or the first block of an appointment."""
 
     number: Epoch
     quorum: Quorum
-    is_handoff: bool
+    is_boundary: bool
     parent_hash: bytes
     """The hash of the last block before these members."""
 
@@ -137,8 +137,8 @@ class Authority:
             if after.quorum != before.quorum:
                 is_next = after.quorum.since > after.last
                 parent_hash = after.last_hash if is_next else after.appointment.parent_hash
-                is_handoff = is_next and bool(before.quorum.members)
-                found.append(QuorumChange(after.last, after.quorum, is_handoff, parent_hash))
+                is_boundary = is_next and bool(before.quorum.members)
+                found.append(QuorumChange(after.last, after.quorum, is_boundary, parent_hash))
         return found
 
     @cached_property
@@ -215,7 +215,7 @@ class Authority:
             raise InvalidInput(f"its chain ends in tenure {self.tenure.number}, but {later}")
 
     def appointment_fault(
-        self, rules: ChainRules, parent_hash: Hash32, *, after_handoff: bool = False
+        self, rules: ChainRules, parent_hash: Hash32, *, after_boundary: bool = False
     ) -> str:
         """Why rules don't begin with a valid appointment; "" if they do.
 
@@ -229,7 +229,7 @@ class Authority:
             parent_hash,
             self.tenure.owner,
             earlier[-1].quorum,
-            after_handoff=after_handoff,
+            after_boundary=after_boundary,
         )
 
     # --- successions
@@ -255,9 +255,9 @@ class Authority:
         self, block: RootBlock, rules: ChainRules, proof: BlockSignature | None
     ) -> Authority:
         if fault := self.appointment_fault(rules, block.header.parent_hash):
-            # A cluster that is behind may be unable to import a handoff until it knows of the next producer.
+            # A cluster that is behind may be unable to import a boundary until it knows of the next producer.
             if proof is None or self.appointment_fault(
-                rules, block.header.parent_hash, after_handoff=True
+                rules, block.header.parent_hash, after_boundary=True
             ):
                 raise InvalidInput(fault)
             members, threshold, _ = self._before(block.number)[-1].quorum

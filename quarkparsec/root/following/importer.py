@@ -31,7 +31,7 @@ from quarkparsec.limits import BLOCK_HASH_WINDOW
 from quarkparsec.root.blocks import build_root_block
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.root.following.successor import check_successor, plan_of, stated_load
-from quarkparsec.root.membership import Membership
+from quarkparsec.root.shard_tracker import ShardTracker
 from quarkparsec.root.states import AwaitingLane, AwaitingSeals, Refuted
 from quarkparsec.root.store import block_batch, copied_signatures, signature_batch
 from quarkparsec.types import ShardId, Wei
@@ -114,7 +114,7 @@ class Importer:
             found.append(given)
         return found
 
-    def next_plan(self, head: RootBlock, members: Membership, round_: Round) -> EpochPlan | None:
+    def next_plan(self, head: RootBlock, shards: ShardTracker, round_: Round) -> EpochPlan | None:
         """The epoch of the next block; None if there is none, it must wait or is invalid, or needs an absent
         shard."""
         if not self._queue:
@@ -124,8 +124,8 @@ class Importer:
         self.held = root if self.holds(root) else None
         if self.is_stalled:
             return None
-        needed = root.participants if root.shard_count == head.shard_count else range(len(members))
-        if set(needed) & set(members.away):
+        needed = root.participants if root.shard_count == head.shard_count else range(len(shards))
+        if set(needed) & set(shards.away):
             return None
         if fault := root_fault(self._genesis, root, head):
             self.refute(fault, is_in_root=True)

@@ -40,20 +40,20 @@ def certification(
         certificates.certified,
         quorum.threshold,
         tuple([it if has_news else replace(it, is_missing=None) for it in members]),
-        trouble and trouble + _unsigned_handoff(certifier),
+        trouble and trouble + _unsigned_boundary(certifier),
         tuple([each.encode() for each in certifier.shown_after(certificates.certified)]),
         last_kept,
     )
 
 
-def _unsigned_handoff(certifier: Certifier) -> str:
-    """Advice for a key that can't sign, if a handoff from before the last appointment waits for it; else ""."""
-    authority, handoff = certifier.certificates.authority, certifier.certificates.next_handoff
-    statement = certifier.statement(handoff) if handoff else None
+def _unsigned_boundary(certifier: Certifier) -> str:
+    """Advice for a key that can't sign, if a boundary from before the last appointment waits for it; else ""."""
+    authority, boundary = certifier.certificates.authority, certifier.certificates.next_boundary
+    statement = certifier.statement(boundary) if boundary else None
     if statement is None or statement.number >= authority.tenure.appointment.block:
         return ""
     return (
-        f". Block {handoff} still needs the former members' certificate. If too few can sign it, sign "
+        f". Block {boundary} still needs the former members' certificate. If too few can sign it, sign "
         f'"{statement.text(authority.genesis.hash)}" by hand (docs/how-to/members.md)'
     )
 
@@ -62,9 +62,9 @@ def quorum_changes(certificates: Certificates, chain: RootStore, skipped: int) -
     """Some of the changes from the first members to the present ones, after so many. Raises Corrupt."""
     changes = certificates.authority.changes[1 if certificates.authority.introduction else 0 :]
     found = []
-    for number, _, is_handoff, _ in islice(changes, skipped, skipped + SUCCESSIONS_AT_ONCE):
-        certificate = certificates.of_handoff(number) if is_handoff else None
-        if is_handoff and certificate is None:
+    for number, _, is_boundary, _ in islice(changes, skipped, skipped + SUCCESSIONS_AT_ONCE):
+        certificate = certificates.of_boundary(number) if is_boundary else None
+        if is_boundary and certificate is None:
             break
         found.append(
             (chain.require(number).encode(), certificate.encode() if certificate else b"")

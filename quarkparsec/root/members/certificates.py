@@ -1,6 +1,6 @@
 """The certificates that a root chain has stored.
 
-A *handoff* is the last block before other members. Their signatures count only once the former ones have certified
+A *boundary* is the last block before other members. Their signatures count only once the former ones have certified
 it. Otherwise each of the two could certify a history of its own. An appointment needs none: the former members have
 signed the block from which it goes on.
 
@@ -20,7 +20,7 @@ from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.errors import MALFORMED, Corrupt, InvalidInput
 from quarkparsec.interfaces.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.root.following.tenures import stored_authority
-from quarkparsec.root.store import CERTIFIED_ROW, CHECKPOINT, HANDOFFS_ROW
+from quarkparsec.root.store import BOUNDARIES_ROW, CERTIFIED_ROW, CHECKPOINT
 from quarkparsec.types import Epoch
 
 CHECKPOINT_BLOCKS: Final = 1_024
@@ -38,7 +38,7 @@ class Certificates:
         self.authority = stored_authority(genesis, reader)
         """Who signs the committed blocks."""
         self.last, self.missed = _read(reader, CERTIFIED_ROW) or [None, None]
-        self._handoffs: Final = [each for each in _read(reader, HANDOFFS_ROW) if each]
+        self._boundaries: Final = [each for each in _read(reader, BOUNDARIES_ROW) if each]
 
     last: Certificate | None
     """The certificate of the highest block of this chain that has one."""
@@ -70,15 +70,15 @@ class Certificates:
         return self.certified - 2 if self.has_members else None
 
     @property
-    def next_handoff(self) -> Epoch | None:
-        """The first handoff without a certificate. No later block can have one."""
-        handoffs = (each.number for each in self.authority.changes if each.is_handoff)
-        return next((each for each in handoffs if each > self.certified), None)
+    def next_boundary(self) -> Epoch | None:
+        """The first boundary without a certificate. No later block can have one."""
+        boundaries = (each.number for each in self.authority.changes if each.is_boundary)
+        return next((each for each in boundaries if each > self.certified), None)
 
     def from_block(self, first: int) -> Certificate | None:
         """The first stored certificate that vouches for a block."""
         rows = self._reader.scan(CHECKPOINT + first.to_bytes(8, "big"), prefix_stop(CHECKPOINT))
-        found = [*(_decode(row) for _, row in islice(rows, 1)), *self._handoffs, self.last]
+        found = [*(_decode(row) for _, row in islice(rows, 1)), *self._boundaries, self.last]
         later = (each for each in found if each is not None and each.number >= first)
         return min(later, key=lambda each: each.number, default=None)
 
@@ -86,19 +86,19 @@ class Certificates:
     def last_kept(self) -> int:
         """The last block before the certified one whose certificate may be stored."""
         checkpoint = max(0, self.certified - 1) // CHECKPOINT_BLOCKS * CHECKPOINT_BLOCKS
-        handoffs = (each.number for each in self._handoffs if each.number < self.certified)
-        return max((checkpoint, *handoffs))
+        boundaries = (each.number for each in self._boundaries if each.number < self.certified)
+        return max((checkpoint, *boundaries))
 
-    def of_handoff(self, number: int) -> Certificate | None:
-        """The certificate of a handoff, if it has one."""
-        return next((each for each in self._handoffs if each.number == number), None)
+    def of_boundary(self, number: int) -> Certificate | None:
+        """The certificate of a boundary, if it has one."""
+        return next((each for each in self._boundaries if each.number == number), None)
 
     def add(self, certificate: Certificate) -> WriteBatch:
         """Take the certificate of a later block of this chain. Returns what to write."""
         batch: WriteBatch = {}
-        if certificate.number == self.next_handoff:
-            self._handoffs.append(certificate)
-            batch[HANDOFFS_ROW] = _encode(*self._handoffs)
+        if certificate.number == self.next_boundary:
+            self._boundaries.append(certificate)
+            batch[BOUNDARIES_ROW] = _encode(*self._boundaries)
         elif not certificate.number % CHECKPOINT_BLOCKS:
             batch[CHECKPOINT + certificate.number.to_bytes(8, "big")] = certificate.encode()
         self.last = certificate

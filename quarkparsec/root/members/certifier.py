@@ -22,7 +22,7 @@ from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import Reader, WriteBatch
 from quarkparsec.root.members.certificates import CHECKPOINT_BLOCKS, Certificates
 from quarkparsec.root.members.pool import AttestationPool
-from quarkparsec.root.store import CERTIFIED_ROW, HANDOFFS_ROW, RootStore
+from quarkparsec.root.store import BOUNDARIES_ROW, CERTIFIED_ROW, RootStore
 from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire.members import MemberProgress
@@ -85,11 +85,11 @@ class Certifier:
 
     @property
     def due(self) -> Epoch:
-        """The last block that the members are to sign now: the head, or else the next checkpoint or handoff."""
+        """The last block that the members are to sign now: the head, or else the next checkpoint or boundary."""
         certificates = self.certificates
-        last = min(self.head, certificates.next_handoff or self.head)
+        last = min(self.head, certificates.next_boundary or self.head)
         # The keys that an appointment has replaced may be unable to certify their last checkpoints.
-        appointed = (it.number for it in certificates.authority.changes if not it.is_handoff)
+        appointed = (it.number for it in certificates.authority.changes if not it.is_boundary)
         after = max(self.wanted_after, max(appointed, default=0) - 1)
         return Epoch(min(last, (after // CHECKPOINT_BLOCKS + 1) * CHECKPOINT_BLOCKS))
 
@@ -97,8 +97,8 @@ class Certifier:
     def wanted_after(self) -> int:
         """The block after which this cluster wants its next certificate. It can't check those of pruned blocks."""
         after = max(self.certificates.certified, self._chain.oldest() - 1)
-        handoff = self.certificates.next_handoff
-        return after if handoff is None else min(after, handoff - 1)
+        boundary = self.certificates.next_boundary
+        return after if boundary is None else min(after, boundary - 1)
 
     @property
     def lost_from(self) -> int:
@@ -204,16 +204,16 @@ class Certifier:
 
     def _take_certificate(self, certificate: Certificate) -> None:
         certificates, statement = self.certificates, certificate.statement
-        certified, handoff = certificates.certified, certificates.next_handoff
+        certified, boundary = certificates.certified, certificates.next_boundary
         if statement.number <= certified or self.lost_from:
             return
         if self.has(statement):
-            if handoff is None or statement.number <= handoff:
+            if boundary is None or statement.number <= boundary:
                 self._write(certificates.add(certificate))
                 self._drop_counted()
             return
         first = certificates.authority.quorum_of(certified + 1).since
-        are_in_office = first <= statement.since <= (handoff or statement.since)
+        are_in_office = first <= statement.since <= (boundary or statement.since)
         is_ahead = statement.number > self.head and certificates.missed is None
         if are_in_office and (is_ahead or self.contradicts(statement)):
             self._write(certificates.miss(certificate))
@@ -221,7 +221,7 @@ class Certifier:
     def _write(self, batch: WriteBatch) -> None:
         """Every other cluster can show a lost certificate again. So only a rare one may hold up the next block."""
         self._unsynced |= batch
-        self._effects.persist(batch, sync=HANDOFFS_ROW in batch)
+        self._effects.persist(batch, sync=BOUNDARIES_ROW in batch)
 
     def _drop_counted(self) -> None:
         """Keep only the last of each member's attestations that a certificate has overtaken."""
@@ -265,11 +265,11 @@ class Certifier:
             max(self.certificates.certified + 1, self.due)
         )
 
-    def check_can_hand_off(self, now_ms: int) -> None:
+    def check_can_change_members(self, now_ms: int) -> None:
         """Raise Rejected if the present members couldn't certify the last block before others."""
-        if (handoff := self.certificates.next_handoff) is not None:
+        if (boundary := self.certificates.next_boundary) is not None:
             raise Rejected(
-                f"block {handoff}, the last one before the previous change of the members, has no certificate yet"
+                f"block {boundary}, the last one before the previous change of the members, has no certificate yet"
             )
         absent = [each.label for each in self.progress(now_ms) if each.is_missing]
         if len(self.quorum.members) - len(absent) < self.quorum.threshold:

@@ -11,7 +11,7 @@
     SEALED                  → the sealed record
     INCARNATION             → a number that is greater after each start of the shard
     BORN                    → the epoch after which this shard's own blocks begin
-    FOLLOWED                → a backup replica's place in the stream, which only earlier releases store
+    FOLLOWED                → a secondary's place in the stream, which only earlier releases store
 
 Each transaction has its own row, so a receipt can be read without decoding the rest of its block. Epochs and
 positions are big-endian, so scans return them in order.
@@ -69,7 +69,7 @@ POSITION_BYTES: Final = 4
 ROOT_KEY_BYTES: Final = len(ROOT) + EPOCH_BYTES
 
 CALLEE: Final = struct.Struct(">I20s")
-"""A member of a CALLEES row."""
+"""An item of a CALLEES row."""
 
 
 class TransactionPlace(NamedTuple):

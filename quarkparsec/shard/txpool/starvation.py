@@ -14,7 +14,7 @@ from typing import Final
 
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Hash32, Wei
-from quarkparsec.wire.member_status import Starving
+from quarkparsec.wire.health import Starving
 
 STARVING_MS: Final = 30_000
 """A transaction starves once it has waited this long. That is hundreds of epochs, and several failovers."""

@@ -54,7 +54,7 @@ def leading_master(view: View, number: int) -> Loss:
 
 
 def whole_host(view: View, _: int) -> Loss:
-    """A slave, a master, a member of etcd and a gateway. The master leads, and the slave leads a shard."""
+    """A slave, a master, an etcd member and a gateway. The master leads, and the slave leads a shard."""
     host = view["master"].removeprefix("master-")
     names = [f"{kind}-{host}" for kind in ("slave", "master", "etcd", "gateway")]
     led = [number for number, one in enumerate(view["shards"]) if one["slave"] == names[0]]

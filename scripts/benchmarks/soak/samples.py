@@ -37,8 +37,8 @@ def take_sample(processes: Mapping[str, int], at_s: float, committed: int, cpu_s
     for name, pid in sorted(processes.items()):
         process = psutil.Process(pid)
         groups = {name: [process], f"{name}'s largest sandbox": process.children(recursive=True)}
-        for group, members in groups.items():
-            for each in members:
+        for group, grouped in groups.items():
+            for each in grouped:
                 with suppress(OSError, psutil.Error):  # a sandbox has just ended
                     files, mib = each.num_fds(), own_memory_kib(each.pid) / 1_024
                     open_files[group] = max(open_files.get(group, 0), files)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig
-from cluster.etcd.member import Member
+from cluster.etcd.member import EtcdMember
 from cluster.local.directory.etcd_member import mark_as_new
 from cluster.master.etcd import Access, Etcd, get, put
 from quarkparsec.errors import Rejected, Unavailable
@@ -48,17 +48,17 @@ def test_a_member_without_data_gets_a_copy(tmp_path: Path) -> None:
 
 def test_a_new_member_is_not_lost(tmp_path: Path) -> None:
     mark_as_new([tmp_path / "etcd-0"])
-    member = Member(tmp_path, EtcdConfig((Endpoint("127.0.0.1", 1),)), "etcd-0")
+    member = EtcdMember(tmp_path, EtcdConfig((Endpoint("127.0.0.1", 1),)), "etcd-0")
     assert "--initial-cluster-state=existing" not in member.arguments()
 
 
 def test_the_host_of_a_replaced_member_does_not_have_its_successor_removed(tmp_path: Path) -> None:
     with pytest.raises(Rejected, match="isn't this machine"):
-        Member(tmp_path, EtcdConfig((Endpoint("192.0.2.1", 1),)), "etcd-0").arguments()
+        EtcdMember(tmp_path, EtcdConfig((Endpoint("192.0.2.1", 1),)), "etcd-0").arguments()
 
 
 def test_a_member_that_runs_with_another_folder_is_not_removed(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         config = EtcdConfig((Endpoint(*server.getsockname()),))
         with pytest.raises(Rejected, match="another etcd runs"):
-            Member(tmp_path, config, "etcd-0").arguments()
+            EtcdMember(tmp_path, config, "etcd-0").arguments()

@@ -1,4 +1,4 @@
-"""What a member of etcd is started with: addresses to listen at, and no foreign settings."""
+"""What an etcd member is started with: addresses to listen at, and no foreign settings."""
 
 import os
 import socket
@@ -28,7 +28,7 @@ def names(monkeypatch):
         return [resolve(each, port, **options)[0] for each in known.get(host, [host])]
 
     monkeypatch.setattr(socket, "getaddrinfo", look_up)
-    monkeypatch.setattr(member, "members_here", lambda _: ["etcd-0"])
+    monkeypatch.setattr(member, "etcd_members_here", lambda _: ["etcd-0"])
     return known
 
 
@@ -46,7 +46,7 @@ def start(folder, monkeypatch):
     started = []
     monkeypatch.setattr(member, "check_installed", lambda: None)
     monkeypatch.setattr(os, "execvpe", lambda _, *given: started.extend(given))
-    member.run_member(folder / "cluster.json", "etcd-0", "info")
+    member.run_etcd_member(folder / "cluster.json", "etcd-0", "info")
     return dict(each[2:].split("=", 1) for each in started[0][1:]), started[1]
 
 

@@ -40,7 +40,7 @@ from quarkparsec.types import (
     Wei,
     home_key,
 )
-from quarkparsec.wire.member_status import MemberStatus, ProcessView
+from quarkparsec.wire.health import ClusterHealth, ProcessView
 from quarkparsec.wire.root_queries import ReadRootBlock
 from quarkparsec.wire.session import Role
 from tests.cluster.gateway.node_scenes import ask, send
@@ -244,7 +244,7 @@ def test_shards_whose_leaders_have_no_link_are_not_healthy(tmp_path):
         assert await node.committed(await send(node), "", 10**9)
         await until(lambda: page(node, "/health", "").status == 200)
         cut = ProcessView("slave", "slave-0", False, 0, None, "", ("slave-1",))
-        node._router.root.hear(MemberStatus([cut], []))
+        node._router.root.hear(ClusterHealth([cut], []))
         status, text = page(node, "/health", "")
         assert (status, "slave-0 can't reach slave-1" in text) == (503, True)
 

@@ -1,4 +1,4 @@
-"""Which hosts have a master and a member of etcd, in a new cluster and as hosts join and retire."""
+"""Which hosts have a master and an etcd member, in a new cluster and as hosts join and retire."""
 
 import pytest
 from click.testing import CliRunner

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster.bus.connection import connect
-from quarkparsec.wire.member_status import (
+from quarkparsec.wire.health import (
     Condition,
     ProcessView,
     ReplicaStage,
@@ -32,14 +32,14 @@ def test_a_gateway_hears_who_is_there_and_what_the_replicas_do(tmp_path: Path) -
             root = cluster.router.root
 
             def slaves() -> list[ProcessView]:
-                return [one for one in root.member_status.processes if one.kind == "slave"]
+                return [one for one in root.cluster_health.processes if one.kind == "slave"]
 
             await until(
                 lambda: all(one.away_since_s is None for one in slaves()) and slaves() != []
             )
             await until(
                 lambda: (
-                    {one.stage for shard in root.member_status.replicas for one in shard}
+                    {one.stage for shard in root.cluster_health.replicas for one in shard}
                     == {ReplicaStage.LEADING}
                 )
             )

@@ -26,7 +26,7 @@ async def won(etcd: RunningEtcd, key: str, name: str) -> Leadership:
     """Wait until a master leads."""
     async with asyncio.timeout(PATIENCE_S):
         while True:
-            with suppress(Unavailable):  # etcd's members may be choosing a leader of their own
+            with suppress(Unavailable):  # the etcd members may be choosing a leader of their own
                 if leadership := await Leadership.win(etcd.access, key, name):
                     return leadership
             await asyncio.sleep(0.01)

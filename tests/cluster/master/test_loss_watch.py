@@ -14,7 +14,7 @@ from cluster.configuration.cluster_file import Endpoint, EtcdConfig, MasterConfi
 from cluster.master import health, loss_watch, slave_probe
 from cluster.master.etcd import Access
 from cluster.master.health import HealthMonitor
-from cluster.master.loss_watch import HANDOVER_REST_MS, LossWatch
+from cluster.master.loss_watch import TRANSFER_REST_MS, LossWatch
 from cluster.master.slave_probe import CLOSE_BEATS, SlaveProbe
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.failover.packet_loss import LOSS_WINDOW_MS, LOSSY_LOOKS, Packets
@@ -31,10 +31,10 @@ FIFTH = Packets(10, 2)
 
 @pytest.fixture
 def world(monkeypatch):
-    """The clock, and members of etcd on the hosts a, b and c, whose ids are their hosts."""
+    """The clock, and etcd members on the hosts a, b and c, whose ids are their hosts."""
     world = SimpleNamespace(now_ms=0, leader="a", down="", questions=0)
 
-    class Member:
+    class EtcdMember:
         def __init__(self, access):
             (self.host,) = (each.host for each in access.endpoints)
 
@@ -54,7 +54,7 @@ def world(monkeypatch):
             """Nothing is open."""
 
     for module in (health, loss_watch):
-        monkeypatch.setattr(module, "Etcd", Member)
+        monkeypatch.setattr(module, "Etcd", EtcdMember)
         monkeypatch.setattr(module, "REPORT_MS", 1)
         monkeypatch.setattr(module, "now_ms", lambda: world.now_ms)
     return world
@@ -83,7 +83,7 @@ async def watching():
 
 
 @pytest.mark.parametrize(("down", "heir"), ["bc", "cb"])
-def test_a_master_makes_its_member_hand_over_once_most_links_are_lossy(world, down, heir):
+def test_a_master_makes_its_etcd_member_step_down_once_most_links_are_lossy(world, down, heir):
     async def scene():
         world.down = down
         async with watching() as watch:
@@ -106,7 +106,7 @@ def test_etcds_leader_is_not_passed_around_if_all_hosts_lose_packets(world):
             world.leader = "a"
             await some_rounds(world)
             assert world.leader == "a"
-            world.now_ms += HANDOVER_REST_MS
+            world.now_ms += TRANSFER_REST_MS
             lose_packets(watch, world, "bc")
             await until(lambda: world.leader != "a")
 

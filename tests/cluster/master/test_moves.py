@@ -82,16 +82,18 @@ def test_a_slave_joins_takes_a_shard_and_leaves_again(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("order", [MoveShard(2, "slave-1"), RemoveSlave("slave-0"), Reshard(8)])
-def test_an_order_waits_for_a_shard_that_is_held_for_a_handover(tmp_path, monkeypatch, order):
+def test_an_order_waits_for_a_shard_that_is_held_for_a_leader_transfer(
+    tmp_path, monkeypatch, order
+):
     monkeypatch.setattr("cluster.master.moves.SETTLE_MS", 1_000 * PATIENCE_S)
-    monkeypatch.setattr("quarkparsec.root.membership.REJOIN_MS", 1_000 * PATIENCE_S)
+    monkeypatch.setattr("quarkparsec.root.shard_tracker.REJOIN_MS", 1_000 * PATIENCE_S)
 
     async def scene():
         async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
             master, machine = cluster.master, cluster.master.machine
-            await until(lambda: all(member.joined for member in machine.members))
+            await until(lambda: all(shard.joined for shard in machine.shards))
             master.driver.run(lambda: machine.hold(now_ms(), 1))
-            await until(lambda: machine.members[1].is_held)
+            await until(lambda: machine.shards[1].is_held)
             obeying = asyncio.create_task(master._obey(order))
             await asyncio.wait([obeying], timeout=0.2)
             assert not obeying.done()
@@ -184,13 +186,13 @@ def test_a_slave_that_was_not_added_waits_and_holds_nothing(tmp_path: Path) -> N
 
 
 @pytest.mark.slow
-def test_a_move_waits_for_a_handover_that_begins_while_it_copies(tmp_path, monkeypatch):
+def test_a_move_waits_for_a_leader_transfer_that_begins_while_it_copies(tmp_path, monkeypatch):
     monkeypatch.setattr("quarkparsec.moving.mover.MOVE_DEFERRAL_MS", 1_000 * PATIENCE_S)
 
     async def scene():
         async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
             master, machine = cluster.master, cluster.master.machine
-            await until(lambda: all(member.joined for member in machine.members))
+            await until(lambda: all(shard.joined for shard in machine.shards))
             master.driver.run(lambda: machine.hold(now_ms(), 1))
             moving = asyncio.create_task(cluster.move(2, "slave-1"))
             await until(lambda: moving.done() or isinstance(master.moves.mover.state, Deferred))
@@ -239,7 +241,7 @@ def test_the_number_of_replicas_changes_only_while_no_shard_is_held(tmp_path: Pa
         async with running(make_identity(tmp_path)) as cluster:
             moves = cluster.master.moves
             machine, driver = moves._machine, moves._driver
-            await until(lambda: all(member.joined for member in machine.members))
+            await until(lambda: all(shard.joined for shard in machine.shards))
             driver.run(lambda: machine.hold(now_ms(), 1))
             assert moves.fill_up(2) is False
             driver.run(lambda: machine.release(now_ms(), 1))

@@ -74,7 +74,7 @@ def test_an_unknown_slave_is_refused_but_stays_connected(tmp_path: Path) -> None
         async with running(identity) as cluster, connected(identity, UNKNOWN_SLAVE) as unknown:
             before = cluster.master.machine.topology
             for query in QUERIES:
-                words = "slave-7 is not a member of this cluster"
+                words = "slave-7 is not part of this cluster"
                 assert await refusal(unknown, query) == words
             assert cluster.master.machine.topology == before
             assert not unknown.lost.is_set()

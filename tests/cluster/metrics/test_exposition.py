@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.exposition import expose
 from cluster.metrics.measuring import Durations
-from quarkparsec.wire.member_status import Measurement
+from quarkparsec.wire.health import Measurement
 from tests.cluster.metrics.queries import Scrape
 
 

@@ -13,7 +13,7 @@ from cluster.slave.leader_shard import LeaderShard
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import alone
-from quarkparsec.shard.events import HandOver
+from quarkparsec.shard.events import SplitPool
 from quarkparsec.shard.head_log import HeadLog
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import FromShard, Join
@@ -45,7 +45,7 @@ class Alone:
     def half_created(self, shard_id: ShardId) -> None:
         raise AssertionError(shard_id)
 
-    def hand_over(self, effect: HandOver) -> None:
+    def split_pool(self, effect: SplitPool) -> None:
         raise AssertionError(effect)
 
     def tell_replica(self, order: ToReplica) -> None:

@@ -69,7 +69,7 @@ def test_the_first_answer_of_a_new_half_has_its_waiting_transactions(tmp_path, s
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("slow_old_half")
-@pytest.mark.parametrize("step", ["hand_over", "bring_up"])
+@pytest.mark.parametrize("step", ["split_pool", "bring_up"])
 def test_a_search_that_arrives_together_with_a_step_of_a_split_finds_a_waiting_transaction(
     tmp_path, monkeypatch, step
 ):

@@ -164,7 +164,7 @@ def test_messages_of_a_slave_that_is_not_in_the_topology_are_rejected(
         monkeypatch.setattr(slave.registry.led[ShardId(0)].driver, "step", heard.append)
         slave.notice(FELLOW, LANE)
         assert heard == [LANE]
-        words = "slave-7 is not a member of this cluster"
+        words = "slave-7 is not part of this cluster"
         with pytest.raises(Rejected, match=words):
             await slave.opened(STRANGER)
         with pytest.raises(Rejected, match=words):  # this may arrive before `opened` is called

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from cluster.disk.leveldb import LevelDBStore
-from cluster.slave.backup_shard import BackupShard
 from cluster.slave.maintenance.scrubber import SCRUB_ROWS, Scrubber, read_on
+from cluster.slave.secondary_shard import SecondaryShard
 from quarkparsec.errors import Corrupt
 from tests.cluster.slave.lone_leader import GENESIS, SHARD
 from tests.cluster.steady_loop import run_steadily
@@ -22,13 +22,13 @@ pytestmark = pytest.mark.slow
 ROWS = {b"x%06d" % number: bytes(100) for number in range(3 * SCRUB_ROWS)}
 
 
-def backup(path: Path) -> BackupShard:
+def secondary(path: Path) -> SecondaryShard:
     """A replica whose latest rows are in tables."""
     LevelDBStore(path).close()
     store = LevelDBStore(path)
     store.write(ROWS, sync=True)
     store.flush()
-    return BackupShard(GENESIS, SHARD, store, 1, lambda _: None, lambda _: None)
+    return SecondaryShard(GENESIS, SHARD, store, 1, lambda _: None, lambda _: None)
 
 
 def test_every_row_is_read_once(tmp_path: Path) -> None:
@@ -45,7 +45,7 @@ def test_every_row_is_read_once(tmp_path: Path) -> None:
 @pytest.mark.parametrize("is_damaged", [False, True])
 def test_a_damaged_replica_stops_and_a_whole_one_goes_on(tmp_path: Path, is_damaged: bool) -> None:
     async def scene() -> None:
-        whole, other = backup(tmp_path / "whole"), backup(tmp_path / "other")
+        whole, other = secondary(tmp_path / "whole"), secondary(tmp_path / "other")
         if is_damaged:
             for table in (tmp_path / "other").glob("*.ldb"):
                 flip(table, [table.stat().st_size // 2])

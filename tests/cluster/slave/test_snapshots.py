@@ -11,8 +11,8 @@ from cluster.slave.snapshots import Snapshots
 from quarkparsec.errors import Unavailable
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import genesis_root_block
-from quarkparsec.root.membership import Member
 from quarkparsec.root.orders import welcome_order
+from quarkparsec.root.shard_tracker import TrackedShard
 from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.wire.copies import ReadRows, Rows, unpack_rows
 from quarkparsec.wire.epoch import Join, Welcome
@@ -25,7 +25,7 @@ from tests.patience import PATIENCE_S
 def welcome(join: Join) -> Welcome:
     """The master's answer, on a chain that only has its genesis block."""
     root = genesis_root_block(GENESIS)
-    return welcome_order(root, [root.hash], 1, Member(SHARD, join.join_attempt))
+    return welcome_order(root, [root.hash], 1, TrackedShard(SHARD, join.join_attempt))
 
 
 def test_a_shard_is_only_copied_after_it_has_joined(tmp_path: Path) -> None:

@@ -141,7 +141,7 @@ def _holding(account):
 
 
 def _changed(was, difference):
-    """An account after a member of stateDiff."""
+    """An account after a field of stateDiff."""
 
     def now(delta, old, read=lambda text: int(text, 16)):
         return old if delta == "=" else read(delta["*"]["to"] if "*" in delta else delta["+"])

@@ -12,7 +12,7 @@ HEADER = (
     "#gasUsed #timestamp extraData mixHash nonce #baseFeePerGas withdrawalsRoot #blobGasUsed #excessBlobGas "
     "parentBeaconBlockRoot requestsHash"
 )
-"""Members in the order of their encoding. Numbers have a #."""
+"""Fields in the order of their encoding. Numbers have a #."""
 _CALL = "#gas to #value input"
 _DYNAMIC = f"#chainId #nonce #maxPriorityFeePerGas #maxFeePerGas {_CALL} accessList"
 TRANSACTIONS = {
@@ -79,9 +79,9 @@ def octets(text):
     return bytes.fromhex((text or "0x")[2:])
 
 
-def fields(members, names):
-    """The members of an object, ready for RLP."""
-    return [_field(name, members[name.lstrip("#")]) for name in names.split()]
+def fields(given, names):
+    """The fields of an object, ready for RLP."""
+    return [_field(name, given[name.lstrip("#")]) for name in names.split()]
 
 
 def raw_transaction(transaction):
@@ -92,8 +92,8 @@ def raw_receipt(receipt):
     return _typed(receipt, fields(receipt, "#status #cumulativeGasUsed logsBloom logs"))
 
 
-def _typed(members, items):
-    kind = int(members["type"], 16)
+def _typed(given, items):
+    kind = int(given["type"], 16)
     return (bytes((kind,)) if kind else b"") + rlp.encode(items)
 
 

@@ -1,4 +1,4 @@
-"""Members of a call, as clients send them."""
+"""Fields of a call, as clients send them."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ def test_nothing_at_all_is_a_call_of_nobody_without_fees() -> None:
 
 
 @pytest.mark.parametrize(
-    "members",
+    "fields",
     [
         {"data": "0x1234"},
         {"input": "0x1234"},
@@ -31,8 +31,8 @@ def test_nothing_at_all_is_a_call_of_nobody_without_fees() -> None:
         {"data": "0xABcd", "input": "0xabCD"},
     ],
 )
-def test_data_and_input_mean_the_same(members: dict[str, object]) -> None:
-    assert len(parse_call({"to": TO} | members).request.data) == 2
+def test_data_and_input_mean_the_same(fields: dict[str, object]) -> None:
+    assert len(parse_call({"to": TO} | fields).request.data) == 2
 
 
 def test_data_and_input_must_not_contradict_each_other() -> None:
@@ -53,7 +53,7 @@ def test_what_web3js_and_ape_add_is_ignored() -> None:
     assert parse_call({"to": TO} | extras).request == parse_call({"to": TO}).request
 
 
-def test_null_members_are_as_if_absent() -> None:
+def test_null_fields_are_as_if_absent() -> None:
     names = ("from", "to", "gas", "gasPrice", "value", "accessList", "chainId", "data", "blobs")
     assert parse_call(dict.fromkeys(names)) == parse_call({})
 
@@ -113,7 +113,7 @@ def test_lists_are_read() -> None:
         ({"authorizationList": [AUTHORIZATION | {"r": 1}]}, "authorizationList: r: expected"),
     ],
 )
-def test_wrong_members_are_named(value: Any, words: str) -> None:
+def test_wrong_fields_are_named(value: Any, words: str) -> None:
     with pytest.raises(InvalidInput) as caught:
         parse_call(value)
     assert str(caught.value).startswith(words)

@@ -1,4 +1,4 @@
-"""A fingerprint has three members, all of them valid numbers."""
+"""A fingerprint has three fields, all of them valid numbers."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ def test_accounts_are_read_with_everything_that_can_be_assumed_about_them() -> N
 
 
 @pytest.mark.parametrize(
-    ("members", "words"),
+    ("fields", "words"),
     [
         ({"state": {}, "stateDiff": {}}, f"account {ADDRESS} has both 'state' and 'stateDiff'"),
         ({"stateDiff": {"0x1": WORD}}, "stateDiff: hex string has length 1, want 64"),
@@ -45,9 +45,9 @@ def test_accounts_are_read_with_everything_that_can_be_assumed_about_them() -> N
         ({"code": "0x" + "00" * 122_881}, "code: code size 122881, limit 122880"),
     ],
 )
-def test_a_malformed_account_is_refused(members: Any, words: str) -> None:
+def test_a_malformed_account_is_refused(fields: Any, words: str) -> None:
     with pytest.raises(InvalidInput, match=words):
-        parse_state_overrides({ADDRESS: members})
+        parse_state_overrides({ADDRESS: fields})
 
 
 def test_all_overrides_together_have_a_limit() -> None:

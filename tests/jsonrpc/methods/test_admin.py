@@ -11,7 +11,7 @@ from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.types import ShardId
 from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView
-from quarkparsec.wire.member_status import MemberStatus, ProcessView
+from quarkparsec.wire.health import ClusterHealth, ProcessView
 from quarkparsec.wire.members import BeginAttesting
 from quarkparsec.wire.moves import MoveStage
 from quarkparsec.wire.network import Appoint, HandOverTo, Resume
@@ -71,10 +71,12 @@ def test_a_process_that_retires_while_the_master_is_asked_still_has_its_place(
     operate = cluster.operate
 
     async def retire(operation):
-        cluster.member_status = MemberStatus([], [])
+        cluster.cluster_health = ClusterHealth([], [])
         return await operate(operation)
 
-    cluster.member_status = MemberStatus([ProcessView("gateway", "gateway-2", False, 0, None)], [])
+    cluster.cluster_health = ClusterHealth(
+        [ProcessView("gateway", "gateway-2", False, 0, None)], []
+    )
     monkeypatch.setattr(cluster, "operate", retire)
     status = door.request("admin_status")
     assert [each["name"] for each in status["processes"]] == [*status["places"]] == ["gateway-2"]
@@ -149,8 +151,8 @@ def test_the_clock_is_read_and_confirmed_in_seconds(door, cluster) -> None:
 
 def test_the_autopilot_gets_only_valid_settings_and_only_if_the_master_has_one(door, cluster):
     assert "no autopilot" in str(door.refusal("admin_setAutopilot", True))
-    status = MemberStatus([], [], autopilot=AutopilotView(AutopilotSettings(True, 8)))
-    view = cluster.cluster_view()._replace(member_status=status)
+    status = ClusterHealth([], [], autopilot=AutopilotView(AutopilotSettings(True, 8)))
+    view = cluster.cluster_view()._replace(cluster_health=status)
     cluster.cluster_view = lambda: view
     assert "power of two" in str(door.refusal("admin_setAutopilot", True, 6))
     assert "after 5s to" in str(door.refusal("admin_setAutopilot", None, None, 0))

@@ -26,7 +26,7 @@ def certificate(cluster):
     network.answers = {
         wire.ReadCertificate: Encoded(found.encode()),
         wire.ReadQuorumChanges: wire.QuorumChanges(
-            [(b"handoff", found.encode()), (b"appointment", b"")]
+            [(b"boundary", found.encode()), (b"appointment", b"")]
         ),
         wire.ShareAttestations: wire.Attestations(1, []),
         wire.ShareLandmarkSignatures: wire.Attestations(1, [b"\7"]),

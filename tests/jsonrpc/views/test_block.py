@@ -11,7 +11,7 @@ from tests.jsonrpc.cluster import Door, MemoryCluster
 
 
 @execution_apis.needed
-def test_a_recorded_block_looks_the_same_member_by_member_even_its_size() -> None:
+def test_a_recorded_block_looks_the_same_field_by_field_even_its_size() -> None:
     _, answer = execution_apis.conversation("eth_getBlockByNumber", "get-block-prague-fork")
     number = int(answer["result"]["number"], 16)
     header_bytes, raws = list(execution_apis.blocks())[number - 1]

@@ -22,7 +22,7 @@ MARK = BlockMark("0x" + "ab" * 32, "0x1", "0x2", Wei(3 * GWEI))
 
 @execution_apis.needed
 @pytest.mark.parametrize("name", ["get-access-list", "get-dynamic-fee", "get-setcode-tx"])
-def test_a_recorded_transaction_looks_the_same_member_by_member(name: str) -> None:
+def test_a_recorded_transaction_looks_the_same_field_by_field(name: str) -> None:
     _, answer = execution_apis.conversation("eth_getTransactionByHash", name)
     expected: dict[str, Any] = answer["result"]
     raw, base_fee = _recorded(expected["hash"])

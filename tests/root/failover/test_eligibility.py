@@ -4,7 +4,7 @@ import pytest
 
 from quarkparsec.root.failover.eligibility import BROKEN_REPORTS, SLOW_REPORTS, Eligibility
 from quarkparsec.root.topology import ShardGroup
-from quarkparsec.wire.member_status import Condition
+from quarkparsec.wire.health import Condition
 
 REPORT_MS = 1_000
 NAMES = ("ann", "bob", "cat")

@@ -74,10 +74,10 @@ def test_a_void_heir_can_rewind_and_then_waits_for_its_other_sources():
     assert heir.certificates.certified == 4
 
 
-def test_a_member_that_lacks_a_handoff_learns_of_the_appointment_after_it():
+def test_a_member_that_lacks_a_boundary_learns_of_the_appointment_after_it():
     world, member = shown_an_appointment()
-    handoff = world.forged("records", PRESENT, world.base)[0]
-    first = world.forge.child(handoff, world.forge.appointing(handoff, "heir", HONEST, 2))
+    boundary = world.forged("records", PRESENT, world.base)[0]
+    first = world.forge.child(boundary, world.forge.appointing(boundary, "heir", HONEST, 2))
     member.show(world.forge.signed(first, "heir"))
     highest = member.role.tenures.highest
     assert (highest.producer, highest.quorum) == (address_of("heir"), world.base.rules.quorum)

@@ -47,7 +47,7 @@ def test_without_enough_members_blocks_go_on_and_those_are_named():
     assert missing_at(run, "A", 2 * MISSING_AFTER_MS) == ["M1", "M2"]
     assert run.finalized("A") == finalized < run.nodes["A"].chain.head_number() - 10
     with pytest.raises(Rejected, match="too many are missing"):
-        run.nodes["A"].machine.role.certifier.check_can_hand_off(run.now_ms)
+        run.nodes["A"].machine.role.certifier.check_can_change_members(run.now_ms)
     run.connect("M1", "A")
     assert missing_at(run, "A", 2 * MISSING_AFTER_MS) == ["M2"]
     assert run.finalized("A") > finalized + 10
@@ -75,7 +75,7 @@ def test_new_members_certify_once_the_former_ones_have_certified_their_last_bloc
     run.run_for(3_000)
     stored = run.nodes["A"].machine.role.certifier.certificates
     (change,) = stored.authority.changes
-    stored.of_handoff(change.number).check(run.genesis.hash, run.genesis.rules.quorum)
+    stored.of_boundary(change.number).check(run.genesis.hash, run.genesis.rules.quorum)
     stored.last.check(run.genesis.hash, change.quorum)
 
 
@@ -124,7 +124,7 @@ def test_a_signature_of_a_made_up_block_is_no_sign_of_life():
     assert missing_at(run, "A", 2 * MISSING_AFTER_MS) == ["M0", "M1", "M2"]
     assert all(number <= before for number, _ in run.signed.get(address_of("M0"), ()))
     with pytest.raises(Rejected, match="too many are missing"):
-        run.nodes["A"].machine.role.certifier.check_can_hand_off(run.now_ms)
+        run.nodes["A"].machine.role.certifier.check_can_change_members(run.now_ms)
 
 
 def test_a_follower_that_is_behind_calls_nobody_missing_who_may_have_signed_a_real_block():

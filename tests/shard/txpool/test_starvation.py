@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.starvation import STARVING_MS, StarvationDetector
 from quarkparsec.types import Nonce, Wei
-from quarkparsec.wire.member_status import Starving
+from quarkparsec.wire.health import Starving
 from tests.shard.txpool.senders import ALICE, BOB, RICH, RULES, add, signed
 
 CHEAP, DEAR = Wei(100), Wei(101)

@@ -9,7 +9,7 @@ from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.states import LinkDown, LinkUp
 from quarkparsec.shard.blocks.genesis import open_shard
-from quarkparsec.shard.events import HandOver, SplitDatabase
+from quarkparsec.shard.events import SplitDatabase, SplitPool
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.states import Settling, Splitting
 from tests.serializability.violation import require
@@ -87,8 +87,8 @@ class Cluster:
     def announced(self, process, effect):
         if isinstance(effect, SplitDatabase):
             self._halves.divide(process, effect)
-        elif isinstance(effect, HandOver):
-            self._halves.hand_over(process, effect)
+        elif isinstance(effect, SplitPool):
+            self._halves.split_pool(process, effect)
         else:
             self.node.announced(effect)
 
@@ -115,7 +115,7 @@ class Cluster:
             if (
                 each is process
                 and master
-                and shard_id < len(master.members)
+                and shard_id < len(master.shards)
                 and self.faults.links_tell
             ):
                 self.master.step(kind(shard_id))

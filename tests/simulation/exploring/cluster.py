@@ -8,9 +8,9 @@ from collections import deque
 
 from quarkparsec.interfaces.effects import Tick
 from quarkparsec.moving import states as moving
-from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import Leader
-from quarkparsec.root.failover.appointments import AskReplica
+from quarkparsec.replication.secondary import Secondary
+from quarkparsec.root.failover.promotions import AskReplica
 from quarkparsec.shard.states import Absent, Joining
 from quarkparsec.wire.moves import Arrived, CopyCaughtUp, EndMove, MoveFailed, PoolClosed
 from quarkparsec.wire.replication import Write
@@ -66,16 +66,16 @@ class Cluster:
             master.writes
             or leader.writes
             or not leader.is_idle
-            or not root.members[SHARD].is_caught_up(root.head.number)
+            or not root.shards[SHARD].is_caught_up(root.head.number)
         ):
             return False
-        backups = leader.runner.backups if isinstance(leader.runner, Leader) else {}
+        secondaries = leader.runner.secondaries if isinstance(leader.runner, Leader) else {}
         return all(
-            isinstance(each.runner, BackupReplica)
+            isinstance(each.runner, Secondary)
             and each.runner.is_attached
             and each.rows.position == leader.rows.position
-            and each.name in backups
-            and backups[each.name].confirmed == leader.runner.next
+            and each.name in secondaries
+            and secondaries[each.name].confirmed == leader.runner.next
             for each in self.slaves
             if each is not leader and each.name in master.group.replicas
         )
@@ -83,7 +83,7 @@ class Cluster:
     # --- what happens by itself
 
     def steps(self, *, exchanges, slow=""):
-        """`exchanges`: a backup replica's report and the answer are one step, and other messages are lost."""
+        """`exchanges`: a secondary's report and the answer are one step, and other messages are lost."""
         master = self[MASTER]
         if master.writes:
             yield "do", MASTER, "write"
@@ -104,7 +104,7 @@ class Cluster:
             yield "do", name, "write"
         if slave.fetching:
             yield "fetch", name
-        elif exchanges and isinstance(slave.runner, BackupReplica):
+        elif exchanges and isinstance(slave.runner, Secondary):
             yield "exchange", name
         elif slave.shard is None or slave.shard.history.state is Joining:
             yield "do", name, "tick"
@@ -127,7 +127,7 @@ class Cluster:
             self.do(name, "learn", self[MASTER].topology)
 
     def exchange(self, name):
-        """The backup replica gets at most one write further, and says so in the next exchange."""
+        """The secondary gets at most one write further, and says so in the next exchange."""
         self.do(name, "tick")
         leader, report = self.sent.pop()
         self.do(leader, "hear", report)
@@ -184,7 +184,7 @@ class Cluster:
         if (
             leader.shard
             and leader.shard.history.state is Absent
-            and not self[MASTER].root.members.away
+            and not self[MASTER].root.shards.away
         ):
             self.cut(leader.name)
 

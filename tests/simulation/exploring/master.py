@@ -1,4 +1,4 @@
-"""The leading master with the real `RootMachine`, `Appointments` and `Mover`. Each write is a step of its own."""
+"""The leading master with the real `RootMachine`, `Promotions` and `Mover`. Each write is a step of its own."""
 
 from contextlib import suppress
 
@@ -15,19 +15,19 @@ from quarkparsec.moving.states import (
     SlaveUp,
     Tell,
 )
-from quarkparsec.root.failover.appointments import (
-    Appointments,
+from quarkparsec.root.failover.eligibility import Eligibility
+from quarkparsec.root.failover.promotions import (
     AskReplica,
     LookAround,
+    Promotions,
     ReplicaAnswered,
     RootStepped,
 )
-from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import EpochCommitted, Held, LinkDown, LinkUp, Rearranged
 from quarkparsec.root.topology import SlavePlace
-from quarkparsec.wire.member_status import Condition
+from quarkparsec.wire.health import Condition
 from quarkparsec.wire.moves import EndMove
 from tests.simulation.exploring.interning import Letter, intern
 from tests.simulation.exploring.shard import GENESIS, SHARD, Database, rows_in
@@ -58,7 +58,7 @@ class Master:
     def restart(self):
         self.connected, self.writes, self.root = set(), [], RootMachine(GENESIS, self._log)
         self._eligibility = Eligibility(1)
-        self._appointments = Appointments(0, self.root, self._eligibility)
+        self._promotions = Promotions(0, self.root, self._eligibility)
         self.mover = Mover(self.root.term, self.root.topology)
         self._carry_out(self.root.start(0))
         while self.writes:
@@ -92,11 +92,11 @@ class Master:
 
     def look_around(self, may_transfer):
         is_moving = bool(self.mover.under_way) or not may_transfer
-        self._carry_out(self._appointments.step(0, LookAround(is_moving)))
+        self._carry_out(self._promotions.step(0, LookAround(is_moving)))
 
     def hear_answers(self, answers):
         for answer in answers:
-            self._carry_out(self._appointments.step(0, ReplicaAnswered(*answer)))
+            self._carry_out(self._promotions.step(0, ReplicaAnswered(*answer)))
 
     def hear_of_move(self, event):
         self._move(event)

@@ -86,9 +86,7 @@ SMALL = {
         ((pay(), pay(1)), (crash("bob"),)), "2 ann: ann bob cat", kept_writes=1
     ),
     "an emptied disk": Scope(((pay(), empty("ann", "bob")),), "1 bob: ann bob cat", slow="cat"),
-    "a backup replica moves": Scope(
-        (BLOCK, (move("cat", "dan"),)), "1 ann: ann bob dan", slaves=4
-    ),
+    "a secondary moves": Scope((BLOCK, (move("cat", "dan"),)), "1 ann: ann bob dan", slaves=4),
     "the leader moves": Scope((BLOCK, (move("ann", "dan"),)), "1 dan: dan bob cat", slaves=4),
     "growth": Scope((BLOCK, (grow("bob"), grow("cat"))), "1 ann: ann bob cat", replicas=1),
     "shrinking": Scope(((pay(), empty("ann"), SHRINK),), "1 bob: bob", slow="cat"),

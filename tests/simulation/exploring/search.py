@@ -42,7 +42,7 @@ class Scope(NamedTuple):
     slaves: int = 3
     replicas: int = 3
     slow: str = ""
-    """A slave whose backup replica takes no step until the faults are over."""
+    """A slave whose secondary takes no step until the faults are over."""
     kept_writes: int = stream.KEPT_WRITES_MAX
     has_late_messages: bool = False
     """Whether a message between replicas can arrive at any later time, any number of times."""

@@ -1,11 +1,10 @@
-"""A slave with the real `Lifecycle`, `Leader` and `BackupReplica`.
+"""A slave with the real `Lifecycle`, `Leader` and `Secondary`.
 
 A leader's write is a step of its own, and so are catching up and copying. All else takes no time.
 """
 
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.interfaces.effects import Persist, Persisted, Send, Tick
-from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
 from quarkparsec.replication.leader import Leader, Regrouped, ReplicaSaid, lead
 from quarkparsec.replication.lifecycle import (
     CloseReplica,
@@ -19,6 +18,7 @@ from quarkparsec.replication.lifecycle import (
     Regroup,
     ReplayBlocks,
 )
+from quarkparsec.replication.secondary import FellBehind, Secondary
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.shard.states import Idle
 from quarkparsec.sync.block_replayer import BlockReplayer
@@ -175,7 +175,7 @@ class Slave:
             if len(order.group.replicas) > 1:
                 self.runner = lead(self.shard, self.database, order.group)
         else:
-            self.runner = BackupReplica(SHARD, self.database, order.group.term)
+            self.runner = Secondary(SHARD, self.database, order.group.term)
         self._carry_out(self.runner.start(0))
 
     # --- the running replica
@@ -186,10 +186,10 @@ class Slave:
         except Corrupt as error:
             require(self.was_emptied, "a leader lacks a committed block")
             self._live(Failed(SHARD, error))
-        # Neither makes a difference: time stands still, and no write of a backup replica is under way.
+        # Neither makes a difference: time stands still, and no write of a secondary is under way.
         if isinstance(self.runner, Leader):
             self.runner._heard_ms.clear()
-        elif isinstance(self.runner, BackupReplica):
+        elif isinstance(self.runner, Secondary):
             self.runner._effects._numbers = 0
 
     def _carry_out(self, effects):

@@ -18,7 +18,7 @@ from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import first_topology
 from quarkparsec.wire import moves
 from quarkparsec.wire.autopilot import AutopilotSettings
-from quarkparsec.wire.member_status import Condition, ReplicaReport, ReplicaStage, SlaveReport
+from quarkparsec.wire.health import Condition, ReplicaReport, ReplicaStage, SlaveReport
 from quarkparsec.wire.routing import CoreUse, Tally
 
 TICK_S = 10

@@ -109,4 +109,4 @@ class BrokenEtcd:
     def _elect(self):
         if self._leader is None and (electable := self._electable()):
             self._leader = self._world.random.choice(electable)
-            self._world.members.prolong_leases(ELECTION_MS[0])
+            self._world.etcd_members.prolong_leases(ELECTION_MS[0])

@@ -38,8 +38,8 @@ class EtcdWrite(NamedTuple):
     begins_log: bool
 
 
-class Members:
-    """What the members of etcd agree on. Keys and values stay in base64, which is how they are sent."""
+class EtcdMembers:
+    """What the etcd members agree on. Keys and values stay in base64, which is how they are sent."""
 
     def __init__(self, now_ms: Callable[[], int], written: Callable[[], None]) -> None:
         """`written` is called after each change of the root log."""
@@ -133,7 +133,7 @@ class Members:
 class Link(Etcd):
     """One master's connection to etcd."""
 
-    def __init__(self, world: ReplicatedWorld, members: Members, name: str) -> None:
+    def __init__(self, world: ReplicatedWorld, members: EtcdMembers, name: str) -> None:
         super().__init__(Access((), None, None))
         self._world: Final = world
         self._members: Final = members

@@ -134,7 +134,7 @@ class LivenessWorld(ReplicatedWorld):
     def _is_whole(self):
         machine = self.master.machine
         groups = machine.topology.groups
-        return not machine.members.away and all(it.leader == it.replicas[0] for it in groups)
+        return not machine.shards.away and all(it.leader == it.replicas[0] for it in groups)
 
     def _pass(self, duration_ms):
         end_ms = self.now_ms + duration_ms

@@ -1,6 +1,6 @@
 """One of the masters: a standby, or the leading one with the root machine. It stands in for `cluster/master/`.
 
-The copy of the chain, the log, the lease, its transfer and the appointments are the real ones.
+The copy of the chain, the log, the lease, its transfer and the promotions are the real ones.
 """
 
 from __future__ import annotations
@@ -18,18 +18,18 @@ from cluster.master.standby import STANDBY_POLL_MS
 from quarkparsec.errors import Unavailable
 from quarkparsec.interfaces.effects import Persist, Persisted, WakeAt
 from quarkparsec.limits import RESPONSE_TIMEOUT_MS
-from quarkparsec.root.failover.appointments import (
-    Appointments,
-    AskReplica,
-    Event,
-    LeaderAppointed,
-    LookAround,
-    ReplicaAnswered,
-    RootStepped,
-)
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee, reach_of
 from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait
+from quarkparsec.root.failover.promotions import (
+    AskReplica,
+    Event,
+    LookAround,
+    Promotions,
+    ReplicaAnswered,
+    ReplicaPromoted,
+    RootStepped,
+)
 from quarkparsec.root.log_replayer import LogReplayer, chain_after
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import LinkDown, LinkUp, Starting
@@ -153,8 +153,8 @@ class Master(BusyProcess):
         world.master = self
         self._begin(machine, machine)
         self.live(self._keep_lease(lease, machine))
-        self._appointments = Appointments(world.now_ms, machine, self.eligibility)
-        self._appoint(LookAround())
+        self._promotions = Promotions(world.now_ms, machine, self.eligibility)
+        self._promote(LookAround())
 
     def _keep_lease(self, lease: LeaderLease, machine: RootMachine) -> Activity:
         self._transfer.begin(self._now_ms())
@@ -243,8 +243,8 @@ class Master(BusyProcess):
 
     # --- leaders of shards
 
-    def _appoint(self, event: Event) -> None:
-        for effect in self._appointments.step(self._now_ms(), event):
+    def _promote(self, event: Event) -> None:
+        for effect in self._promotions.step(self._now_ms(), event):
             match effect:
                 case RootStepped():
                     self._carry_out(effect.effects)
@@ -253,14 +253,14 @@ class Master(BusyProcess):
                 case WakeAt():
                     self._timer = effect
                     self.at(effect.at_ms, self._look_around, effect)
-                case LeaderAppointed() if effect.instead_of:
-                    self._world.appointments += 1
+                case ReplicaPromoted() if effect.instead_of:
+                    self._world.promotions += 1
 
     def _look_around(self, timer: WakeAt) -> None:
         if self.paused_until_ms > self._now_ms():
             self.at(self.paused_until_ms, self._look_around, timer)
         elif timer is self._timer:
-            self._appoint(LookAround())
+            self._promote(LookAround())
 
     def _ask(self, question: AskReplica) -> Activity:
         """A slave that is cut off lets the master wait, and so does a leader that is about to open."""
@@ -271,4 +271,4 @@ class Master(BusyProcess):
                 yield world.random.randint(0, world.faults.delay_ms_max)
             else:
                 yield RESPONSE_TIMEOUT_MS
-        self._appoint(ReplicaAnswered(question, state))
+        self._promote(ReplicaAnswered(question, state))

@@ -1,4 +1,4 @@
-"""Planted bugs of masters, leaders and backup replicas. The simulator must find each of them."""
+"""Planted bugs of masters, leaders and secondaries. The simulator must find each of them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from quarkparsec.interfaces.store import Reader, Store, WriteBatch
 from quarkparsec.replication import leader
 from quarkparsec.replication.leader import Leader
 from quarkparsec.root import machine as root_machine
-from quarkparsec.root.failover import appointments
+from quarkparsec.root.failover import promotions
 from quarkparsec.root.log_replayer import LogReplayer, RootLog
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.root_log import FIRST, LAST, LEADER, Position
@@ -85,15 +85,15 @@ REPLICA_PATCHES: Final = {
     ],
     "a master writes without the fence": Patch(etcd_log, "was_created", _is_never_fenced),
     "a master begins the log again": Patch(EtcdLog, "begin", _begins_whatever_there_is),
-    "a replica without the last block is appointed": [
-        Patch(appointments, "next_leader", _anybody),
+    "a replica without the last block is promoted": [
+        Patch(promotions, "next_leader", _anybody),
         Patch(root_machine, "has_block", _always),
     ],
     "a slow leader counts as lost": Patch(
-        appointments.Appointments, "_spares_leader", lambda *_: False
+        promotions.Promotions, "_spares_leader", lambda *_: False
     ),
     "a leader counts itself only": [Patch(Leader, "_is_safe", _always), _UNCHECKED],
-    "a backup replica attaches to a leader of an older topology": Patch(
+    "a secondary attaches to a leader of an older topology": Patch(
         Topology, "is_older", lambda *_: False
     ),
     "a leader that has lost its disk begins its old stream again": [

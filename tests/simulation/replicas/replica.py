@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.interfaces.store import MemoryStore, Store
-from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import lead
 from quarkparsec.replication.lifecycle import (
     CloseReplica,
@@ -18,6 +17,7 @@ from quarkparsec.replication.lifecycle import (
     ReplayBlocks,
     Task,
 )
+from quarkparsec.replication.secondary import Secondary
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.blocks.store import BlockStore
@@ -124,7 +124,7 @@ class Replica(BusyProcess):
             )
             self._begin(machine, lead(machine, self.disk, group))
         else:
-            self._begin(None, BackupReplica(self.shard_id, self.disk, group.term))
+            self._begin(None, Secondary(self.shard_id, self.disk, group.term))
 
     def _copy(self, task: CopyDatabase) -> Activity:
         copy = Disk(self._leader(task.group).disk.snapshot())

@@ -28,7 +28,7 @@ from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
 from quarkparsec.state.stored import read_place
 from quarkparsec.types import ShardId
 from quarkparsec.wire.epoch import Down
-from quarkparsec.wire.member_status import Condition
+from quarkparsec.wire.health import Condition
 from quarkparsec.wire.replication import ReplicaState
 from tests.simulation.disk import Disk
 from tests.simulation.replicas.host import Activity, BusyProcess

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from quarkparsec.replication.backup_replica import BackupReplica
 from quarkparsec.replication.leader import Leader, ReplicaSaid
+from quarkparsec.replication.secondary import Secondary
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.wire.epoch import FromMaster, FromShard
 from quarkparsec.wire.lanes import LaneMessages
@@ -89,6 +89,6 @@ class Wires(Network):
             is_leader = isinstance(receiver.runner, Leader)
             return ReplicaSaid(sender.slave.name, message) if is_leader else None
         if isinstance(message, FromLeader):
-            return message if isinstance(receiver.runner, BackupReplica) else None
+            return message if isinstance(receiver.runner, Secondary) else None
         is_heard = isinstance(message, LaneMessages) or receiver.slave.master is sender
         return message if is_heard and receiver.leads else None

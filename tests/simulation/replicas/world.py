@@ -24,12 +24,12 @@ from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.replication import lifecycle, stream
 from quarkparsec.replication.applied_position import read_applied_position
-from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.leader import Leader
+from quarkparsec.replication.secondary import FellBehind
 from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root import root_log
 from quarkparsec.root import states as root_states
-from quarkparsec.root.failover import appointments, failure_detector
+from quarkparsec.root.failover import failure_detector, promotions
 from quarkparsec.root.genesis import first_batch
 from quarkparsec.root.log_replayer import LogReplayer
 from quarkparsec.root.root_log import read_position
@@ -46,7 +46,7 @@ from tests.simulation.faults import Faults, draw_faults
 from tests.simulation.process import Process
 from tests.simulation.replicas import master as simulated_master
 from tests.simulation.replicas.disasters import Disasters
-from tests.simulation.replicas.etcd import NOBODY, EtcdWrite, Link, Members
+from tests.simulation.replicas.etcd import NOBODY, EtcdMembers, EtcdWrite, Link
 from tests.simulation.replicas.master import Master
 from tests.simulation.replicas.replica import Replica
 from tests.simulation.replicas.slave import Slave
@@ -72,8 +72,8 @@ SMALL_LIMITS: Final = (
     (stream, "WRITE_PART_BYTES", (1_000, 4_000)),
     (stream, "REPLICA_SILENCE_MS", (600,)),
     (lifecycle, "REPLICA_RETRY_MS", (1,)),
-    (appointments, "REPLICA_RESPONSE_MS", (100,)),
-    (appointments, "TRANSFER_MS", (30, 300)),
+    (promotions, "REPLICA_RESPONSE_MS", (100,)),
+    (promotions, "TRANSFER_MS", (30, 300)),
     (failure_detector, "LEADER_GRACE_MS", (0,)),
     (failure_detector, "LEADER_STUCK_MS", (200, 1_000)),
     (root_log, "LOG_ENTRIES_MAX", (4,)),
@@ -120,7 +120,7 @@ class ReplicatedWorld(World):
         self.machines: Final = machines or Machines()
         self.chance: Final = Random(f"replicas {seed}")
         self.is_etcd_down = False
-        self.depositions = self.appointments = self.copies = 0
+        self.depositions = self.promotions = self.copies = 0
         """What has happened, for those who wonder whether a run was hard enough."""
         splits = splits or self.chance.choice((NO_SPLITS, NO_SPLITS, Splits(1, 1), Splits(2, 1)))
         drawn = faults or _softened(draw_faults(self.chance))
@@ -144,15 +144,15 @@ class ReplicatedWorld(World):
         chain.write(first_batch(self.genesis, places, self.replicas), sync=True)
         chain = self._changer.first_disk(chain)
         self.agreed = Agreed(chain.snapshot())
-        self.members = Members(lambda: self.now_ms, self._log_written)
-        reader = EtcdLog(Link(self, self.members, NOBODY), self.genesis.hash)
+        self.etcd_members = EtcdMembers(lambda: self.now_ms, self._log_written)
+        reader = EtcdLog(Link(self, self.etcd_members, NOBODY), self.genesis.hash)
         self._copy = LogReplayer(
             self.genesis, "the checker", self.agreed.safe, reader, is_first=False
         )
         self.network = self.wires(self)
         names = [f"master-{n}" for n in range(self.replicas)]
         self.masters = [
-            Master(self, name, Disk(chain), Link(self, self.members, name)) for name in names
+            Master(self, name, Disk(chain), Link(self, self.etcd_members, name)) for name in names
         ]
         self.master = self.masters[0]
         topology = RootStore(chain).topology()
@@ -285,14 +285,16 @@ class ReplicatedWorld(World):
     def _is_complete(self, shard_id: ShardId) -> bool:
         """Whether the group of a shard works, and all its disks are at the same place.
 
-        What the leader knows isn't enough: a backup replica may just have lost its disk, or its last writes.
+        What the leader knows isn't enough: a secondary may just have lost its disk, or its last writes.
         """
         leader = self.shards[shard_id].runner
         open_ones = [each for each in self.replicas_of(shard_id) if each.runner is not None]
         return (
             isinstance(leader, Leader)
-            and len(leader.backups) == self.replicas - 1
-            and all(backup.confirmed == leader.next for backup in leader.backups.values())
+            and len(leader.secondaries) == self.replicas - 1
+            and all(
+                secondary.confirmed == leader.next for secondary in leader.secondaries.values()
+            )
             and [read_applied_position(each.disk) for each in open_ones]
             == [leader.applied_position] * self.replicas
         )

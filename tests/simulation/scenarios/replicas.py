@@ -5,8 +5,8 @@ from unittest.mock import patch
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.interfaces.effects import Tick
 from quarkparsec.replication import stream
-from quarkparsec.replication.backup_replica import FellBehind
 from quarkparsec.replication.leader import ReplicaSaid
+from quarkparsec.replication.secondary import FellBehind
 from quarkparsec.shard.states import Idle
 from quarkparsec.wire.epoch import Commit, Sealed
 from quarkparsec.wire.replication import FromLeader, Write
@@ -26,7 +26,7 @@ def _replace_the_leader(scene):
     scene.kill(former.slave)
     scene.until(lambda: scene.shards[0] is not former and scene.shards[0].leads, "a new leader")
     scene.wait(60)
-    for each in scene.replicas_of(0):  # the backup reports now, and not after the next appointment
+    for each in scene.replicas_of(0):  # the secondary reports now, not after the next promotion
         each.step(Tick())
     scene.until_in(scene.shards[0], Idle)
     scene.restart(former.slave)
@@ -63,7 +63,7 @@ def the_request_that_began_the_log_comes_again(scene):
 
 
 @scenario(shards=1, stage=ReplicatedScene)
-def both_backups_are_slow(scene):
+def both_secondaries_are_slow(scene):
     writes = scene.hold(Write)
     payment = scene.pay(scene.user(0), scene.user(0, 1))
     writes.until_caught(2)
@@ -73,7 +73,7 @@ def both_backups_are_slow(scene):
 
 
 @scenario(shards=1, stage=ReplicatedScene)
-def the_leader_dies_while_a_backup_lacks_the_last_block(scene):
+def the_leader_dies_while_a_secondary_lacks_the_last_block(scene):
     writes = scene.hold(FromLeader, scene.slaves["slave-1"].replica(0))
     commit = scene.hold(Commit)
     scene.pay(scene.user(0), scene.user(0, 1))
@@ -93,7 +93,7 @@ def an_old_topology_comes_after_a_new_one(scene):
 
 
 @scenario(shards=1, stage=ReplicatedScene)
-def a_backup_restarts_with_a_sealed_block(scene):
+def a_secondary_restarts_with_a_sealed_block(scene):
     commit = scene.hold(Commit)
     scene.pay(scene.user(0), scene.user(0, 1))
     commit.until_caught()
@@ -105,8 +105,8 @@ def a_backup_restarts_with_a_sealed_block(scene):
 
 @scenario(shards=1, stage=ReplicatedScene)
 def the_leader_of_a_shard_without_blocks_loses_its_disk(scene):
-    """The leader begins again with the genesis file, and seals another block. Only then, it hears from a backup that
-    has as many writes from its last start, and among them the block that was lost."""
+    """The leader begins again with the genesis file, and seals another block. Only then, it hears from a secondary
+    that has as many writes from its last start, and among them the block that was lost."""
     leader, lacking = scene.shards[0], scene.slaves["slave-1"].replica(0)
     sealed_record = {"kind": Write, "at": lacking, "number": 2}
     write, sealed = scene.hold(**sealed_record), scene.hold(Sealed)
@@ -129,7 +129,7 @@ def the_leader_of_a_shard_without_blocks_loses_its_disk(scene):
 
 
 @scenario(shards=1, splits=1, stage=ReplicatedScene)
-def a_backup_catches_up_by_blocks_while_garbage_is_deleted(scene):
+def a_secondary_catches_up_by_blocks_while_garbage_is_deleted(scene):
     for _ in range(12):
         _commit_a_payment(scene)
     scene.split()
@@ -159,7 +159,7 @@ def master_and_leader_fail_between_the_record_of_a_change_and_its_block(scene):
 
 
 @scenario(shards=1, stage=ReplicatedScene)
-def a_backup_that_has_missed_more_than_its_leader_keeps_counts_again(scene):
+def a_secondary_that_has_missed_more_than_its_leader_keeps_counts_again(scene):
     leader = scene.shards[0]
     _commit_a_payment(scene)
     scene.settle()
@@ -186,6 +186,6 @@ def a_slave_dies_in_a_split_while_databases_take_seconds_to_open(scene):
         scene.until(lambda: len(scene.shards) == 4, "the split")
         scene.kill(scene.slaves["slave-1"])
         scene.wait(20_000)
-    require(scene.appointments <= 2, "a healthy leader is replaced")
-    assert not scene.master.machine.members.away
+    require(scene.promotions <= 2, "a healthy leader is replaced")
+    assert not scene.master.machine.shards.away
     scene.restart(scene.slaves["slave-1"])

@@ -7,7 +7,7 @@ from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Persisted
 from quarkparsec.root.states import AllUpgraded, WritingRootBlock
-from quarkparsec.shard.events import BlockCommitted, HandOver, SplitDatabase
+from quarkparsec.shard.events import BlockCommitted, SplitDatabase, SplitPool
 from quarkparsec.versions import FIRST_MARK, TRUE_BLOCKS_MARK
 from quarkparsec.wire.epoch import Seal
 from tests.simulation.scenarios.scene import Scene, scenario
@@ -30,7 +30,7 @@ def _split_and_divide(scene):
     shards = list(scene.shards.values())
     scene.split()
     for each in shards:
-        scene.until_seen(HandOver, each)
+        scene.until_seen(SplitPool, each)
 
 
 @scenario(shards=2, splits=1)
@@ -73,7 +73,7 @@ def payments_come_before_and_after_the_block_of_a_split_opens(scene):
     seal.until_caught(2)
     _everybody_pays(scene)
     seal.release()
-    assert scene.until_seen(HandOver).waiting
+    assert scene.until_seen(SplitPool).waiting
 
 
 @scenario(shards=1, splits=1)

@@ -54,7 +54,7 @@ def a_miss_divides_a_batch(scene):
     scene.call(scene.user(0, 2), ledger_of(1), 0, 0, 0, first)
     scene.settle()
     commit = scene.until_seen(CommitTicket, scene.shards[0])
-    assert sum(bool(each.returned) for each in commit.by_members) == 2
+    assert sum(bool(each.returned) for each in commit.by_calls) == 2
 
 
 # --- lost, late and repeated messages

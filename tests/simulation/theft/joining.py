@@ -1,7 +1,7 @@
 """The thief alters a true chain, and offers it to snap sync, to a restore, and to a light client.
 
-Each must refuse it, or end with the truth. The chain has a new key, a handoff, an appointment with other members, and
-a change of another rule.
+Each must refuse it, or end with the truth. The chain has a new key, a boundary, an appointment with other members,
+and a change of another rule.
 """
 
 from contextlib import suppress
@@ -43,7 +43,7 @@ from tests.simulation.theft.blocks import (
 )
 from tests.simulation.theft.master import store_of
 
-HANDOFF, APPOINTMENT, CHANGE, LINKED, LAST = 5, 8, 10, 13, 16
+BOUNDARY, APPOINTMENT, CHANGE, LINKED, LAST = 5, 8, 10, 13, 16
 PLAIN = 4, 12, 14
 """Blocks that are no landmarks: two before the certificate of landmarks, and one after it."""
 
@@ -55,7 +55,7 @@ def true_blocks(revision=LATEST_REVISION):
     quorum = Quorum(members_named(*HONEST, LIAR), 3)
     special = {
         2: lambda it: forge.changing(it, {"producer": address_of(PRESENT)}, HONEST),
-        HANDOFF: lambda it: forge.changing(it, {"members": members_named(*HONEST, "M3")}, HONEST),
+        BOUNDARY: lambda it: forge.changing(it, {"members": members_named(*HONEST, "M3")}, HONEST),
         APPOINTMENT: lambda it: forge.child(
             it, forge.appointing(it, APPOINTED, HONEST, 1, quorum)
         ),
@@ -74,7 +74,7 @@ class Offer:
         self.genesis, self.store = self.forge.genesis, store or store_of(self.blocks)
         self.chain = RootStore(self.store)
         if store is None:
-            for number in (HANDOFF, LAST):
+            for number in (BOUNDARY, LAST):
                 self.certify(number, HONEST)
             self.write(rows.kept_batch(LAST - 1) | rows.linked_batch(0, b""))
             if not young:
@@ -154,7 +154,7 @@ class Offer:
         self.put(last)
         self.put(self.forge.child(last))
         self.write(rows.kept_batch(LAST + 1))
-        self.withhold(rows.CERTIFIED_ROW, rows.HANDOFFS_ROW, rows.LINKED_ROW)
+        self.withhold(rows.CERTIFIED_ROW, rows.BOUNDARIES_ROW, rows.LINKED_ROW)
 
     def miss(self):
         certificate = self.forge.certificate(self.forge.child(self.blocks[-1]), [LIAR])
@@ -163,11 +163,11 @@ class Offer:
 
 LIES = (
     *(("appoint", each) for each in (*PLAIN, LAST)),
-    *(("change", each, wish) for each in (*PLAIN[1:], HANDOFF, LAST) for wish in UNAPPROVED),
+    *(("change", each, wish) for each in (*PLAIN[1:], BOUNDARY, LAST) for wish in UNAPPROVED),
     *(("take_office_with", wish) for wish in UNAPPROVED),
     *(("alter_uncovered", each) for each in (0, CHANGE, LINKED, LAST)),
     *(("fork", each) for each in (*PLAIN[1:], LINKED, LAST, LAST + 1)),
-    *(("hide", each) for each in (HANDOFF, APPOINTMENT, CHANGE)),
+    *(("hide", each) for each in (BOUNDARY, APPOINTMENT, CHANGE)),
     ("alter_hash", PLAIN[0]),
     ("certify", None, [LIAR]),
     ("certify_landmarks", [LIAR]),
@@ -175,7 +175,7 @@ LIES = (
     *(("begin_with", wish) for wish in UNAPPROVED),
     ("unmark", CHANGE),
     ("withhold", rows.LINKED_ROW),
-    ("withhold", rows.CERTIFIED_ROW, rows.HANDOFFS_ROW),
+    ("withhold", rows.CERTIFIED_ROW, rows.BOUNDARIES_ROW),
 )
 
 

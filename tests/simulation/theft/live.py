@@ -202,13 +202,13 @@ class World:
                 self._bring_along(each, heir, key)
         replaced = [each for each in HONEST if each not in keys]
         for change in heir.certificates.authority.changes:
-            if change.is_handoff:  # the replaced keys sign it by hand
+            if change.is_boundary:  # the replaced keys sign it by hand
                 block = heir.chain.require(change.number)
                 self.attestations += [
                     self.forge.certificate(block, [it]).attestations[0] for it in replaced
                 ]
         before = None
-        while before != self.state:  # each checkpoint and handoff takes a round
+        while before != self.state:  # each checkpoint and boundary takes a round
             before = self.state
             self.spread(with_liar=False)
         return heir

@@ -180,11 +180,11 @@ class World:
         if luck < 0.1 and self.topology.shard_count < 8:
             self.publish(self.topology.divided())
         elif luck < 0.5:
-            self.appoint(shard_id)
+            self.promote(shard_id)
         else:
             self.move(shard_id, self.random.choice(group.replicas))
 
-    def appoint(self, shard_id):
+    def promote(self, shard_id):
         group = self.topology.groups[shard_id]
         if others := [
             each for each in group.replicas if each in self.slaves and each != group.leader
@@ -210,7 +210,7 @@ class World:
             self.wait(self.random.randrange(500))
             for shard_id, group in enumerate(self.topology.groups):
                 if group.leader in self.lost:
-                    self.appoint(shard_id)
+                    self.promote(shard_id)
                 for each in filter(self.lost.get, group.replicas):
                     self.move(shard_id, each)
             self.work(1_000)

@@ -63,14 +63,14 @@ def test_malformed_arguments_are_invalid_params(target: Target) -> None:
         assert len(words) < 300
 
 
-def test_each_member_of_a_nested_batch_gets_an_answer(target: Target) -> None:
+def test_each_request_of_a_nested_batch_gets_an_answer(target: Target) -> None:
     answers = target.post(b"[[" + VALID + b"]," + VALID + b"]").json()
     assert answers[0]["error"]["code"] == INVALID_REQUEST
     assert answers[1]["result"] == "0x5143"
 
 
 def test_a_batch_of_expensive_calls_exhausts_the_clients_budget(tmp_path) -> None:
-    """The budget pays for one call a second, and the members of a small batch pay all at once."""
+    """The budget pays for one call a second, and the requests of a small batch pay all at once."""
     flags = ("--client-budget", str(Cost.EXECUTION.value), "--shards", "1", "--slaves", "1")
     call = request("eth_call", [{"to": "0x" + "00" * 20}, "latest"])
     with RunningCluster(tmp_path / "data", *flags) as cluster:

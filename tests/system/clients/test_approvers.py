@@ -1,4 +1,4 @@
-"""Real clusters get members with approvers, and the example light client follows their handoff and appointment."""
+"""Real clusters get members with approvers, and the example light client follows their boundary and appointment."""
 
 import shutil
 

@@ -69,7 +69,7 @@ def complaints(document: Any, example: Example, result: object) -> list[str]:
         if value is not None:
             found += misfits(document, parameter["schema"], value)
     if execution_apis.is_published(example.method):
-        if example.method == "eth_getProof":  # the published schema allows no further members
+        if example.method == "eth_getProof":  # the published schema allows no further fields
             result = {name: each for name, each in result.items() if name not in PROOF_STEPS}
         found += filter(None, [execution_apis.complaint(example.method, result)])
     return found

@@ -68,11 +68,11 @@ def the_leading_master_loses_etcd(hosts: RunningHosts) -> Fault:
     return Fault("the leading master loses only etcd", [host], cuts)
 
 
-def a_leader_loses_its_backup_replicas(hosts: RunningHosts) -> Fault:
+def a_leader_loses_its_secondaries(hosts: RunningHosts) -> Fault:
     """The leader still reaches the master."""
     host = hosts.leader(0)
     cuts = [hosts.network.cut_both_ways(host, port=SLAVE_PORT)]
-    return Fault("a shard's leader loses only its backup replicas", [host], cuts)
+    return Fault("a shard's leader loses only its secondaries", [host], cuts)
 
 
 def two_slaves_lose_each_other(hosts: RunningHosts) -> Fault:
@@ -93,7 +93,7 @@ def a_host_loses_the_masters(hosts: RunningHosts) -> Fault:
 FAULTS: Final[list[Callable[[RunningHosts], Fault]]] = [
     the_leading_masters_host_is_cut_off,
     two_slaves_lose_each_other,
-    a_leader_loses_its_backup_replicas,
+    a_leader_loses_its_secondaries,
     it_hears_nothing,
     the_leading_master_loses_etcd,
     nobody_hears_it,

@@ -115,7 +115,7 @@ def the_leaders_of_the_chain_and_of_a_shard_are_killed(scene: Scene) -> None:
 
 
 def etcds_leader_is_killed(scene: Scene) -> None:
-    scene.kill("the leading member of etcd is killed", [etcd_leader(scene.cluster)])
+    scene.kill("the leading etcd member is killed", [etcd_leader(scene.cluster)])
 
 
 def a_host_is_killed(scene: Scene) -> None:
@@ -139,13 +139,13 @@ def a_replica_is_deleted(scene: Scene) -> None:
     wait_for(folder.exists, f"{folder} wasn't copied again")
 
 
-def a_member_of_etcd_loses_its_data(scene: Scene) -> None:
+def an_etcd_member_loses_its_data(scene: Scene) -> None:
     name = f"etcd-{scene.chance.randrange(HOSTS)}"
     folder = scene.cluster.data_dir / name
     with scene.cluster.launcher_paused():
         os.kill(scene.cluster.pid(name), signal.SIGKILL)
         shutil.rmtree(folder)
-        scene.rounds.measure("a member of etcd loses its data")
+        scene.rounds.measure("an etcd member loses its data")
     wait_for((folder / "member").exists, f"{name} didn't join again")
 
 
@@ -182,7 +182,7 @@ FAULTS: Final[list[Callable[[Scene], None]]] = [
     a_host_is_killed,
     everything_is_killed,
     a_replica_is_deleted,
-    a_member_of_etcd_loses_its_data,
+    an_etcd_member_loses_its_data,
 ]
 
 ROUNDS: Final = amount("FAULT_ROUNDS", 5)

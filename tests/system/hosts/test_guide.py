@@ -134,7 +134,7 @@ def test_new_hosts_go_on_from_what_the_last_old_one_has(tmp_path: Path) -> None:
         network.switch_off(3)  # so every commit needs host 1
         wait_until_paid(host=2)
         receipt = pay(host=2)
-        pay(host=1)  # now its member of etcd has stored that the block before is committed
+        pay(host=1)  # now its etcd member has stored that the block before is committed
         for host in (1, 2):
             network.switch_off(host)
         # As after a power cut, only etcd has the last root blocks.

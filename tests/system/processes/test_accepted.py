@@ -87,7 +87,7 @@ def test_waiting_transactions_outlive_a_kill_and_a_rolling_restart(tmp_path):
                 wait_for(lambda: is_away(cluster, name), "it doesn't stop")  # noqa: B023
                 wait_for(is_known, f"{name} has taken some with it")
             wait_for(lambda: is_away(cluster, name) is False, "it stays away")  # noqa: B023
-        wait_for(is_known, "a handover has lost some")
+        wait_for(is_known, "a leader transfer has lost some")
         send(cluster, [0])
         wait_for(lambda: stages(cluster, gapped) == {"committed"}, "some have no receipt")
 

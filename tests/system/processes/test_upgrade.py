@@ -42,12 +42,12 @@ CHANGES: Final = {
         f'"{RELEASE}"': f'"{NEXT}"',
         f"PROTOCOL: Final = {PROTOCOL}": f"PROTOCOL: Final = {PROTOCOL + 1}",
     },
-    "quarkparsec/wire/member_status.py": {
+    "quarkparsec/wire/health.py": {
         "\n\nclass Condition(": '    mood: str = "fine"\n\nclass Condition(',
-        "MemberStatusMessage = ": "class Greet(BusMessage, frozen=True): ...\nMemberStatusMessage = Greet | ",
+        "HealthMessage = ": "class Greet(BusMessage, frozen=True): ...\nHealthMessage = Greet | ",
     },
     "cluster/bus/connection.py": {
-        "log = ": "from quarkparsec.wire.member_status import Greet\nlog = ",
+        "log = ": "from quarkparsec.wire.health import Greet\nlog = ",
         "            await self._handler.opened(self)\n": """\
             await self._handler.opened(self)
             self.notify(Greet())

@@ -27,7 +27,7 @@ from quarkparsec.types import Slot, home_key
 from quarkparsec.wire.development import AccountChange, LoadState
 
 _LIMITS: Final = JsonLimits(STATE_DUMP_BYTES_MAX, STATE_DUMP_BYTES_MAX // 8)
-"""A member of a dump takes more than eight bytes."""
+"""A field of a dump takes more than eight bytes."""
 
 
 async def dump_state(dev_api: DevApi, with_history: bool) -> str:
@@ -48,11 +48,11 @@ def parse_dump(value: object) -> LoadState:
     text = unpacked_json(parse_bytes(value), _LIMITS.bytes_max)
     try:
         dump = Fields(load_object(text, _LIMITS))
-        if "accounts" not in dump.members:
+        if "accounts" not in dump.entries:
             raise dump.error("accounts", "this field is missing")
         accounts, head = dump.inner("accounts"), head_of_dump(dump)
         return LoadState(
-            [_change(accounts, name) for name in accounts.members],
+            [_change(accounts, name) for name in accounts.entries],
             head.get("number", number_of(63), 0),
             head.get("timestamp", number_of(CHOSEN_TIME_S_MAX.bit_length() - 1), 0),
         )
@@ -64,7 +64,7 @@ def _change(accounts: Fields, name: str) -> AccountChange:
     recipient, account = accounts.key(name, read_address), accounts.inner(name)
     storage = account.inner("storage")
     words = {
-        storage.key(slot, read_word): storage.get(slot, read_word) for slot in storage.members
+        storage.key(slot, read_word): storage.get(slot, read_word) for slot in storage.entries
     }
     return AccountChange(
         recipient,

@@ -129,8 +129,8 @@ METHODS: Final = (
         "anvil_reorg",
         reorg,
         (
-            Argument("depth", parse_number, member="depth"),
-            Argument("transactions", parse_pairs, (), member="tx_block_pairs"),
+            Argument("depth", parse_number, field="depth"),
+            Argument("transactions", parse_pairs, (), field="tx_block_pairs"),
         ),
         Cost.EXECUTION,
     ),

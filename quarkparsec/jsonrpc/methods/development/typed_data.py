@@ -25,7 +25,7 @@ _FIXED: Final = re.compile(r"bytes([1-9]|[12]\d|3[0-2])")
 
 
 class Field(NamedTuple):
-    """A member of a struct."""
+    """A field of a struct."""
 
     name: str
     type: str
@@ -52,8 +52,8 @@ def hash_typed_data(value: object) -> Hash32:
 
 def hash_struct(types: Types, name: str, value: object) -> Hash32:
     """The hash of a struct. Raises InvalidInput."""
-    members = _object(value)
-    encoded = [_encode(types, field.type, members.get(field.name)) for field in types[name]]
+    given = _object(value)
+    encoded = [_encode(types, field.type, given.get(field.name)) for field in types[name]]
     return keccak(keccak(_describe(types, name).encode()) + b"".join(encoded))
 
 
@@ -73,12 +73,12 @@ def _describe(types: Types, name: str) -> str:
 
 
 def _encode(types: Types, kind: str, value: object) -> bytes:
-    """The 32 bytes that stand for a member."""
+    """The 32 bytes that stand for a field."""
     array = _ARRAY.fullmatch(kind)
     if array is not None:
         items = _list(value)
         if array[2] and int(array[2]) != len(items):
-            raise InvalidInput(f"a value of type {kind} has {counted(len(items), 'member')}")
+            raise InvalidInput(f"a value of type {kind} has {counted(len(items), 'item')}")
         return keccak(b"".join([_encode(types, array[1], item) for item in items]))
     if kind in types:
         return bytes(32) if value is None else hash_struct(types, kind, value)
@@ -119,8 +119,8 @@ def _integer(value: object) -> int:
 
 
 def _field(value: object) -> Field:
-    members = _object(value)
-    name, kind = members.get("name"), members.get("type")
+    given = _object(value)
+    name, kind = given.get("name"), given.get("type")
     if not isinstance(name, str) or not isinstance(kind, str):
         raise InvalidInput("a field in typed data needs a name and a type")
     return Field(name, kind)

@@ -39,7 +39,7 @@ class Submission:
     """Agents whose commits must finish before this submission is answered."""
 
 
-class Member(NamedTuple):
+class WaitingCall(NamedTuple):
     """A transaction that waits here."""
 
     task: Task
@@ -51,7 +51,7 @@ class Member(NamedTuple):
 class Batch:
     """A batch that hasn't been committed yet."""
 
-    members: deque[Member]
+    calls: deque[WaitingCall]
     """The transactions that are still to run."""
     left_ms: float
     """The time that the block had left for light calls when the batch was formed."""
@@ -116,7 +116,7 @@ class Batch:
         return len(self._followers) > count
 
     def _tasks(self) -> Iterator[Task]:
-        return (member.task for member in self.members)
+        return (call.task for call in self.calls)
 
 
 def _function(task: Task) -> tuple[Recipient | None, bytes]:

@@ -33,7 +33,7 @@ from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import likely_lookups
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.predictor import NO_NEEDS, NO_PREDICTION
-from quarkparsec.shard.lanes.tickets.batch import Batch, Member, Sender, Submission
+from quarkparsec.shard.lanes.tickets.batch import Batch, Sender, Submission, WaitingCall
 from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
 from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
 from quarkparsec.shard.lanes.tickets.task import Task
@@ -95,7 +95,7 @@ class Batcher:
         self._open: list[Submission] = []
         self._answers: Final[dict[tuple[ShardId, int], SubmitResponse | None]] = {}
         """The answer to each submission that was heard, in case it gets lost; None until there is one."""
-        self._waiting: list[Member] = []
+        self._waiting: list[WaitingCall] = []
         self._agent: Agent | None = None
         """The agent of the ticket under which nothing has been executed yet."""
         self._batch: Batch | None = None
@@ -129,7 +129,7 @@ class Batcher:
         submission = Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
         self._waiting += [
-            Member(each, submission, (source, each.submitted.sender)) for each in tasks
+            WaitingCall(each, submission, (source, each.submitted.sender)) for each in tasks
         ]
         # The shards alternate, and those come first that the last blocks had no time for.
         self._waiting.sort(key=lambda each: (each.task.index, -each.task.submitted.delays))
@@ -171,35 +171,35 @@ class Batcher:
         if agent is None:
             self._dismiss(now_ms, Obstacle.NO_ROOM)  # all tickets are used
             return []
-        members, wanted = self._gather(agent.ticket)
-        if not members:
+        calls, wanted = self._gather(agent.ticket)
+        if not calls:
             return agent.release(now_ms)
-        self._batch = Batch(members, self._time.left_ms(Kind.LIGHT))
-        deadline_ms = max(each.submission.deadline_ms for each in members)
+        self._batch = Batch(calls, self._time.left_ms(Kind.LIGHT))
+        deadline_ms = max(each.submission.deadline_ms for each in calls)
         awaited = self._batch.awaited()
         return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms, awaited)
 
-    def _gather(self, ticket: int) -> tuple[deque[Member], Wanted]:
-        members, wanted = deque[Member](), Wanted(self._lane_router)
+    def _gather(self, ticket: int) -> tuple[deque[WaitingCall], Wanted]:
+        calls, wanted = deque[WaitingCall](), Wanted(self._lane_router)
         held_back: set[Sender] = set()
         # The submission that arrives first mustn't fill the block, so each gets half of what is left.
         shares = dict.fromkeys(self._open, self._draft.gas_left // 2)
-        for member in self._waiting:
-            task = member.task
-            if len(members) == self._size or wanted.is_full:
+        for call in self._waiting:
+            task = call.task
+            if len(calls) == self._size or wanted.is_full:
                 break
-            if member.sender in held_back or shares[member.submission] < 0:
+            if call.sender in held_back or shares[call.submission] < 0:
                 continue
             is_blocked = self._locks.foresee(ticket, task.accessed) is Verdict.RETRY
             if is_blocked or not wanted.add(task.needs, task.places):
-                held_back.add(member.sender)
+                held_back.add(call.sender)
             else:
-                members.append(member)
-                shares[member.submission] -= task.submitted.gas_limit
+                calls.append(call)
+                shares[call.submission] -= task.submitted.gas_limit
         shard, context = self._draft.state.shard, self._draft.context
         predictor = self._caches.predictor
         words = predictor.words(shard)
-        for task, _, _ in members:
+        for task, _, _ in calls:
             transaction, usual_key = task.transaction, task.submitted.usual_key
             target_key = None if usual_key == transaction.origin_key else usual_key
             if not task.misses and predictor.is_at_home(transaction):
@@ -212,29 +212,29 @@ class Batcher:
                 wanted.suggest(task.prediction.codes())
             if transaction.to is None or transaction.to in context.everywhere:
                 wanted.suggest(likely_lookups(shard, transaction, context))
-        return members, wanted
+        return calls, wanted
 
     def _run(self, batch: Batch, agent: Agent, wounds: list[Outgoing]) -> bool:
         """Run the batch's transactions. Returns whether it is over, and doesn't wait for another ticket."""
         loan = batch.loan or self._open_loan(batch, agent)
-        self.is_paused, count = False, len(batch.members)
+        self.is_paused, count = False, len(batch.calls)
         slice_ms = SLICE_MS if self.has_borrowers else self._lone_slice_ms
-        while batch.members and not self._ends_early(batch):
-            if self._time.job_ms >= slice_ms and len(batch.members) < count:
+        while batch.calls and not self._ends_early(batch):
+            if self._time.job_ms >= slice_ms and len(batch.calls) < count:
                 self.is_paused, self._lone_slice_ms = True, min(2 * slice_ms, LONE_SLICE_MS_MAX)
                 return False
-            if not self._try(batch, batch.members[0], agent, loan, wounds):
+            if not self._try(batch, batch.calls[0], agent, loan, wounds):
                 self._decider.end_leg(loan)
                 return False
-            batch.members.popleft()
+            batch.calls.popleft()
         self._decider.end_leg(loan)
         return True
 
     def _try(
-        self, batch: Batch, member: Member, agent: Agent, loan: Loan, wounds: list[Outgoing]
+        self, batch: Batch, call: WaitingCall, agent: Agent, loan: Loan, wounds: list[Outgoing]
     ) -> bool:
         """Decide a transaction, or leave it to the next batch. Returns False if the batch must wait for a ticket."""
-        task, submission, sender = member
+        task, submission, sender = call
         if batch.leaves_out(task, sender):
             return True
         has_missed, is_first = task.has_missed, not (batch.executed or batch.held_back)
@@ -293,7 +293,7 @@ class Batcher:
         return loan
 
     def _commit(self, now_ms: int, batch: Batch, agent: Agent) -> list[Outgoing]:
-        size = batch.executed + batch.missed_again if batch.members else self._size
+        size = batch.executed + batch.missed_again if batch.calls else self._size
         self._size = max(BATCH_MIN, min(BATCH_MAX, 2 * size))
         if batch.loan is None or not batch.executed:
             return []
@@ -309,26 +309,26 @@ class Batcher:
         """Keep only the transactions that can still be executed. With an obstacle, none can."""
         refused: set[Sender] = set()
         waiting = []
-        for member in self._waiting:
-            task = member.task
+        for call in self._waiting:
+            task = call.task
             if task.is_executed:
                 continue
             if task.refusal is None:
-                if member.sender in refused:
+                if call.sender in refused:
                     task.refuse(Obstacle.NO_ROOM)
                 elif (found := obstacle or self._decider.obstacle_to(task)) is not None:
                     task.refuse(found)
-                elif now_ms >= member.submission.deadline_ms:
+                elif now_ms >= call.submission.deadline_ms:
                     task.refuse(Obstacle.OUT_OF_TIME)
             if task.refusal is None:
-                waiting.append(member)
+                waiting.append(call)
             else:
-                refused.add(member.sender)
+                refused.add(call.sender)
         self._waiting = waiting
 
     def _answer(self) -> list[Outgoing]:
         """Answer the submissions that are decided. The lane may end then, so their commits must have arrived."""
-        waiting = {member.submission for member in self._waiting}
+        waiting = {call.submission for call in self._waiting}
         said: list[Outgoing] = []
         for each in [each for each in self._open if each not in waiting]:
             if all(agent.stage is AgentStage.FINISHED for agent in each.commits):

@@ -30,7 +30,7 @@ from quarkparsec.types import (
     home_key,
 )
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code, is_slot
-from quarkparsec.wire.lanes import MemberWrites, Needs
+from quarkparsec.wire.lanes import CallWrites, Needs
 
 LOAN_KEYS_MAX: Final = 4_096
 """A batch takes no further transaction once it needs this many keys. Even their codes fill only half a frame."""
@@ -59,7 +59,7 @@ class Loan:
     def __init__(
         self, locks: Mapping[ShardId, Needs], copies: Mapping[ShardId, Iterable[EntryCopy]]
     ) -> None:
-        self.writes: Final[dict[ShardId, list[MemberWrites]]] = {shard: [] for shard in locks}
+        self.writes: Final[dict[ShardId, list[CallWrites]]] = {shard: [] for shard in locks}
         """What the legs have changed, by lender."""
         needs = [need for some in locks.values() for need in some]
         self._writable: Final = {need.key: _WRITE for need in needs if need.lock_type is _WRITE}
@@ -221,7 +221,7 @@ class Loan:
             by_lender.setdefault(lent.lender, []).append(copy)
             _take_back(lent, copy)
         for lender, some in by_lender.items():
-            self.writes[lender].append(MemberWrites(position, ticket, tuple(some)))
+            self.writes[lender].append(CallWrites(position, ticket, tuple(some)))
 
 
 def lent_of(lender: ShardId, asked: ShardKey, copy: EntryCopy) -> Lent:

@@ -115,7 +115,7 @@ class Participant:
         )
         if is_committed and command.ticket not in self._committed:
             self._committed.add(command.ticket)
-            for writes in command.by_members:
+            for writes in command.by_calls:
                 if writes.returned:
                     leg = WriteSet(writes.position, writes.ticket, writes.returned)
                     apply_write_set(self._draft, leg)

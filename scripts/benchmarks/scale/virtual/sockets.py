@@ -77,13 +77,13 @@ class VirtualTransport(asyncio.Transport):
         rest = memoryview(b"".join(self._unread))
         self._unread.clear()
         while rest and not (self._is_paused or self._is_closed):
-            rest = rest[self._hand_over(rest) :]
+            rest = rest[self._pass_on(rest) :]
         if rest and not self._is_closed:
             self._unread.append(bytes(rest))
         elif self._has_ended:
             self.close()
 
-    def _hand_over(self, data: memoryview) -> int:
+    def _pass_on(self, data: memoryview) -> int:
         """Give the protocol one read's worth, and return how much that was."""
         protocol = self._protocol
         is_buffered = isinstance(protocol, asyncio.BufferedProtocol)

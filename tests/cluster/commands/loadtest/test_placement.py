@@ -69,9 +69,9 @@ def test_spreading_loses_nothing_and_is_even(count: int, shards: int) -> None:
 def test_each_shard_gets_the_requested_number_of_wallets() -> None:
     wanted = {ShardId(1): 5, ShardId(3): 2}
     settled = settle(wallets(b"seed"), wanted, 4)
-    assert {shard_id: len(members) for shard_id, members in settled.items()} == wanted
-    for shard_id, members in settled.items():
-        assert {home_shard(wallet.recipient, 4) for wallet in members} == {shard_id}
+    assert {shard_id: len(residents) for shard_id, residents in settled.items()} == wanted
+    for shard_id, residents in settled.items():
+        assert {home_shard(wallet.recipient, 4) for wallet in residents} == {shard_id}
 
 
 @given(SHARD_COUNTS, st.integers(0, 2**32))

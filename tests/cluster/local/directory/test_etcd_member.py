@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from cluster.configuration.cluster_file import save_config
-from cluster.etcd.member import run_member
-from cluster.local.directory.etcd_member import check_installed, mark_as_new, member_names
+from cluster.etcd.member import run_etcd_member
+from cluster.local.directory.etcd_member import check_installed, etcd_member_names, mark_as_new
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.shape import RpcPorts, new_config
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -26,10 +26,10 @@ def test_the_error_for_a_missing_etcd_says_how_to_install_it(
 def test_a_member_must_be_in_the_configuration(tmp_path: Path) -> None:
     with PortReservations() as ports:
         config = new_config(GENESIS, 3, None, RpcPorts(8545, 8546), ports)
-    assert member_names(config) == ["etcd-0", "etcd-1", "etcd-2"]
+    assert etcd_member_names(config) == ["etcd-0", "etcd-1", "etcd-2"]
     save_config(tmp_path / "cluster.json", config)
     with pytest.raises(InvalidInput, match="no etcd-3"):
-        run_member(tmp_path / "cluster.json", "etcd-3", "info")
+        run_etcd_member(tmp_path / "cluster.json", "etcd-3", "info")
 
 
 def test_marking_goes_on_after_a_crash(tmp_path: Path) -> None:

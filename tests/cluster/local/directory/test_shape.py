@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from cluster.configuration.cluster_file import ClusterConfig
-from cluster.local.directory.etcd_member import member_names
+from cluster.local.directory.etcd_member import etcd_member_names
 from cluster.local.directory.ports import PortReservations, reserve_ports
 from cluster.local.directory.shape import (
     Replicas,
@@ -42,7 +42,7 @@ def test_there_are_as_many_masters_gateways_and_members_of_etcd_as_replicas(
     config = new_config(GENESIS, replicas, None, rpc_ports(), reserved)
     assert [len(config.masters), len(config.gateways)] == [replicas, replicas]
     assert len(config.slaves) == slaves
-    assert len(member_names(config)) == (replicas if replicas > 1 else 0)
+    assert len(etcd_member_names(config)) == (replicas if replicas > 1 else 0)
     assert len(config.own_gateways) == (replicas if replicas > 1 else 0)
     assert len(set(ports(config))) == len(ports(config))
     reserve_ports(config, reserved)

@@ -150,7 +150,7 @@ def test_a_child_that_ignores_the_signal_is_killed(
 
 
 @pytest.mark.parametrize(("first", "second"), [("gateway", "slave"), ("etcd", "etcd")])
-def test_a_slave_stops_only_after_the_gateway_and_a_member_of_etcd_after_the_one_before(
+def test_a_slave_stops_only_after_the_gateway_and_an_etcd_member_after_the_one_before(
     directory: DataDirectory, first: str, second: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(watchdog, "ETCD_STOP_MS", PATIENCE_S * 1000)
@@ -176,7 +176,7 @@ def test_a_slave_stops_only_after_the_gateway_and_a_member_of_etcd_after_the_one
     assert float(logs[0].read_text()) < float(logs[1].read_text())
 
 
-def test_a_member_of_etcd_that_hangs_is_awaited_but_does_not_hold_up_the_next(
+def test_an_etcd_member_that_hangs_is_awaited_but_does_not_hold_up_the_next(
     directory: DataDirectory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(watchdog, "ETCD_STOP_MS", 10)

@@ -15,7 +15,7 @@ SEED = "0x" + "07" * 32
 
 
 @pytest.mark.parametrize(
-    ("method", "member", "value", "stays"),
+    ("method", "field", "value", "stays"),
     [
         ("hardhat_setNextBlockBaseFeePerGas", "baseFeePerGas", hex(77 * GWEI), False),
         ("anvil_setNextBlockBaseFeePerGas", "baseFeePerGas", hex(5 * GWEI), False),
@@ -27,13 +27,13 @@ SEED = "0x" + "07" * 32
         ("anvil_setPrevRandao", "mixHash", SEED, False),
     ],
 )
-def test_a_choice_is_in_the_next_block(chain, method, member, value, stays):
+def test_a_choice_is_in_the_next_block(chain, method, field, value, stays):
     assert chain.request(method, value) is True
-    assert block(chain, "pending")[member] == value
+    assert block(chain, "pending")[field] == value
     send(chain, to=STRANGERS[0])
-    assert block(chain)[member] == value
+    assert block(chain)[field] == value
     chain.request("evm_mine")
-    assert (block(chain)[member] == value) is stays
+    assert (block(chain)[field] == value) is stays
 
 
 def test_the_chosen_coinbase_gets_the_priority_fees(chain):

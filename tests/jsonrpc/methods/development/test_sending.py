@@ -92,7 +92,7 @@ FEES = {"maxFeePerGas": hex(9 * GWEI), "maxPriorityFeePerGas": "0x2"}
 
 
 @pytest.mark.parametrize(
-    ("kind", "members"),
+    ("kind", "fields"),
     [
         (0, {"gasPrice": hex(9 * GWEI)}),
         (1, {"gasPrice": hex(9 * GWEI), "accessList": LISTED}),
@@ -100,13 +100,13 @@ FEES = {"maxFeePerGas": hex(9 * GWEI), "maxPriorityFeePerGas": "0x2"}
         (4, FEES | {"authorizationList": AUTHORIZED}),
     ],
 )
-def test_a_transaction_is_signed_with_the_type_that_its_members_ask_for(chain, kind, members):
+def test_a_transaction_is_signed_with_the_type_that_its_fields_ask_for(chain, kind, fields):
     wanted = {
         "to": LISTED[0]["address"],
         "gas": "0x30000",
         "nonce": "0x0",
         "value": "0x1",
-    } | members
+    } | fields
     signed = chain.request("eth_signTransaction", {"from": SECOND, **wanted})
     expected = Wallet.sign_transaction(wanted | {"chainId": chain.chain_id}, chain.accounts[1].key)
     assert (signed["raw"], signed["tx"]["type"]) == (

@@ -31,8 +31,8 @@ KINDS = [
 ]
 
 
-def fill(door: Door, **members: object) -> dict[str, str]:
-    return door.request("eth_fillTransaction", CALL | members)["tx"]
+def fill(door: Door, **fields: object) -> dict[str, str]:
+    return door.request("eth_fillTransaction", CALL | fields)["tx"]
 
 
 def test_what_is_missing_is_what_the_other_methods_quote(
@@ -54,9 +54,9 @@ def test_what_is_given_stays_and_needs_no_estimate(door: Door, cluster: MemoryCl
     assert not cluster.calls
 
 
-@pytest.mark.parametrize(("members", "kind"), KINDS[:-1])
-def test_a_wallet_signs_what_raw_encodes(door: Door, members: dict, kind: int) -> None:
-    answer = door.request("eth_fillTransaction", CALL | members)
+@pytest.mark.parametrize(("fields", "kind"), KINDS[:-1])
+def test_a_wallet_signs_what_raw_encodes(door: Door, fields: dict, kind: int) -> None:
+    answer = door.request("eth_fillTransaction", CALL | fields)
     wanted = {
         name: value
         for name, value in answer["tx"].items()
@@ -79,9 +79,9 @@ def test_a_wallet_signs_what_raw_encodes(door: Door, members: dict, kind: int) -
 
 @pytest.mark.slow
 @execution_apis.needed
-@pytest.mark.parametrize(("members", "kind"), KINDS)
-def test_each_type_has_the_published_shape(door: Door, members: dict, kind: int) -> None:
-    answer = door.request("eth_fillTransaction", CALL | members)
+@pytest.mark.parametrize(("fields", "kind"), KINDS)
+def test_each_type_has_the_published_shape(door: Door, fields: dict, kind: int) -> None:
+    answer = door.request("eth_fillTransaction", CALL | fields)
     assert answer["tx"]["type"] == hex(kind)
     assert execution_apis.complaint("eth_fillTransaction", answer) is None
 
@@ -92,7 +92,7 @@ def test_a_revert_is_told_as_by_an_estimate(door: Door, cluster: MemoryCluster) 
 
 
 @pytest.mark.parametrize(
-    ("members", "words"),
+    ("fields", "words"),
     [
         ({"chainId": "0x1"}, "chainId does not match"),
         ({"to": None, "data": None}, "contract creation without any data"),
@@ -112,5 +112,5 @@ def test_a_revert_is_told_as_by_an_estimate(door: Door, cluster: MemoryCluster) 
         ({"type": "0x3"}, "type not supported"),
     ],
 )
-def test_what_nobody_could_send_is_refused(door: Door, members: dict, words: str) -> None:
-    assert words in door.refusal("eth_fillTransaction", CALL | members)["message"]
+def test_what_nobody_could_send_is_refused(door: Door, fields: dict, words: str) -> None:
+    assert words in door.refusal("eth_fillTransaction", CALL | fields)["message"]

@@ -120,7 +120,7 @@ def test_the_answer_about_a_waiting_transaction_comes_with_its_block(
     assert len(cluster.waits) == 1
 
 
-def test_only_the_first_members_of_a_batch_wait_for_a_block(
+def test_only_the_first_fields_of_a_batch_wait_for_a_block(
     door: Door, cluster: MemoryCluster
 ) -> None:
     wanted = send(door, sign(nonce=6))

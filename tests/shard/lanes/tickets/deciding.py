@@ -129,7 +129,7 @@ class Shard:
     def balance_back(self, who: Recipient = GUEST.recipient) -> int:
         """The balance of an account of another shard after the only commit."""
         (commit,) = self.sent(lanes.CommitTicket, home_of(who))
-        returned = [copy for member in commit.by_members for copy in member.returned]
+        returned = [copy for call in commit.by_calls for copy in call.returned]
         (copy,) = [copy for copy in returned if copy.recipient == who]
         return Account.decode(copy.account).balance
 

@@ -165,7 +165,7 @@ def test_a_batch_has_a_limit() -> None:
     settled = shards.run(*calls_of(CROWD[SHARDS[1]], BATCH_MAX + 5, TOKEN, 30_000))
     assert [call.size for call in settled.legs(ExecutionLeg)] == [BATCH_MAX, 5]
     commits = said(settled, lanes.CommitTicket)
-    assert [sum(bool(member.returned) for member in each.by_members) for each in commits] == [1, 1]
+    assert [sum(bool(writes.returned) for writes in each.by_calls) for each in commits] == [1, 1]
 
 
 # --- runs

@@ -296,8 +296,8 @@ def test_missing_keys_are_found_in_one_run_and_locked_under_the_same_ticket() ->
     orders = shard.sent(lanes.TryLock)
     assert {(each.ticket, each.attempt) for each in orders} == {(TICKET, 1), (TICKET, 2)}
     assert {need for each in orders for need in each.needs} == needs
-    members = [member for each in shard.sent(lanes.CommitTicket) for member in each.by_members]
-    returned = {copy.recipient for member in members for copy in member.returned}
+    calls = [call for each in shard.sent(lanes.CommitTicket) for call in each.by_calls]
+    returned = {copy.recipient for call in calls for copy in call.returned}
     assert returned == {need.recipient for need in needs}
 
 

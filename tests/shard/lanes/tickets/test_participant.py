@@ -54,7 +54,7 @@ class Home:
         return self.participant.hear(ONE, lanes.Rollback(ticket, 1))
 
     def commit(self, ticket: int, *returned: EntryCopy, position: int = 5) -> list[Outgoing]:
-        writes = lanes.MemberWrites(position, ticket, returned)
+        writes = lanes.CallWrites(position, ticket, returned)
         return self.participant.hear(ONE, lanes.CommitTicket(ticket, 1, position, (), (writes,)))
 
     def prepared(self, ticket: int, *keys: bytes) -> Home:

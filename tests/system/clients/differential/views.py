@@ -139,5 +139,5 @@ def _era(block):
     return round(int(block["timestamp"], 16) / ERA_S)
 
 
-def _some(members, names):
-    return {name: members.get(name) for name in names.split()}
+def _some(given, names):
+    return {name: given.get(name) for name in names.split()}

@@ -396,15 +396,15 @@ await forgery('a hidden change of the members', /of other members/, (_, answer) 
   return number > 1 && Number(answer('qp_getCertificate').membersSince) >= number && { qp_getMemberChanges: () => [] }
 })
 
-const handoffForgery = (name, reason, edit) => forgery(name, reason, (_, answer) => {
+const boundaryForgery = (name, reason, edit) => forgery(name, reason, (_, answer) => {
   const changes = answer('qp_getMemberChanges') ?? []
   const index = changes.findIndex(({ certificate }) => Number(certificate?.number) > 1)
   if (index < 0) return
   return { qp_getMemberChanges: () => changes.with(index, { ...changes[index], ...edit(changes[index]) }) }
 })
 
-await handoffForgery('a handoff without its certificate', /neither|stranger/, () => ({ certificate: null }))
-await handoffForgery('a handoff to a stranger', /another block's certificate/, ({ block, certificate }) => {
+await boundaryForgery('a boundary without its certificate', /neither|stranger/, () => ({ certificate: null }))
+await boundaryForgery('a boundary to a stranger', /another block's certificate/, ({ block, certificate }) => {
   const change = [rlpNumber(Number(certificate.number) + 1), '0x', '0x', '0x', '0x', ...STRANGER_ALONE]
   return { block: toBase64(rebuilt(fromBase64(block), (fields) => (fields[8] = [change]))) }
 })

@@ -45,7 +45,7 @@ const survival = await done(calculator.survive.send({ gasLimit: 100_000 }));
 const division = await done(calculator.divide.send(0, { gasLimit: 100_000 }));
 const gift = await done(poser.transfer(ann.address, 1234));
 const minting = await done(items.mintBatch(ann.address, [1, 2, LARGE_ID], [5, 6, 7]));
-const handover = await done(items.connect(ann).safeTransferFrom(ann.address, wallet.address, 2, 6, "0x"));
+const itemTransfer = await done(items.connect(ann).safeTransferFrom(ann.address, wallet.address, 2, 6, "0x"));
 const garbled = await done(items.garble(ann.address));
 const multicall = new Interface(["function aggregate3Value((address, bool, uint256, bytes)[]) payable"]);
 const forwarding = await send({ to: MULTICALL, value: 5, data: multicall.encodeFunctionData("aggregate3Value", [[[ann.address, false, 5, "0x"]]]) });
@@ -81,7 +81,7 @@ test("so have its token transfers, which show the token's address beside its sym
   for (const [transaction, method, way, amount] of [
     [gift, "transfer", "in", `1,234 USDC${short(poser.target)}`],
     [minting, id("mintBatch(address,uint256[],uint256[])").slice(0, 10), "in", `5 × no. 16 × no. 27 × no. 5789…9968${short(items.target)}`],
-    [handover, "safeTransferFrom", "out", `6 × no. 2${short(items.target)}`],
+    [itemTransfer, "safeTransferFrom", "out", `6 × no. 2${short(items.target)}`],
   ]) {
     const row = rowOf("Token transfers", transaction);
     await reads(cell(row, "method"), method);
@@ -117,7 +117,7 @@ test("a token's name is short, harmless text that stands after its address, and 
 });
 
 test("every address has its checksum and a button, also in decoded values and with its key", async () => {
-  for (const [path, last] of [[`tx/${handover.hash}`, ".logs .values .address"], [`address/${ann.address}`, ".way"]]) {
+  for (const [path, last] of [[`tx/${itemTransfer.hash}`, ".logs .values .address"], [`address/${ann.address}`, ".way"]]) {
     await visit(path);
     await sees(`#sheet ${last}`);
     await page.waitForFunction(() => !document.querySelector("#sheet").textContent.includes("Loading…"));
@@ -175,7 +175,7 @@ test("holdings have wrapped ether, and each id of an ERC-1155 that is still ther
   await visit(`address/${wallet.address}`);
   await shows("Tokens held", "6 × no. 2"); // from a TransferSingle
   await visit(`token/${items.target}`);
-  await reads(cell(rowOf("Transfers", handover), "method"), "safeTransferFrom");
+  await reads(cell(rowOf("Transfers", itemTransfer), "method"), "safeTransferFrom");
   await page.getByLabel("Address", { exact: true }).fill(ann.address);
   await page.getByLabel("Id", { exact: true }).fill("1");
   await page.click("text=Look up");

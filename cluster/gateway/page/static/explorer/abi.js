@@ -35,9 +35,9 @@ export function typeOf({ name = "", type, components, indexed = false }, depth =
     return { ...named, kind: "list", text: `${element.text}[${count}]`, element, length, words };
   }
   if (type === "tuple") {
-    const members = components.map((each) => typeOf(each, depth + 1));
-    const words = members.every((each) => each.words) ? members.reduce((total, each) => total + each.words, 0) : null;
-    return { ...named, kind: "tuple", text: `(${members.map((each) => each.text)})`, members, words };
+    const parts = components.map((each) => typeOf(each, depth + 1));
+    const words = parts.every((each) => each.words) ? parts.reduce((total, each) => total + each.words, 0) : null;
+    return { ...named, kind: "tuple", text: `(${parts.map((each) => each.text)})`, parts, words };
   }
   if (type === "string" || type === "bytes") return { ...named, kind: type, text: type, words: null };
   const [, kind, size] = type.match(/^(address|bool|function|u?int|bytes)(\d{0,3})$/);
@@ -57,9 +57,9 @@ export function decode(types, digits) {
 
   const numberAt = (offset) => Number(`0x${bytesAt(offset, 32)}`);
 
-  function sequence(members, start) {
+  function sequence(parts, start) {
     let head = start;
-    return members.map((type) => {
+    return parts.map((type) => {
       const offset = type.words ? head : start + numberAt(head);
       head += 32 * (type.words || 1);
       return value(type, offset);
@@ -68,7 +68,7 @@ export function decode(types, digits) {
 
   function value(type, offset) {
     if (--left < 0) throw new Error("there are too many values");
-    if (type.kind === "tuple") return sequence(type.members, offset);
+    if (type.kind === "tuple") return sequence(type.parts, offset);
     if (type.kind === "list") {
       const [length, start] = type.length === null ? [numberAt(offset), offset + 32] : [type.length, offset];
       bytesAt(start, 32 * length);
@@ -118,7 +118,7 @@ function decodeWord(type, digits) {
 }
 
 function encodeValue(type, value) {
-  if (type.kind === "tuple") return encode(type.members, value);
+  if (type.kind === "tuple") return encode(type.parts, value);
   if (type.kind === "list") {
     if (!Array.isArray(value) || (type.length ?? value.length) !== value.length) throw new Error(`expected a list: ${type.text}`);
     return (type.length === null ? word(value.length) : "") + encode(value.map(() => type.element), value);

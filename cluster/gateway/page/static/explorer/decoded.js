@@ -92,7 +92,7 @@ function named(types, values) {
 }
 
 function shown(type, value) {
-  if (type.kind === "tuple") return ["(", named(type.members, value), ")"];
+  if (type.kind === "tuple") return ["(", named(type.parts, value), ")"];
   if (type.kind === "list") {
     const more = value.length - value.elements.length;
     return ["[", named(value.elements.map(() => type.element), value.elements), more > 0 && `, and ${number(more)} more`, "]"];

@@ -1,17 +1,17 @@
 """What the master knows about each shard, and how it talks to all of them.
 
-A member is *joined* once its join attempt has been answered with a Welcome, and *caught up* once it has reported that
-it applied the root chain's head. Only members that are caught up take part in an epoch. No epoch opens while a joined
-member lags behind. If that takes too long, the member is excluded and must join again.
+A shard is *joined* once its join attempt has been answered with a Welcome, and *caught up* once it has reported that
+it applied the root chain's head. Only shards that are caught up take part in an epoch. No epoch opens while a joined
+shard lags behind. If that takes too long, the shard is excluded and must join again.
 
-A joined member is *dormant* while it has no work and no epoch needs it. The master neither tells it of new blocks nor
+A joined shard is *dormant* while it has no work and no epoch needs it. The master neither tells it of new blocks nor
 waits for it, and doesn't look at it in any step. It catches up when it is woken (`orders`).
 
-A member that stays silent is excluded. The master repeats a message that has no answer. A shard that is still working
+A shard that stays silent is excluded. The master repeats a message that has no answer. A shard that is still working
 says so, and gets more time, up to a limit. No fixed limit suits every host, and a shard that is always a little too
 late would never be in a block. So both limits back off: they double when a shard exceeds them again and again.
 
-A member is *held* while its shard moves to another slave. It takes part in no epoch, and the master sends it nothing,
+A shard is *held* while it moves to another slave. It takes part in no epoch, and the master sends it nothing,
 so its last block stays the last.
 """
 
@@ -59,7 +59,7 @@ class Hold(Enum):
 
 
 @dataclass(slots=True)
-class Member:
+class TrackedShard:
     """One shard, as the master sees it."""
 
     shard_id: ShardId
@@ -172,28 +172,28 @@ def _all_but(shard_count: int, away: tuple[ShardId, ...]) -> tuple[ShardId, ...]
     return tuple(sorted({*map(ShardId, range(shard_count))}.difference(away)))
 
 
-class Membership:
+class ShardTracker:
     """All shards of the root chain, in shard order."""
 
     def __init__(self, shard_count: int, term: int, effects: Effects[Any]) -> None:
-        self._members: Final[list[Member]] = []
-        self._awake: Final[dict[ShardId, Member]] = {}
+        self._shards: Final[list[TrackedShard]] = []
+        self._awake: Final[dict[ShardId, TrackedShard]] = {}
         self._term: Final = term
         self._effects: Final = effects
         self.grow(shard_count)
 
-    def __iter__(self) -> Iterator[Member]:
-        return iter(self._members)
+    def __iter__(self) -> Iterator[TrackedShard]:
+        return iter(self._shards)
 
     def __len__(self) -> int:
-        return len(self._members)
+        return len(self._shards)
 
-    def __getitem__(self, shard_id: ShardId) -> Member:
-        return self._members[shard_id]
+    def __getitem__(self, shard_id: ShardId) -> TrackedShard:
+        return self._shards[shard_id]
 
     @property
-    def awake(self) -> Collection[Member]:
-        """The members that aren't dormant, whether they have joined or not."""
+    def awake(self) -> Collection[TrackedShard]:
+        """The shards that aren't dormant, whether they have joined or not."""
         return self._awake.values()
 
     @property
@@ -204,12 +204,12 @@ class Membership:
     @property
     def away(self) -> tuple[ShardId, ...]:
         """The shards that haven't joined."""
-        return tuple(sorted([member.shard_id for member in self.awake if not member.joined]))
+        return tuple(sorted([shard.shard_id for shard in self.awake if not shard.joined]))
 
     @property
     def ready(self) -> set[ShardId]:
         """The shards with transactions that may be able to run."""
-        return {member.shard_id for member in self.awake if member.is_ready}
+        return {shard.shard_id for shard in self.awake if shard.is_ready}
 
     def have_joined(self, shards: Iterable[ShardId]) -> bool:
         """Whether none of these shards is away."""
@@ -217,95 +217,95 @@ class Membership:
 
     def are_caught_up(self, head: Epoch) -> bool:
         """Whether all shards that have joined have applied `head`, or are dormant."""
-        return all(member.applied == head for member in self.awake if member.joined)
+        return all(shard.applied == head for shard in self.awake if shard.joined)
 
     def grow(self, shard_count: int) -> None:
         """Add the new shards of a split; they have to join."""
         for shard_id in map(ShardId, range(len(self), shard_count)):
-            self._members.append(Member(shard_id))
+            self._shards.append(TrackedShard(shard_id))
             self.wake(shard_id)
 
     def is_dormant(self, shard_id: ShardId) -> bool:
         """Whether the shard is left out of the Commits."""
         return shard_id not in self._awake
 
-    def make_dormant(self, member: Member) -> None:
+    def make_dormant(self, shard: TrackedShard) -> None:
         """Leave a joined shard alone until it is woken."""
-        member.was_dormant = True
-        del self._awake[member.shard_id]
+        shard.was_dormant = True
+        del self._awake[shard.shard_id]
 
     def wake(self, shard_id: ShardId) -> None:
         """Wait for a shard again, and repeat what it doesn't answer."""
         self._awake[shard_id] = self[shard_id]
 
-    def exclude(self, member: Member, reason: str) -> None:
+    def exclude(self, shard: TrackedShard, reason: str) -> None:
         """Continue without a shard until it joins again."""
-        self.wake(member.shard_id)
-        member.was_dormant = False
-        if member.joined or member.absence != reason:
-            self._effects.announce(Excluded(member.shard_id, reason))
-        member.joined, member.absence = False, reason
+        self.wake(shard.shard_id)
+        shard.was_dormant = False
+        if shard.joined or shard.absence != reason:
+            self._effects.announce(Excluded(shard.shard_id, reason))
+        shard.joined, shard.absence = False, reason
 
-    def include(self, member: Member, last: Epoch) -> None:
+    def include(self, shard: TrackedShard, last: Epoch) -> None:
         """A shard has joined, while `last` is the head or is being written."""
-        if not member.joined:
-            self._effects.announce(Joined(member.shard_id))
-        member.joined, member.joined_at = True, last
+        if not shard.joined:
+            self._effects.announce(Joined(shard.shard_id))
+        shard.joined, shard.joined_at = True, last
 
     # --- messages to the shards
 
     def invite_all(self, now_ms: int) -> None:
         """Invite every shard that hasn't joined, unless it is held."""
-        for member in self._members:
-            self.invite(now_ms, member)
+        for shard in self._shards:
+            self.invite(now_ms, shard)
 
-    def invite(self, now_ms: int, member: Member) -> None:
+    def invite(self, now_ms: int, shard: TrackedShard) -> None:
         """Ask a shard to join, unless it has joined or is held."""
-        if not (member.joined or member.is_held):
-            member.said_ms = now_ms
-            self._effects.send(wire.Invite(member.shard_id, self._term, member.join_attempt))
+        if not (shard.joined or shard.is_held):
+            shard.said_ms = now_ms
+            self._effects.send(wire.Invite(shard.shard_id, self._term, shard.join_attempt))
 
     def request(self, now_ms: int, message: wire.FromMaster) -> None:
         """Send a new message that needs an answer."""
-        member = self[message.shard_id]
-        member.said_ms = member.asked_ms = now_ms
+        shard = self[message.shard_id]
+        shard.said_ms = shard.asked_ms = now_ms
         self._effects.send(message)
 
     def ask_again(self, now_ms: int, message: wire.FromMaster) -> bool:
         """Repeat a message, not too often. Returns False if the time for its answer is up."""
-        member = self[message.shard_id]
-        if member.joined and member.is_lost(now_ms):
-            member.back_off(now_ms)
+        shard = self[message.shard_id]
+        if shard.joined and shard.is_lost(now_ms):
+            shard.back_off(now_ms)
             return False
-        if now_ms - member.said_ms >= RESEND_MS:
-            member.said_ms = now_ms
-            member.asked_ms = now_ms if member.asked_ms is None else member.asked_ms
+        if now_ms - shard.said_ms >= RESEND_MS:
+            shard.said_ms = now_ms
+            shard.asked_ms = now_ms if shard.asked_ms is None else shard.asked_ms
             self._effects.send(message)
         return True
 
     # --- messages from the shards
 
-    def hear(self, now_ms: int, message: wire.FromShard) -> Member | None:
+    def hear(self, now_ms: int, message: wire.FromShard) -> TrackedShard | None:
         """The sender of a message. If it hasn't joined, it is invited, and its message doesn't count."""
-        member = self[message.shard_id]
-        if member.joined:
-            return member
-        self.invite(now_ms, member)
+        shard = self[message.shard_id]
+        if shard.joined:
+            return shard
+        self.invite(now_ms, shard)
         return None
 
-    def hear_of_commit(self, now_ms: int, message: wire.Committed) -> Member | None:
+    def hear_of_commit(self, now_ms: int, message: wire.Committed) -> TrackedShard | None:
         """A shard has applied a root block. Returns None if it hasn't joined, or answered an earlier master."""
-        member = self.hear(now_ms, message)
-        if member is None or message.term != self._term:
+        shard = self.hear(now_ms, message)
+        if shard is None or message.term != self._term:
             return None
-        member.follow(message.epoch, message.work)
-        return member
+        shard.follow(message.epoch, message.work)
+        return shard
 
     def hear_of_progress(
         self, now_ms: int, message: wire.Working, together: Iterable[ShardId]
     ) -> None:
         """A shard is working, and the shards `together` with it in a round may be waiting for it."""
-        member = self.hear(now_ms, message)
-        if member is not None and message.term == self._term:
-            for shard_id in (member.shard_id, *together):
+        shard = self.hear(now_ms, message)
+        if shard is not None and message.term == self._term:
+            for shard_id in (shard.shard_id, *together):
                 self[shard_id].working_ms = now_ms

@@ -10,15 +10,15 @@ from cluster.runtime.driver import Driver
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.queries.shard import Shard
-from quarkparsec.replication.backup_replica import BackupReplica, FellBehind
 from quarkparsec.replication.lifecycle import HalfMade
+from quarkparsec.replication.secondary import FellBehind, Secondary
 from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.events import SplitDatabase
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import StreamReport
 
 
-class BackupShard(OpenShard):
+class SecondaryShard(OpenShard):
     """An open shard whose leader is on another slave."""
 
     def __init__(
@@ -34,9 +34,9 @@ class BackupShard(OpenShard):
         super().__init__(genesis, shard_id, store)
         open_shard(store, genesis, shard_id)  # a new chain begins with the genesis file
         self._announce: Final = announce
-        self.machine: Final = BackupReplica(shard_id, store, term)
+        self.machine: Final = Secondary(shard_id, store, term)
         self.driver = Driver(
-            f"the backup replica of shard {shard_id}",
+            f"the secondary of shard {shard_id}",
             self.machine,
             store,
             self._thread,

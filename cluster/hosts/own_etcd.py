@@ -1,4 +1,4 @@
-"""This host's member of etcd: whether `run-host` runs it, and what its first start needs.
+"""This host's etcd member: whether `run-host` runs it, and what its first start needs.
 
 A file records that `run-host` runs it. Without one, the operator does, on the same data.
 """
@@ -14,11 +14,11 @@ from rich.console import Console
 from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import ClusterConfig
 from cluster.disk.durable import delete_file, make_folder, write_file
-from cluster.etcd.member import Member, is_of_new_cluster
+from cluster.etcd.member import EtcdMember, is_of_new_cluster
 from cluster.etcd.password import set_password
 from cluster.hosts.roster import Roster
 from cluster.local.directory.etcd_member import NEW_MARK, check_installed, has_data
-from cluster.local.directory.hosts import address_of, answers, members_here
+from cluster.local.directory.hosts import address_of, answers, etcd_members_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
@@ -29,12 +29,12 @@ SUPERVISED: Final = "etcd/supervised"
 _REST_S: Final = 0.2
 
 
-def own_members(directory: DataDirectory, config: ClusterConfig) -> list[Member]:
-    """The members of this machine, unless etcd is the operator's own."""
+def own_members(directory: DataDirectory, config: ClusterConfig) -> list[EtcdMember]:
+    """The etcd members of this machine, unless etcd is the operator's own."""
     if config.etcd is None or not is_of_new_cluster(config.etcd):
         return []
-    names = [name for name in members_here(config.etcd) if name in hosts_of(config)]
-    return [Member(directory.path, config.etcd, name) for name in names]
+    names = [name for name in etcd_members_here(config.etcd) if name in hosts_of(config)]
+    return [EtcdMember(directory.path, config.etcd, name) for name in names]
 
 
 def enter(directory: DataDirectory, roster: Roster) -> None:
@@ -62,9 +62,9 @@ def supervises(
 
 
 def take_charge(
-    directory: DataDirectory, members: Sequence[Member], rollback: Rollback, *, etcd_runs: bool
+    directory: DataDirectory, members: Sequence[EtcdMember], rollback: Rollback, *, etcd_runs: bool
 ) -> None:
-    """Record that `run-host` runs these members from now on. Raises Unavailable, OSError.
+    """Record that `run-host` runs these etcd members from now on. Raises Unavailable, OSError.
 
     `etcd_runs`: the others have answered, so a member without data joins them. Otherwise it may be one of the first.
     """
@@ -85,8 +85,8 @@ def leave_to_operator(directory: DataDirectory) -> None:
     delete_file(directory.path / SUPERVISED)
 
 
-def warn_of_taken_ports(console: Console, members: Sequence[Member]) -> None:
-    """Say why a member won't start, if another etcd runs here. It starts once that one ends."""
+def warn_of_taken_ports(console: Console, members: Sequence[EtcdMember]) -> None:
+    """Say why an etcd member won't start, if another etcd runs here. It starts once that one ends."""
     with PortReservations() as ports:
         for member in members:
             address = address_of(member.endpoint.host)
@@ -98,7 +98,7 @@ def warn_of_taken_ports(console: Console, members: Sequence[Member]) -> None:
                 )
 
 
-async def until_protected(console: Console, members: Sequence[Member]) -> None:
+async def until_protected(console: Console, members: Sequence[EtcdMember]) -> None:
     """Wait until a new etcd has a majority, and give it its password. Raises Rejected if it has another one."""
     marks = [path for each in members if (path := each.folder / NEW_MARK).exists()]
     if not marks:

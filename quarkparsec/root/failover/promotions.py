@@ -1,14 +1,14 @@
-"""Appointments: how the leading master gives shards other leaders: step(now, event) → effects.
+"""Promotions: how the leading master gives shards other leaders: step(now, event) → effects.
 
 1. *Failover.* The replicas of a shard that is away, or whose leader is unable, are asked what they have, and the best
-   one is appointed (`shard_failover`). Each shard has its own inquiry, so none waits for another.
+   one is promoted (`shard_failover`). Each shard has its own inquiry, so none waits for another.
 2. A change closes all replicas of the shard, which makes slow slaves slower. So a leader on an able slave isn't
    replaced for answering late, but only once it is stuck (`failure_detector`). If it has stopped, it is replaced
    sooner, provided that the others are a quorum without it.
 3. *Leader transfer.* While all shards have been calm, the first replica of a group leads again, one shard at a time.
    The shard is held until that replica has applied as much. Moves come first, because only one shard can be held.
 
-The root machine checks each appointment against its head, so an outdated answer does no harm.
+The root machine checks each promotion against its head, so an outdated answer does no harm.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from quarkparsec.root.failover.shard_failover import (
     with_unable_leaders,
 )
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.root.membership import Hold
+from quarkparsec.root.shard_tracker import Hold
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import ReplicaState
@@ -70,7 +70,7 @@ class Resize(NamedTuple):
     """A group with too few or too many replicas may change now. If one does or can't, answer with `Resized`."""
 
 
-class LeaderAppointed(NamedTuple):
+class ReplicaPromoted(NamedTuple):
     """The topology with a new leader is being written."""
 
     shard_id: ShardId
@@ -87,7 +87,7 @@ class TransferFailed(NamedTuple):
     reason: str
 
 
-Effect = AskReplica | RootStepped | Resize | LeaderAppointed | TransferFailed | WakeAt
+Effect = AskReplica | RootStepped | Resize | ReplicaPromoted | TransferFailed | WakeAt
 
 # --- events
 
@@ -135,13 +135,13 @@ class _Transfer:
     held_until_ms: int | None = None
 
 
-class Appointments:
+class Promotions:
     """The changes of leaders that one leading master has under way."""
 
     def __init__(self, now_ms: int, root: RootMachine, eligibility: Eligibility) -> None:
         self._root: Final = root
         self._eligibility: Final = eligibility
-        self._detector: Final = FailureDetector(now_ms, root.members)
+        self._detector: Final = FailureDetector(now_ms, root.shards)
         self._inquiries: Final[dict[ShardId, _Inquiry]] = {}
         self._transfer: _Transfer | None = None
         self._next_to_transfer = 0
@@ -173,14 +173,14 @@ class Appointments:
 
     def _inquire(self) -> None:
         """End the inquiries whose time is up, and begin those that are due."""
-        members, groups, able = self._root.members, self._root.topology.groups, self._able
+        shards, groups, able = self._root.shards, self._root.topology.groups, self._able
         for shard_id, inquiry in list(self._inquiries.items()):
             if self._now_ms >= inquiry.ends_ms:
                 self._conclude(shard_id)
-        away = self._detector.tick(self._now_ms, members)
-        unable = [each for each in with_unable_leaders(groups, able) if members[each].joined]
+        away = self._detector.tick(self._now_ms, shards)
+        unable = [each for each in with_unable_leaders(groups, able) if shards[each].joined]
         for shard_id in (*away, *unable):
-            group, deposes = groups[shard_id], members[shard_id].joined
+            group, deposes = groups[shard_id], shards[shard_id].joined
             if shard_id in self._inquiries or len(group.replicas) == 1:
                 continue
             # Unable slaves may be slow, and the answers about a shard that works are soon outdated.
@@ -202,10 +202,10 @@ class Appointments:
             self._conclude(question.shard_id)
 
     def _conclude(self, shard_id: ShardId) -> None:
-        """Appoint a better leader, if there is one. If the root machine refuses, another inquiry follows."""
+        """Promote a better replica, if there is one. If the root machine refuses, another inquiry follows."""
         inquiry = self._inquiries.pop(shard_id)
         group, replicas = inquiry.group, inquiry.replicas
-        if group != self._root.topology.groups[shard_id] or self._root.members[shard_id].is_held:
+        if group != self._root.topology.groups[shard_id] or self._root.shards[shard_id].is_held:
             return
         if 2 * len({group.leader, *replicas}) > len(group.replicas):
             self._detector.note_quorum(self._now_ms, shard_id)
@@ -220,8 +220,8 @@ class Appointments:
             group, block_hash, replicas, self._able, are_linked=are_linked, is_stuck=is_stuck
         )
         if slave and self._try(self._root.lead, shard_id, slave, replicas[slave], inquiry.deposes):
-            self._detector.appoint(self._now_ms, shard_id)
-            self._effects.append(LeaderAppointed(shard_id, slave, group.leader))
+            self._detector.promote(self._now_ms, shard_id)
+            self._effects.append(ReplicaPromoted(shard_id, slave, group.leader))
 
     def _spares_leader(self, inquiry: _Inquiry) -> bool:
         """Whether a leader stays although it hasn't said what it has; rule 2."""
@@ -261,27 +261,27 @@ class Appointments:
     def _is_overtaken(self, transfer: _Transfer) -> bool:
         """Whether a failover has ended the hold. The next one may be a move's."""
         term = self._root.topology.groups[transfer.shard_id].term
-        return term != transfer.term or self._root.members[transfer.shard_id].hold is Hold.MOVED
+        return term != transfer.term or self._root.shards[transfer.shard_id].hold is Hold.MOVED
 
     def _await_last_block(self, transfer: _Transfer, *, is_late: bool) -> None:
-        member = self._root.members[transfer.shard_id]
-        if is_late or not (member.joined or member.is_held):
-            reason = "the leader transfer took too long" if is_late else member.absence
+        shard = self._root.shards[transfer.shard_id]
+        if is_late or not (shard.joined or shard.is_held):
+            reason = "the leader transfer took too long" if is_late else shard.absence
             self._effects.append(TransferFailed(transfer.shard_id, transfer.slave, reason))
             self._try(self._root.release, transfer.shard_id)
             self._put_off_transfer()
-        elif member.is_held and transfer.question is None:
+        elif shard.is_held and transfer.question is None:
             transfer.question = self._ask(transfer.shard_id, transfer.slave)
 
     def _hear_transferee(self, transfer: _Transfer, state: ReplicaState | None) -> None:
         shard_id, slave, transfer.question = transfer.shard_id, transfer.slave, None
         # A sealed block isn't enough: the replicas that have applied it couldn't follow.
-        is_level = state is not None and state.epoch >= (self._root.members[shard_id].applied or 0)
+        is_level = state is not None and state.epoch >= (self._root.shards[shard_id].applied or 0)
         if transfer.held_until_ms is None:
             if not is_close(state, self._root.head.number):  # it is being copied, or catches up
                 self._put_off_transfer()
         elif is_level and self._try(self._root.lead, shard_id, slave, state):
-            self._effects.append(LeaderAppointed(shard_id, slave, ""))
+            self._effects.append(ReplicaPromoted(shard_id, slave, ""))
             self._effects.append(WakeAt(self._now_ms + FAILOVER_POLL_MS))
             self._transfer = None
 

@@ -1,4 +1,4 @@
-"""Member status: which processes are there and which are away, and what each replica does.
+"""The cluster's health: which processes are there and which are away, and what each replica does.
 
 Every slave and every standby master reports to the leading master once a second. That one puts the reports together
 (root/health.py), and tells the gateways and the standbys. Operators read it in `qp_getCluster`.
@@ -170,7 +170,7 @@ class Survival(Struct, frozen=True, array_like=True):
     """The processes that allow no further loss of a host."""
 
 
-class MemberStatus(BusMessage, frozen=True, tag="Attendance"):
+class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
     """All processes, and the replicas of each shard, in shard order. Sent after every change."""
 
     processes: list[ProcessView]
@@ -221,6 +221,6 @@ class Measurements(BusMessage, frozen=True):
     values: list[Measurement]
 
 
-MemberStatusMessage = (
-    SlaveReport | StandbyReport | Upkeep | MemberStatus | ReadMeasurements | Measurements
+HealthMessage = (
+    SlaveReport | StandbyReport | Upkeep | ClusterHealth | ReadMeasurements | Measurements
 )

@@ -1,4 +1,4 @@
-"""Objects with named members. Null counts as missing, and an error names the member.
+"""Objects with named fields. Null counts as missing, and an error names the field.
 
 geth reads names in any case, and programs in Go rely on that: they send `Tracer`, after the field of geth's struct.
 """
@@ -20,7 +20,7 @@ def as_object(value: object) -> dict[str, Any]:
     return value
 
 
-class Members:
+class FieldNames:
     """The names that an object may have."""
 
     def __init__(self, names: str, **other_names: str) -> None:
@@ -30,18 +30,18 @@ class Members:
         self._usual: Final = {given.lower(): name for given, name in usual.items()}
 
     def of(self, value: object) -> dict[str, Any]:
-        """Read an object: its known members, under their usual names. Raises InvalidInput."""
-        members = as_object(value)
-        if self._names.issuperset(members):
-            return members
+        """Read an object: its known fields, under their usual names. Raises InvalidInput."""
+        fields = as_object(value)
+        if self._names.issuperset(fields):
+            return fields
         known: dict[str, Any] = {}
-        for given, member in members.items():
+        for given, field in fields.items():
             name = self._usual.get(given.lower())
-            if name is None or member is None:
+            if name is None or field is None:
                 continue
-            if name in known and known[name] != member:
+            if name in known and known[name] != field:
                 raise InvalidInput(f"{name}: given twice, with different values")
-            known[name] = member
+            known[name] = field
         return known
 
 
@@ -52,28 +52,28 @@ def as_list(value: object) -> list[object]:
     return value
 
 
-def parse_members(
-    members: dict[str, Any], parsers: Mapping[str, Callable[[object], Any]]
+def parse_fields(
+    fields: dict[str, Any], parsers: Mapping[str, Callable[[object], Any]]
 ) -> dict[str, Any]:
-    """Read those members that are there and have a parser."""
+    """Read those fields that are there and have a parser."""
     parsed = {}
-    for name, value in members.items():
+    for name, value in fields.items():
         if value is not None and name in parsers:
             parsed[name] = _named(name, parsers[name], value)
     return parsed
 
 
 def optional(
-    members: dict[str, Any], name: str, parse: Callable[[object], T], default: Any = None
+    fields: dict[str, Any], name: str, parse: Callable[[object], T], default: Any = None
 ) -> Any:
-    """Read a member, or return the default if it is missing."""
-    value = members.get(name)
+    """Read a field, or return the default if it is missing."""
+    value = fields.get(name)
     return default if value is None else _named(name, parse, value)
 
 
-def required(members: dict[str, Any], name: str, parse: Callable[[object], T]) -> T:
-    """Read a member that must be there."""
-    value = members.get(name)
+def required(fields: dict[str, Any], name: str, parse: Callable[[object], T]) -> T:
+    """Read a field that must be there."""
+    value = fields.get(name)
     if value is None:
         raise InvalidInput(f"missing required field '{name}'")
     return _named(name, parse, value)

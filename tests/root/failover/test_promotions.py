@@ -2,21 +2,21 @@
 
 from collections import defaultdict
 
-from quarkparsec.root.failover.appointments import (
+from quarkparsec.root.failover.eligibility import Eligibility
+from quarkparsec.root.failover.failure_detector import CALM_MS, LEADER_STUCK_MS
+from quarkparsec.root.failover.promotions import (
     FAILOVER_POLL_MS,
     REPLICA_RESPONSE_MS,
     TRANSFER_MS,
-    Appointments,
     AskReplica,
-    LeaderAppointed,
     LookAround,
+    Promotions,
     ReplicaAnswered,
+    ReplicaPromoted,
     RootStepped,
 )
-from quarkparsec.root.failover.eligibility import Eligibility
-from quarkparsec.root.failover.failure_detector import CALM_MS, LEADER_STUCK_MS
 from quarkparsec.root.states import LinkDown
-from quarkparsec.wire.member_status import Condition
+from quarkparsec.wire.health import Condition
 from quarkparsec.wire.replication import ReplicaState
 from tests.root.two_shards import HOME, OTHER, Driven
 
@@ -30,17 +30,17 @@ class Scene(Driven):
         super().__init__(replicas=2)
         self.join_all()
         self.epoch = 0
-        self.eligibility, self.appointed, self._questions = Eligibility(1), [], []
+        self.eligibility, self.promoted, self._questions = Eligibility(1), [], []
         self.delays_ms, self.closed = defaultdict(int), set()
         """Both by shard and slave."""
         for name in ("left", "right"):
             self.eligibility.hear(0, name, Condition())
-        self._appointments = Appointments(self.now_ms, self.machine, self.eligibility)
+        self._promotions = Promotions(self.now_ms, self.machine, self.eligibility)
         self._step(LookAround())
 
     def within(self, duration_ms, *, is_moving=False):
-        """The appointments of this time."""
-        self.appointed = []
+        """The promotions of this time."""
+        self.promoted = []
         for _ in range(duration_ms // FAILOVER_POLL_MS):
             self.now_ms += FAILOVER_POLL_MS
             self._step(LookAround(is_moving))
@@ -52,19 +52,19 @@ class Scene(Driven):
                     self.epoch, 2, (self.machine.head.summaries[each.shard_id].block_hash,)
                 )
                 self._step(ReplicaAnswered(each, None if each[:2] in self.closed else state))
-        return self.appointed
+        return self.promoted
 
     def prefer(self, shard_id, slave):
         self.carry_out(self.machine.prefer(self.now_ms, shard_id, slave))
 
     def _step(self, event):
-        for effect in self._appointments.step(self.now_ms, event):
+        for effect in self._promotions.step(self.now_ms, event):
             if isinstance(effect, RootStepped):
                 self.carry_out(effect.effects)
             elif isinstance(effect, AskReplica):
                 self._questions.append(effect)
-            elif isinstance(effect, LeaderAppointed):
-                self.appointed.append(effect[:2])
+            elif isinstance(effect, ReplicaPromoted):
+                self.promoted.append(effect[:2])
 
 
 def test_a_slow_leader_stays_until_it_is_stuck_and_the_next_gets_twice_the_time():
@@ -110,7 +110,7 @@ def test_a_failover_does_not_wait_for_another_shards_transfer():
     scene.within(500)
     scene.eligibility.lose("left")
     assert scene.within(FAILOVER_POLL_MS) == [(HOME, "right")]
-    assert scene.machine.members[OTHER].is_held
+    assert scene.machine.shards[OTHER].is_held
     scene.within(TRANSFER_MS)
     assert not scene.machine.is_rearranging
 

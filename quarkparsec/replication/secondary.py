@@ -4,8 +4,8 @@ It applies the leader's writes in their order. So its database is always one tha
 lead at any time. It reports what it has after each write and twice a second. The leader answers with whatever comes
 next.
 
-A backup replica attaches in one way, also after a restart: at its applied position. It ignores the streams of earlier
-terms, because their leaders may not know yet that another one was appointed.
+A secondary attaches in one way, also after a restart: at its applied position. It ignores the streams of earlier
+terms, because their leaders may not know yet that another replica was promoted.
 
 There is one exception to applying every write. A sealed record that isn't applied yet may be a committed block, so
 only a record of a later round replaces it. An earlier one comes from a leader that has lost data, in a delayed
@@ -39,7 +39,7 @@ from quarkparsec.wire.replication import (
 )
 
 FOLLOW_REPORT_MS: Final = 500
-"""How often a backup replica reports to its leader, besides after each write. So the leader notices what was lost."""
+"""How often a secondary reports to its leader, besides after each write. So the leader notices what was lost."""
 
 FIRST_REPORT_MS: Final = 25
 """A new leader opens at about the same time, and may miss the first report. So the next comes after this time, which
@@ -52,8 +52,8 @@ class FellBehind(NamedTuple):
     shard_id: ShardId
 
 
-class BackupReplica:
-    """The state machine of one backup replica."""
+class Secondary:
+    """The state machine of one secondary."""
 
     def __init__(self, shard_id: ShardId, reader: Reader, term: int) -> None:
         """`term`: that of the present leader. Raises Corrupt."""
@@ -98,7 +98,7 @@ class BackupReplica:
             case Persisted():
                 invariant(
                     event.token == next(iter(self._writing)),
-                    "a backup replica applies writes in their order",
+                    "a secondary applies writes in their order",
                 )
                 number, self.applied = self._writing.pop(event.token)
                 self._finish(number)

@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 
 from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.arguments.fields import FieldNames
 from quarkparsec.jsonrpc.arguments.log_query import parse_log_query
-from quarkparsec.jsonrpc.arguments.members import Members
 from quarkparsec.jsonrpc.arguments.simulation import parse_simulation
 from quarkparsec.jsonrpc.arguments.trace_options import parse_call_trace_options
 from tests.jsonrpc.arguments.samples import AUTHORIZATION, SLOT, TO
 
-MEMBERS = Members("time gasLimit", timestamp="time")
+FIELDS = FieldNames("time gasLimit", timestamp="time")
 CALL = {
     "to": TO,
     "chainId": "0x1",
@@ -55,12 +55,12 @@ def test_the_names_of_gos_fields_are_understood(
     assert parse(as_in_go(given)) == parse(given)
 
 
-def test_null_and_unknown_members_hide_nothing() -> None:
+def test_null_and_unknown_fields_hide_nothing() -> None:
     given = {"time": 1, "timestamp": None, "GASLIMIT": 2, "gasLimit": 2, "hardfork": "prague"}
-    assert MEMBERS.of(given) == {"time": 1, "gasLimit": 2}
+    assert FIELDS.of(given) == {"time": 1, "gasLimit": 2}
 
 
 @pytest.mark.parametrize("name", ["Time", "timestamp"])
-def test_a_member_must_not_contradict_itself(name: str) -> None:
+def test_a_field_must_not_contradict_itself(name: str) -> None:
     with pytest.raises(InvalidInput, match="time: given twice"):
-        MEMBERS.of({"time": 1, name: 2})
+        FIELDS.of({"time": 1, name: 2})
