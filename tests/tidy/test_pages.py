@@ -1,4 +1,4 @@
-"""The manual is in one folder, the README leads to all of it, and every link and path in it leads somewhere."""
+"""The manual is in one folder, its first page leads to all of it, and every link and path in it leads somewhere."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import pytest
 from cluster import ROOT
 
 README = ROOT / "README.md"
+INDEX = ROOT / "docs" / "README.md"
 README_LINES_MAX = 119
 PAGES = sorted((ROOT / "docs").rglob("*.md"))
 TOP_PAGES = [README, ROOT / "CHANGELOG.md"]
@@ -23,7 +24,7 @@ GROUPS = {
     "Specification": "specification",
     "The project": "docs",
 }
-"""The folder of each group in the README's table."""
+"""The folder of each group in the index's table."""
 
 CODE_BLOCK = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)")
@@ -90,11 +91,15 @@ def test_the_readme_is_short() -> None:
     assert len(README.read_text().splitlines()) <= README_LINES_MAX
 
 
-def test_the_readme_lists_every_page_once_and_in_its_group() -> None:
-    table = README.read_text().partition("## The manual")[2]
+def test_the_readme_leads_to_the_index() -> None:
+    assert ("docs/README.md", "") in LINK.findall(prose(README))
+
+
+def test_the_index_lists_every_page_once_and_in_its_group() -> None:
+    table = INDEX.read_text()
     listed = [
-        (ROOT / name, GROUPS[group])
+        (INDEX.parent / name, GROUPS[group])
         for group, links in re.findall(r"^\| \*\*(.+?)\*\*.*?\|(.+)", table, re.MULTILINE)
-        for name in re.findall(r"\]\((docs/.+?)\)", links)
+        for name in re.findall(r"\]\((\w.+?)\)", links)
     ]
-    assert sorted(listed) == [(page, page.parent.name) for page in PAGES]
+    assert sorted(listed) == [(page, page.parent.name) for page in PAGES if page != INDEX]

@@ -73,8 +73,9 @@ FIELDS: Final[Mapping[str, str]] = {
         contracts that tools expect at these addresses.""",
     "development": """`true` lets everybody who reaches the JSON-RPC port change accounts and the time, and go back to
         earlier blocks. `quarkparsec run --dev` writes such a file. May be left out.""",
-    "migrated": """Written by [a migration](../how-to/migrating.md). It records a digest of the fields that
-        can't be edited later. A new chain on one machine ignores this field.""",
+    "migrated": """Written by [a migration](../how-to/upgrading.md#migrating-data-of-010).
+        It records a digest of the fields that can't be edited later.
+        A new chain on one machine ignores this field.""",
     "spread_contracts": "`true` lets transactions create spread contracts. May be left out.",
     "start_block": """A new chain makes empty blocks up to this one before it runs a transaction, so that contracts
         from a dump or an export see no earlier block than they have stored. Beyond 10,000, only a development chain

@@ -31,8 +31,11 @@ def headlines(page: str) -> str:
     measured = rows_of(page, "sustained")
     columns = [each for each in _COLUMNS if each in measured[0]]
     rows = [(row["load"], *(row[each] for each in columns)) for row in measured]
-    cores = re.findall(r"\d+ cores", parts_of(page)["sustained"])[-1]
-    headings = f"on {cores}, committed per second", *(_COLUMNS[each] for each in columns)
+    processor, cores = re.findall(r": (.+), (\d+ cores)", parts_of(page)["sustained"])[-1]
+    headings = (
+        f"on {cores} ({processor}), committed per second",
+        *(_COLUMNS[each] for each in columns),
+    )
     (idle,) = (row for row in rows_of(page, "latency") if row["load"] == "none")
     median_ms = idle["receipt after p50 / p99, ms"].partition(" /")[0]
     return (

@@ -89,7 +89,8 @@ def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Pat
     assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
     assert list(tables_of(parts_of(page)["throughput"])) == ["rates", "CPU"]
     head, _, *rows, _, last = parts_of(readme)[""].splitlines()
-    assert head.endswith(" cores, committed per second | 4 shards | 1 shard | anvil |")
+    assert f": {head.partition(' cores (')[2].rpartition(')')[0]}, " in parts_of(page)["sustained"]
+    assert head.endswith("), committed per second | 4 shards | 1 shard | anvil |")
     assert rows == ["| payments | 2,222 | 3,333 | 4,444 |", "| swaps | 999 | 888 | 777 |"]
     assert last.endswith("a receipt takes 44 ms.")
 

@@ -27,8 +27,9 @@ from tests.system.processes.wallet import rich
 
 pytestmark = pytest.mark.processes
 
+PAGE = (ROOT / "docs/how-to/deploying.md").read_text()
 COMMAND, SITE = re.findall(
-    r"```\w+\n(.*?)```", (ROOT / "docs/how-to/balancing.md").read_text(), re.DOTALL
+    r"```\w+\n(.*?)```", PAGE.partition("## Balancing several nodes")[2], re.DOTALL
 )
 FLAGS = re.sub(r"10\.0\.0\.\d", "127.0.0.1", COMMAND).split()[2:]
 USERS = [f"127.0.0.{number}" for number in range(2, 42)]

@@ -2,7 +2,6 @@
 
 import pytest
 
-from cluster import ROOT
 from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import load_config
 from tests.patience import wait_for
@@ -114,7 +113,7 @@ def test_a_host_joins_and_retires_without_replicas(tmp_path):
 
 
 def test_a_chain_goes_from_one_machine_to_three_hosts_with_its_key(tmp_path):
-    title, page = "From one machine to three hosts", ROOT / "docs/how-to/one-to-three-hosts.md"
+    title = "From one machine to three hosts"
     with Network(4) as network:
         producer = ""
         guide = Guide(network, tmp_path, lambda it: it.replace("$PRODUCER", producer))
@@ -124,14 +123,14 @@ def test_a_chain_goes_from_one_machine_to_three_hosts_with_its_key(tmp_path):
         )
         wait_until_paid(host=4)
         first, producer = pay(host=4), view(4)["network"]["producer"]
-        guide.follow(title, 0, 4, page)
+        guide.follow(title, 0, 4)
         wait_until_whole()
         with payments(host=2) as receipts:
-            guide.follow(title, 4, 5, page)
+            guide.follow(title, 4, 5)
             wait_for(lambda: view(2)["network"]["role"] == "producer", "the hosts still follow")
             assert view(2)["network"]["producer"] != producer
         network.switch_off(4)
-        guide.follow(title, 5, None, page)
+        guide.follow(title, 5)
         network.switch_off(1)
         wait_until_paid(host=3)
         now = view(3)["network"]
