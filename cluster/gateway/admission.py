@@ -121,9 +121,11 @@ class _Entrance:
     def __init__(
         self,
         admit: Callable[[_AdmissionBatch], Coroutine[None, None, None]],
+        window: Callable[[], int],
         wanted_count: Callable[[], int] = lambda: 0,
     ) -> None:
-        """`wanted_count`: a batch goes on gathering until it has so many transactions."""
+        """`window`: so many batches run at a time. Each gathers until it has `wanted_count` transactions."""
+        self._window: Final = window
         self._wanted_count: Final = wanted_count
         self._gathering: _AdmissionBatch | None = None
         """The batch that will take the next requests. No other one starts meanwhile."""
@@ -147,7 +149,7 @@ class _Entrance:
 
     def _start_batch(self) -> None:
         """Start one, unless nothing waits or enough are running."""
-        if self._queue and self._gathering is None and len(self._batches) < ADMISSION_THREADS:
+        if self._queue and self._gathering is None and len(self._batches) < self._window():
             batch = self._gathering = _AdmissionBatch(self._gather)
             task = asyncio.get_running_loop().create_task(self._admit_next(batch))
             self._batches.add(task)
@@ -191,9 +193,11 @@ class Admission:
         self._is_development: Final = development
         self._takes_unprotected: Final = takes_unprotected
         self._threads: Final = ThreadPoolExecutor(ADMISSION_THREADS, "recover")
-        self._alone: Final = _Entrance(self._admit_batch)
+        self._alone: Final = _Entrance(self._admit_batch, self._window)
         self._in_batches: Final = _Entrance(
-            self._admit_batch if development else self._admit_when_room, self._wanted_count
+            self._admit_batch if development else self._admit_when_room,
+            self._window,
+            self._wanted_count,
         )
         self._pointers: Final = PointerPost(router.slaves)
         self._backpressure: Final = Backpressure()
@@ -261,6 +265,13 @@ class Admission:
             again = [each for each in valid if is_temporary(verdicts[each])]
             verdicts |= zip(again, await self.submit([raws[each] for each in again]), strict=True)
         return [verdicts[each] for each in range(len(raws))]
+
+    def _window(self) -> int:
+        """With replicas, a verdict takes a second round trip. So twice as many batches keep the threads busy."""
+        with contextlib.suppress(Unavailable):  # the batch will be refused
+            if self._router.slaves.is_replicated(ShardId(0)):
+                return 2 * ADMISSION_THREADS
+        return ADMISSION_THREADS
 
     def _wanted_count(self) -> int:
         """The transactions with which a batch has messages of a good size for all slaves."""

@@ -19,6 +19,7 @@ from quarkparsec.types import Stage, home_key, shard_of
 from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.queries import Admit
 from quarkparsec.wire.session import Role
+from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import (
     ALICE,
     BOB,
@@ -226,3 +227,33 @@ def test_a_transaction_whose_first_answer_was_lost_is_not_reported_as_known(tmp_
     assert accepted.transaction_hash == keccak(gapped)
     assert "intrinsic gas too low" in str(invalid)
     assert str(repeated) == "already known"
+
+
+@pytest.mark.parametrize(("is_replicated", "window"), [(False, 2), (True, 4)])
+def test_with_replicas_twice_as_many_batches_wait_for_their_verdicts(
+    tmp_path, monkeypatch, is_replicated, window
+):
+    monkeypatch.setattr(admission_module, "ADMISSION_BATCH_MAX", 1)
+    monkeypatch.setattr(admission_module, "ADMISSION_MESSAGE_WANTED", 0)
+    raws = [transfer(ALICE, BOB, nonce) for nonce in range(6)]
+
+    async def scene():
+        async with running(make_identity(tmp_path)) as (router, admission):
+            request, may_answer, held = router.slaves.request, asyncio.Event(), []
+
+            async def held_back(slave, message, *arguments):
+                if isinstance(message, Admit):
+                    held.append(message)
+                    await may_answer.wait()
+                return await request(slave, message, *arguments)
+
+            monkeypatch.setattr(router.slaves, "request", held_back)
+            monkeypatch.setattr(router.slaves, "is_replicated", lambda _: is_replicated)
+            waiting = asyncio.create_task(admission.submit(raws))
+            await until(lambda: len(held) >= window)
+            await asyncio.wait([waiting], timeout=0.1)
+            assert len(held) == window
+            may_answer.set()
+            assert [each.transaction_hash for each in await waiting] == list(map(keccak, raws))
+
+    run_steadily(scene())
