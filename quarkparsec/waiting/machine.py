@@ -13,13 +13,14 @@ from __future__ import annotations
 
 import contextlib
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from quarkparsec.errors import Elsewhere, Unavailable
-from quarkparsec.root.topology import ShardGroup, Topology
+from quarkparsec.root.survival import majority
+from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.shard.txpool.stranded import copy_of
 from quarkparsec.types import Hash32, Recipient, ShardId
 from quarkparsec.waiting import session as sessions
@@ -71,7 +72,7 @@ class WaitingMachine:
         """The latest one, from the master or from a leader."""
         self._groups: dict[ShardId, ShardGroup] = {}
         """The groups of the shards that this slave leads."""
-        self._hosts: dict[str, str] = {}
+        self._places: dict[str, SlavePlace] = {}
         self._reachable: Collection[str] = ()
         self._due: list[str] = []
         """The slaves with which a session may be opened now. After a failure, that waits for the next tick."""
@@ -123,7 +124,7 @@ class WaitingMachine:
         if topology.version <= before.version:
             return
         self.topology, self._groups = topology, _groups_of(topology, self._name)
-        self._hosts = {each.name: each.host for each in topology.slaves}
+        self._places = {each.name: each for each in topology.slaves}
         self.holdings.divide(topology.shard_count)
         for leader in list(self._served):
             if not _leads_the_same(leader, before, topology):
@@ -187,11 +188,18 @@ class WaitingMachine:
 
     def requests(self, now_ms: int) -> list[SyncRequest]:
         """What to ask other slaves now."""
-        requests = [self._open(slave) for slave in self._due if slave not in self._sessions]
+        requests = [
+            self._open(now_ms, slave) for slave in self._due if slave not in self._sessions
+        ]
         self._due = []
+        quickest = {
+            min(self._confirming(each), key=lambda it: it.delay_ms(now_ms), default=None)
+            for each in {group.replicas for group in self._groups.values()}
+        }
         for slave, session in self._sessions.items():
             safe = [each for each in session.surplus if self._is_copied(each, session.heard_at)]
-            if (message := session.request(now_ms, self._version, safe)) is not None:
+            message = session.request(now_ms, self._version, safe, is_awaited=session in quickest)
+            if message is not None:
                 requests.append(SyncRequest(slave, message, saves_first=bool(safe)))
         return requests
 
@@ -216,10 +224,10 @@ class WaitingMachine:
         if (session := self._sessions.get(slave)) is not None:
             session.must_ask = True
 
-    def _open(self, slave: str) -> SyncRequest:
+    def _open(self, now_ms: int, slave: str) -> SyncRequest:
         replicated = [each for each, group in self._groups.items() if slave in group.replicas]
         opening = OpenSync(self.topology.encode())
-        self._sessions[slave] = SyncSession(self.holdings, replicated, opening)
+        self._sessions[slave] = SyncSession(now_ms, self.holdings, replicated, opening)
         return SyncRequest(slave, opening)
 
     def _spread(self, copies: Iterable[TransactionCopy]) -> None:
@@ -232,18 +240,29 @@ class WaitingMachine:
                 session.add(shard_id, some)
 
     def _is_copied(self, shard_id: ShardId, version: int) -> bool:
-        """Slaves of earlier releases keep no copies. They count only while no other one could."""
-        group = self._groups[shard_id]
-        there = [self._sessions[each] for each in self._apart(group) if each in self._sessions]
-        counted = [each for each in there if each.keeps_copies] or there
-        return len(group.replicas) == 1 or any(each.confirmed >= version for each in counted)
+        replicas = self._groups[shard_id].replicas
+        return len(replicas) == 1 or any(
+            each.confirmed >= version for each in self._confirming(replicas)
+        )
 
-    def _apart(self, group: ShardGroup) -> list[str]:
-        """The replicas on other hosts. Those on this host count while they commit blocks alone."""
-        far = [each for each in group.replicas if self._hosts[each] != self._hosts[self._name]]
-        if 2 * len(far) >= len(group.replicas) or any(each in self._reachable for each in far):
+    def _confirming(self, replicas: Sequence[str]) -> list[SyncSession]:
+        """The sessions whose confirmation counts. Earlier releases keep no copies, and count only if nobody does."""
+        there = [self._sessions[each] for each in self._apart(replicas) if each in self._sessions]
+        return [each for each in there if each.keeps_copies] or there
+
+    def _apart(self, replicas: Sequence[str]) -> list[str]:
+        """The replicas in other zones, if the shard survives this one. Otherwise those on other hosts.
+
+        Those on this host count while they commit blocks alone.
+        """
+        own, needed = self._places[self._name], majority(len(replicas))
+        far = [each for each in replicas if self._places[each].host != own.host]
+        outside = [each for each in far if not own.zone or self._places[each].zone != own.zone]
+        if len(outside) >= needed:
+            return outside
+        if len(replicas) - len(far) < needed or any(each in self._reachable for each in far):
             return far
-        return [each for each in group.replicas if each != self._name]
+        return [each for each in replicas if each != self._name]
 
     def _leads(self, shard_id: ShardId, shard: LedShard) -> bool:
         return shard_id in self._groups and self._groups[shard_id].term == shard.term
@@ -276,8 +295,8 @@ class WaitingMachine:
         replicas = self._groups[shard_id].replicas
         return len(replicas) == 1 or (
             shard.has_joined
-            and 2 * len(heard.intersection(replicas)) > len(replicas)
-            and (heard.issuperset(self._hosts) or now_ms - self._started_ms >= CONNECTING_MS)
+            and len(heard.intersection(replicas)) >= majority(len(replicas))
+            and (heard.issuperset(self._places) or now_ms - self._started_ms >= CONNECTING_MS)
         )
 
     def _renewed(self, shard_id: ShardId, shard: LedShard) -> list[TransactionCopy]:

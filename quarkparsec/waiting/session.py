@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Collection, Container, Iterable, Iterator
 from itertools import islice
 from typing import Final
 
@@ -43,12 +43,13 @@ class SyncSession:
     """A leader's end of its session with one slave."""
 
     def __init__(
-        self, holdings: Holdings, replicated: Iterable[ShardId], opening: OpenSync
+        self, now_ms: int, holdings: Holdings, replicated: Iterable[ShardId], opening: OpenSync
     ) -> None:
         """`replicated`: those of the leader's shards of which the slave has a replica."""
         self._holdings: Final = holdings
         self.asked: OpenSync | SyncPools | None = opening
         """The open request."""
+        self._asked_ms, self._round_trip_ms = now_ms, 0
         self._number: int | None = None
         self.started_ms = 0
         """When the slave's process has started."""
@@ -78,6 +79,10 @@ class SyncSession:
         """The shards of which the slave has transactions, but no replica."""
         return [each for each, some in self._has.items() if some and each not in self._unsent]
 
+    def delay_ms(self, now_ms: int) -> int:
+        """How long the last request has taken, or the open one if that is longer already."""
+        return max(self._round_trip_ms, 0 if self.asked is None else now_ms - self._asked_ms)
+
     def add(self, shard_id: ShardId, copies: dict[Hash32, TransactionCopy]) -> None:
         """The leader has further transactions."""
         if (unsent := self._unsent.get(shard_id)) is not None:
@@ -85,7 +90,7 @@ class SyncSession:
 
     def hear(self, now_ms: int, answer: Synced, unwanted: Container[Hash32]) -> None:
         """Take the answer to the open request."""
-        ahead_ms = now_ms - answer.now_ms
+        ahead_ms, self._round_trip_ms = now_ms - answer.now_ms, now_ms - self._asked_ms
         if isinstance(self.asked, SyncPools):
             del self.wanted[: len(self.asked.wanted)]
         self._number, self.started_ms = answer.session, answer.started_ms + ahead_ms
@@ -98,9 +103,15 @@ class SyncSession:
         if not self.keeps_copies:
             self._unsent.clear()
 
-    def request(self, now_ms: int, version: int, safe: Iterable[ShardId]) -> SyncPools | None:
-        """The next request, if one is needed. `safe`: shards whose transactions don't depend on this slave."""
-        if self.asked is not None or self._number is None:
+    def request(
+        self, now_ms: int, version: int, safe: Collection[ShardId], *, is_awaited: bool
+    ) -> SyncPools | None:
+        """The next request, if one is needed. `safe`: shards whose transactions don't depend on this slave.
+
+        Unless the slave's confirmation `is_awaited`, new transactions wait for the next sweep. Many are mined first.
+        """
+        is_due = is_awaited or safe or self.wanted or self.must_ask or not self.is_swept
+        if not is_due or self.asked is not None or self._number is None:
             return None
         keep = list(self._take_unsent())
         forget: list[Placed] = []
@@ -111,6 +122,7 @@ class SyncSession:
                 forget = self._take_unneeded(safe)
         if keep or forget or self.wanted or self.must_ask:
             self.asked = SyncPools(self._number, now_ms, keep, forget, self.wanted[:WANTED_MAX])
+            self._asked_ms = now_ms
             return self.asked
         self.confirmed = self._sent
         return None

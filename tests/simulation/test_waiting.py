@@ -26,7 +26,13 @@ BUGS = {
         "True",
         EARLY,
     ),
-    "counts its own host": (WaitingMachine, "_apart", "return far", "pass", EARLY),
+    "counts its own host": (
+        WaitingMachine,
+        "_apart",
+        "self._places[each].host != own.host",
+        "each != self._name",
+        EARLY,
+    ),
     "confirms a part": (SyncSession, "request", "not any(self._unsent.values())", "True", EARLY),
     "serves a former leader": (
         WaitingMachine,
@@ -83,9 +89,9 @@ BUGS = {
 
 SEEDS = {
     "counts its own host": 3,
-    "collects from a majority only": 5,
-    "hides its restart": 2,
-    "copies only new transactions": 9,
+    "collects from a majority only": 6,
+    "shows its pool before it has joined": 1,
+    "hides its restart": 48,
 }
 """The first seed to try, where 0 takes long or has another symptom."""
 
