@@ -21,7 +21,7 @@ from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView
 from quarkparsec.wire.health import ClusterHealth
-from quarkparsec.wire.operations import SetAutopilot
+from quarkparsec.wire.operations import MoveShard, RemoveSlave, Reshard, SetAutopilot
 
 POLL_MS: Final = 20
 """How often the master looks whether a move has ended, or new settings are durable."""
@@ -46,7 +46,7 @@ class MasterAutopilot:
         defaults = AutopilotSettings(bool(config.autopilot), config.max_shards or 0)
         self._autopilot: Final = Autopilot(now_ms(), defaults, machine.balancer.minute, before)
         self.hear: Final = self._autopilot.hear
-        moves.mover.lacking_room = lambda it: self._autopilot.lacking_room(machine.topology, it)
+        self.lacking_room: Final = self._autopilot.lacking_room
         self._genesis: Final = identity.genesis
         self._machine: Final = machine
         self._driver: Final = driver
@@ -82,8 +82,12 @@ class MasterAutopilot:
         if step := self._autopilot.look(now_ms(), int(time.time()), situation):
             self._task = asyncio.create_task(self._take(step))
 
-    async def give_way(self) -> None:
-        """Make way for an operator's move or split."""
+    async def give_way(self, order: MoveShard | RemoveSlave | Reshard) -> None:
+        """Make way for an operator's order. Raises Rejected instead of cancelling a copy for one that must fail."""
+        if isinstance(order, Reshard):
+            self._splits.check(order.shard_count)
+        elif self._autopilot.step:
+            self._moves.check(order)
         self._autopilot.give_way(now_ms())
         await self._end_step("an operator's request goes first")
 

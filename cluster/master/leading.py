@@ -68,7 +68,7 @@ from quarkparsec.root.states import (
 )
 from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import Topology
-from quarkparsec.types import Recipient
+from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.copies import ReadRootHashes
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced, Work
@@ -178,7 +178,7 @@ class Master:
         self._poller: Final = SourcePoller(
             identity, machine, driver, store, self._signing, self._tell_gateways
         )
-        self.moves: Final = MasterMoves(machine, driver, asking, self._tell)
+        self.moves: Final = MasterMoves(machine, driver, asking, self._tell, self._lacking_room)
         self._splits: Final = MasterSplits(machine, driver, self.moves, self._slaves)
         self._autopilot: Final = MasterAutopilot(
             identity, machine, driver, self.moves, self._splits, self._health.latest.autopilot
@@ -333,13 +333,16 @@ class Master:
 
     async def _rearrange(self, message: Operation | Reshard) -> Message:
         if isinstance(message, Reshard | MoveShard | RemoveSlave):
-            await self._autopilot.give_way()
+            await self._autopilot.give_way(message)
         if isinstance(message, Reshard):
             return await self._splits.split(message.shard_count)
         if isinstance(message, SetAutopilot):
             await self._autopilot.change(message)
             self._tell_health()
         return await self.moves.handle(message)
+
+    def _lacking_room(self, shard_id: ShardId) -> set[str]:
+        return self._autopilot.lacking_room(self._topology, shard_id)
 
     def _hide_secrets(self, urls: Iterable[str]) -> None:
         """The role in the database names sources. If their URLs may hold a secret, only this user may read it."""

@@ -19,7 +19,7 @@ from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.interfaces.effects import Tick, WakeAt
 from quarkparsec.moving.mover import Mover
-from quarkparsec.moving.plan import next_to_grow
+from quarkparsec.moving.plan import LackingRoom, check_drain, check_move, next_to_grow
 from quarkparsec.moving.states import (
     Dismiss,
     Effect,
@@ -66,8 +66,9 @@ class MasterMoves:
         driver: Driver,
         credentials: Credentials,
         tell: Callable[[str, MoveOrder], None],
+        lacking_room: LackingRoom,
     ) -> None:
-        self.mover: Final = Mover(machine.term, machine.topology)
+        self.mover: Final = Mover(machine.term, machine.topology, lacking_room)
         self._credentials: Final = credentials
         self._machine: Final = machine
         self._driver: Final = driver
@@ -90,6 +91,13 @@ class MasterMoves:
                 self.dismiss(operation.name, operation.host_leaves)
         return self.mover.view()
 
+    def check(self, order: MoveShard | RemoveSlave) -> None:
+        """Raise Rejected if an order would be refused even with no move under way."""
+        if isinstance(order, RemoveSlave):
+            check_drain(self.mover.fleet, order.name, order.host_leaves)
+        elif not self._only_leads(move := Move(order.shard_id, order.slave, order.instead_of)):
+            check_move(self.mover.fleet, move)
+
     async def settle(self) -> None:
         """Wait while a leader transfer is under way, or a shard is about to join again after a change.
 
@@ -105,7 +113,7 @@ class MasterMoves:
         """Start to move a shard. If the slave has a replica already, it will only lead. Raises Rejected."""
         if self._machine.splits:
             raise Rejected("the shards are being split; move them afterwards")
-        if not move.instead_of and move.shard_id in self._machine.topology.followed_by(move.slave):
+        if self._only_leads(move):
             self._driver.run(lambda: self._machine.prefer(now_ms(), move.shard_id, move.slave))
             log.info("%s will lead shard %d", move.slave, move.shard_id)
             return
@@ -198,6 +206,11 @@ class MasterMoves:
             self._timer.cancel()
 
     # --- within
+
+    def _only_leads(self, move: Move) -> bool:
+        return not move.instead_of and move.shard_id in self._machine.topology.followed_by(
+            move.slave
+        )
 
     def _step(self, event: Event) -> None:
         self._carry_out(self.mover.step(now_ms(), event))

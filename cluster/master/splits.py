@@ -41,14 +41,14 @@ class MasterSplits:
         """By the new number of shards."""
 
     def check(self, shard_count: int) -> None:
-        """Raise Rejected unless the shards can be split into so many now."""
+        """Raise Rejected unless the shards can be split into so many, once none is moving."""
         self._machine.role.check_produces()
         check_split(self._machine.head, shard_count)
-        self._moves.check_rest()
 
     async def split(self, shard_count: int) -> Resharded:
         """Split the shards, and wait for the root block that does it. Raises Rejected."""
         self.check(shard_count)
+        self._moves.check_rest()
         preparing = (slave.request(MakeReady(), MAKE_READY_MS) for slave in self._slaves.values())
         await asyncio.gather(*preparing, return_exceptions=True)  # it only makes the split quicker
         await self._moves.settle()

@@ -102,9 +102,10 @@ MOVES_REMEMBERED: Final = 16
 class Mover:
     """The current move, and how the last ones ended."""
 
-    def __init__(self, term: int, topology: Topology) -> None:
-        self.lacking_room: LackingRoom | None = None
-        """Set by whoever knows the disks."""
+    def __init__(
+        self, term: int, topology: Topology, lacking_room: LackingRoom | None = None
+    ) -> None:
+        self._lacking_room: Final = lacking_room
         self._term: Final = term
         self._topology = topology
         self._connected: Final[set[str]] = set()
@@ -400,7 +401,7 @@ class Mover:
     @property
     def fleet(self) -> Fleet:
         """The topology, and the slaves that are connected."""
-        return Fleet(self._topology, frozenset(self._connected), self.lacking_room)
+        return Fleet(self._topology, frozenset(self._connected), self._lacking_room)
 
     def _check_rest(self) -> None:
         if self.under_way:

@@ -1,7 +1,5 @@
 """When the master replaces, levels and splits by itself, and what it says while it doesn't."""
 
-from functools import partial
-
 import pytest
 
 from quarkparsec.wire.autopilot import AutopilotSettings
@@ -145,6 +143,5 @@ def test_a_drain_avoids_a_slave_that_is_empty_because_its_disk_is_full():
     world = settled(on_hosts(1, 1, 1, 1, 1), 1)
     world.disks["d"] = 200 * MB
     world.run(10)
-    world.mover.lacking_room = partial(world.autopilot.lacking_room, world.topology)
     world.mover.dismiss(0, "c0")
     assert world.mover.state.move.target == "e0"

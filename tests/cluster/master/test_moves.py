@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from itertools import chain, repeat
 from pathlib import Path
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -16,13 +18,23 @@ from cluster.configuration.cluster_file import SlaveConfig
 from cluster.runtime.driver import now_ms
 from cluster.runtime.exit_status import Removed
 from cluster.slave.process import run_slave
+from cluster.slave.shard_copy import ShardCopy
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.moving.states import Deferred
+from quarkparsec.placement.autopilot import Autopilot
+from quarkparsec.placement.planner import Step
 from quarkparsec.root.topology import Move
 from quarkparsec.types import Hash32
 from quarkparsec.wire import session
 from quarkparsec.wire.moves import CopyCaughtUp, MoveStage
-from quarkparsec.wire.operations import AddSlave, MoveShard, ReadMoves, RemoveSlave, Reshard
+from quarkparsec.wire.operations import (
+    AddSlave,
+    MoveShard,
+    ReadMoves,
+    RemoveSlave,
+    Reshard,
+    SetAutopilot,
+)
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.bus.peers import Recorder
 from tests.cluster.free_port import free_port
@@ -101,6 +113,29 @@ def test_an_order_waits_for_a_shard_that_is_held_for_a_leader_transfer(
             await obeying
             await until(lambda: not master.moves.mover.under_way)
             assert machine.head.shard_count == 8 or cluster.holders[2] == "slave-1"
+
+    run_steadily(scene())
+
+
+@pytest.mark.slow
+def test_only_an_order_that_can_succeed_cancels_the_autopilots_copy(tmp_path, monkeypatch):
+    step = Step(Move(2, "slave-1"), "slave-0", "it is a test")
+    monkeypatch.setattr("quarkparsec.placement.autopilot.ARRIVAL_MS", 0)
+    monkeypatch.setattr(Autopilot, "_choose", Mock(side_effect=chain([step], repeat(""))))
+    monkeypatch.setattr(ShardCopy, "make", lambda _: asyncio.Event().wait())
+
+    async def scene():
+        async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
+            master, mover = cluster.master, cluster.master.moves.mover
+            await master._obey(SetAutopilot(is_on=True))
+            await until(lambda: mover.under_way)
+            for order in (MoveShard(9, "slave-1"), RemoveSlave("nobody"), Reshard(6)):
+                with pytest.raises(Rejected):
+                    await master._obey(order)
+                assert mover.under_way == "shard 2 is moving to slave-1"
+            await master._obey(MoveShard(1, "slave-0"))
+            assert mover.statuses[0].reason == "an operator's request goes first"
+            assert mover.under_way == "shard 1 is moving to slave-0"
 
     run_steadily(scene())
 

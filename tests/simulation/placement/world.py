@@ -97,7 +97,10 @@ class World:
     def _elect(self, status, view):
         self.minute = LastMinute(0, Cores())
         self.autopilot = Autopilot(self._now_ms, self._defaults, self.minute, view)
-        self.health, self.mover = HealthTracker(self._now_ms, status), Mover(1, self.topology)
+        self.health = HealthTracker(self._now_ms, status)
+        self.mover = Mover(
+            1, self.topology, lambda it: self.autopilot.lacking_room(self.topology, it)
+        )
 
     def _tick(self):
         present = self.present
