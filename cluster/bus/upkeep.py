@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from cluster.bus.connection import Connection
-from cluster.disk.free_space import DISK_LOW_BYTES, free_bytes
+from cluster.disk.free_space import free_bytes
 from cluster.disk.last_backup import last_backup_s
 from quarkparsec.wire.health import Upkeep
 
@@ -23,11 +23,10 @@ def read_upkeep(
     producers: tuple[bytes, ...] | None = None,
 ) -> Upkeep:
     """`name`: the folder of a process with databases, which may be on another disk."""
-    free = DISK_LOW_BYTES
+    free = None
     with contextlib.suppress(OSError):  # the folder is gone, which its process reports
         free = min(map(free_bytes, {data_dir, data_dir / name}))
-    low = free if free < DISK_LOW_BYTES else None
-    return Upkeep(low, last_backup_s(data_dir), certificate_until_s, producers)
+    return Upkeep(free, last_backup_s(data_dir), certificate_until_s, producers)
 
 
 def tell_upkeep(master: Connection | None, upkeep: Upkeep) -> None:

@@ -19,9 +19,6 @@ DISK_RESERVE_BYTES: Final = 128 * 2**20
 """A process refuses new work when its disk has less room than this. What it has accepted still fits, and so do
 LevelDB's compactions: the pools of two shards, or the tables that four databases merge at once."""
 
-DISK_LOW_BYTES: Final = 2**30
-"""Operators are warned of a disk with less room than this."""
-
 _MEGABYTE: Final = 2**20
 
 

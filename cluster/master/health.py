@@ -102,7 +102,6 @@ class HealthMonitor:
         if isinstance(message, SlaveReport) and role is Role.SLAVE:
             process = ProcessId("slave", name)
             self._tracker.hear_of_replicas(name, head, message.replicas, connection.release)
-            self._tracker.hear_of_disk(process, message.free_bytes)
         elif isinstance(message, StandbyReport) and role is Role.MASTER:
             process = ProcessId("master", name)
             self._tracker.hear(

@@ -24,7 +24,7 @@ from cluster.bus.connection import Connection, listen
 from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
 from cluster.bus.upkeep import read_upkeep, tell_upkeep
-from cluster.disk.free_space import check_room, free_bytes, shortage
+from cluster.disk.free_space import check_room, shortage
 from cluster.limits import REPORT_MS
 from cluster.runtime.core_meter import CoreMeter
 from cluster.runtime.driver import clock_ahead_ms, now_ms
@@ -263,8 +263,7 @@ class Slave:
         self._shortage = condition.shortage
         replicas, cores = self.registry.report(), self._core_meter.read()
         tell_upkeep(master, read_upkeep(self.registry.folders.path.parent, self._name))
-        free = free_bytes(self.registry.folders.path)
-        self.tell_master(SlaveReport(replicas, condition, self._address, cores, self._zone, free))
+        self.tell_master(SlaveReport(replicas, condition, self._address, cores, self._zone))
 
     def _check_belongs(self, peer: Peer) -> None:
         """Raise Rejected for a slave that isn't in the known topology."""

@@ -32,7 +32,13 @@ from quarkparsec.root.load.minute import WINDOW_MS, LastMinute
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView, StepView
-from quarkparsec.wire.health import ClusterHealth, ReplicaReport, ReplicaStage, SlaveReport
+from quarkparsec.wire.health import (
+    ClusterHealth,
+    ReplicaReport,
+    ReplicaStage,
+    SlaveReport,
+    Upkeep,
+)
 
 LOOK_MS: Final = 2_000
 """The time between two looks. By then, the slaves have reported what the last step has led to."""
@@ -105,6 +111,7 @@ class Autopilot:
         self._steps: Final = deque(before.steps, maxlen=STEPS_SHOWN)
         self._waiting = ""
         self._reports: Final[dict[str, SlaveReport]] = {}
+        self._upkeep: Mapping[str, Upkeep] = {}
         self._away_since_ms: dict[str, int] = {}
         self._fit_from_ms: dict[str, int] = {}
         self._lost: Set[str] = frozenset()
@@ -156,6 +163,7 @@ class Autopilot:
         settings = self.settings(situation.topology)
         self._watch_slaves(now_ms, now_s, situation.status, settings)
         self._watch_load(now_ms, situation)
+        self._upkeep = {each.name: each.upkeep for each in situation.status.processes}
         if not settings.is_on or self.step or situation.is_changing or now_ms < self._look_ms:
             return None
         self._look_ms = now_ms + LOOK_MS
@@ -239,11 +247,12 @@ class Autopilot:
 
     def _disks(self, topology: Topology) -> tuple[dict[ShardId, int], dict[str, int]]:
         """The size of each shard, and the least free space that a slave of each host reports."""
-        reports = self._reports
+        heard = self._reports.keys() & self._upkeep.keys()
         free = [
             (free_bytes, each.host)
             for each in topology.slaves
-            if each.name in reports and (free_bytes := reports[each.name].free_bytes) is not None
+            if each.name in heard
+            and (free_bytes := self._upkeep[each.name].free_bytes) is not None
         ]
         sizes = {each.shard_id: each.size_bytes for each in self._leading()}
         return sizes, {host: free_bytes for free_bytes, host in sorted(free, reverse=True)}

@@ -56,7 +56,6 @@ class _Present:
     attached: dict[ShardId, tuple[str, ...] | None] = field(default_factory=dict)
     unreachable: tuple[str, ...] = ()
     lossy: tuple[str, ...] = ()
-    free_bytes: int | None = None
 
 
 class HealthTracker:
@@ -115,10 +114,6 @@ class HealthTracker:
         present = self._present[ProcessId("slave", slave)]
         present.unreachable, present.lossy = unreachable, lossy
 
-    def hear_of_disk(self, process: ProcessId, free_bytes: int | None) -> None:
-        """A process that has just reported has this much free space."""
-        self._present[process].free_bytes = free_bytes
-
     def hear_of_upkeep(self, name: str, upkeep: Upkeep) -> None:
         """A process has said what an operator must look after."""
         self._upkeep[name] = upkeep
@@ -169,15 +164,7 @@ class HealthTracker:
         present = self._present.get(process)
         if present is not None:
             links = present.unreachable, present.lossy
-            return ProcessView(
-                *process,
-                present.leads,
-                present.lag,
-                None,
-                present.release,
-                *links,
-                free_bytes=present.free_bytes,
-            )
+            return ProcessView(*process, present.leads, present.lag, None, present.release, *links)
         since_s = None if before is None else before.away_since_s
         return ProcessView(
             *process, leads=False, lag=0, away_since_s=now_s if since_s is None else since_s

@@ -93,8 +93,6 @@ class SlaveReport(Struct, frozen=True, tag=True):
     cores: CoreUse | None = None
     zone: str | None = None
     """The zone of its host, or "". A slave of release 0.9.0 tells none."""
-    free_bytes: CountField | None = None
-    """The free space on its disk."""
 
 
 class StandbyReport(Struct, frozen=True, tag=True):
@@ -106,8 +104,8 @@ class StandbyReport(Struct, frozen=True, tag=True):
 class Upkeep(Struct, frozen=True, tag=True):
     """From every process to the leading master: what an operator must look after. Times are seconds since 1970."""
 
-    low_disk_bytes: CountField | None = None
-    """The free space on its disk, if that is little."""
+    free_bytes: CountField | None = None
+    """The free space on its disk."""
     backed_up_s: CountField = 0
     """When the last backup was made from its data directory; 0 if none was."""
     certificate_until_s: int | None = None
@@ -149,8 +147,6 @@ class ProcessView(Struct, frozen=True, array_like=True):
     """For a slave: the processes whose link with it loses packets."""
     host: str = ""
     zone: str = ""
-    free_bytes: int | None = None
-    """For a slave: the free space on its disk."""
     upkeep: Upkeep = Upkeep()
     """What it has said last, even if it is away."""
 
@@ -186,13 +182,13 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
         """When the last backup was made on any host; 0 if none was."""
         return max((each.upkeep.backed_up_s for each in self.processes), default=0)
 
-    def low_disk_bytes(self, process: ProcessView) -> int | None:
-        """The free space of a process, if that is little. For one that is away, others on its host know better."""
+    def free_bytes(self, process: ProcessView) -> int | None:
+        """The free space of a process. For one that is away, others on its host know better."""
         if process.away_since_s is not None:
             for each in self.processes:
                 if each.host == process.host and each.kind != "etcd" and each.away_since_s is None:
-                    return each.upkeep.low_disk_bytes
-        return process.upkeep.low_disk_bytes
+                    return each.upkeep.free_bytes
+        return process.upkeep.free_bytes
 
     @property
     def unfinalized_bytes(self) -> int:

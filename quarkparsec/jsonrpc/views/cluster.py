@@ -5,7 +5,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock, ShardBlock
 from quarkparsec.chain.rules import ChainRules, rules_in_force
@@ -20,6 +20,9 @@ from quarkparsec.wire.health import ClusterHealth, ProcessView, ReplicaView, Sta
 from quarkparsec.wire.members import Certification
 from quarkparsec.wire.network import TenureStatus
 from quarkparsec.wire.operations import ClockStatus, DrainView, Moves, MoveView
+
+DISK_LOW_BYTES: Final = 2**30
+"""Operators are warned of a disk with less room than this."""
 
 
 def cluster_view(
@@ -108,7 +111,7 @@ def places_view(processes: Iterable[ProcessView]) -> dict[str, Any]:
         each.name: {
             "host": each.host or None,
             "zone": each.zone or None,
-            "freeBytes": None if each.free_bytes is None else quantity(each.free_bytes),
+            "freeBytes": None if (free := each.upkeep.free_bytes) is None else quantity(free),
         }
         for each in processes
     }
@@ -187,8 +190,8 @@ def processes_view(status: ClusterHealth, producer: bytes | None) -> list[dict[s
             "unreachable": list(each.unreachable),
             "lossy": list(each.lossy),
             "lowDiskBytes": None
-            if (low := status.low_disk_bytes(each)) is None
-            else quantity(low),
+            if (free := status.free_bytes(each)) is None or free >= DISK_LOW_BYTES
+            else quantity(free),
             "certificateExpires": _moment(each.upkeep.certificate_until_s),
             "lacksProducerKey": each.lacks_key(producer),
         }

@@ -18,7 +18,13 @@ from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import first_topology
 from quarkparsec.wire import moves
 from quarkparsec.wire.autopilot import AutopilotSettings
-from quarkparsec.wire.health import Condition, ReplicaReport, ReplicaStage, SlaveReport
+from quarkparsec.wire.health import (
+    Condition,
+    ReplicaReport,
+    ReplicaStage,
+    SlaveReport,
+    Upkeep,
+)
 from quarkparsec.wire.routing import CoreUse, Tally
 
 TICK_S = 10
@@ -157,9 +163,8 @@ class World:
                 self.disks[hosts[name]] - used[hosts[name]],
                 CoreUse(0.1, self.idle_cores),
             )
-            self.autopilot.hear(
-                name, SlaveReport(replicas[name], Condition(), None, cores, "", free)
-            )
+            self.autopilot.hear(name, SlaveReport(replicas[name], Condition(), None, cores))
+            self.health.hear_of_upkeep(name, Upkeep(free))
             self.health.hear_of_replicas(name, 0, replicas[name])
 
     def _copy(self):
