@@ -16,7 +16,8 @@ from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import CONFIG_FILE, MasterConfig, save_config
 from cluster.disk.leveldb import LevelDBStore
 from cluster.master.etcd import Etcd, delete, load_access
-from cluster.master.etcd_log import EtcdLog
+from cluster.master.etcd_log import Deposed, EtcdLog
+from cluster.master.health import HealthMonitor
 from cluster.master.log_tools import leave_log, refill_log
 from cluster.master.loss_watch import LossWatch
 from cluster.master.process import run_master
@@ -253,3 +254,26 @@ def test_a_master_whose_host_loses_packets_lets_others_take_over_first(
             await until(lambda: watch.topology is not None)  # it goes on with the same watch
 
     run_steadily(scene())
+
+
+def test_a_master_that_leads_again_knows_since_when_slaves_are_away(identity, monkeypatch):
+    monitors, inherited = [], []
+
+    def monitor(*arguments):
+        monitors.append(HealthMonitor(*arguments))
+        inherited.append(monitors[-1].latest)
+        return monitors[-1]
+
+    async def lose_the_lease(*_):
+        await until(lambda: monitors[-1].latest.processes)
+        raise Deposed("its lease has ended")
+
+    async def scene():
+        async with running(identity, "master-0"):
+            await until(lambda: any(each.latest.processes for each in monitors[:-1]))
+
+    monkeypatch.setattr("cluster.master.process.HealthMonitor", monitor)
+    monkeypatch.setattr("cluster.master.leadership.Leadership.keep", lose_the_lease)
+    run_steadily(scene())
+    slaves = [each for each in inherited[-1].processes if each.kind == "slave"]
+    assert [bool(each.away_since_s) for each in slaves] == [True, True]

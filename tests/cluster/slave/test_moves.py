@@ -17,6 +17,7 @@ from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.queries.accounts import ReadAccount
 from quarkparsec.queries.table import read_response
 from quarkparsec.root.topology import Move
+from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import ShardId
 from tests.cluster.moving_cluster import MovingCluster, running, until
 from tests.cluster.one_loop import ALICE, BOB, admit, make_identity, transfer
@@ -135,6 +136,35 @@ def test_a_move_that_fails_leaves_everything_as_it_was(
             await until(lambda: folders(tmp_path / "slave-1") == ["shard-0001", "shard-0003"])
             await pay(cluster, 0)
             await until(lambda: height(cluster) > 0)
+
+    run_steadily(scene())
+
+
+@pytest.mark.slow
+def test_the_copy_of_an_idle_shard_ends_at_its_sources_last_root_block(tmp_path, monkeypatch):
+    """Otherwise the shard's other replicas would be ahead of it, and couldn't follow it."""
+    make, settle, reached = shard_copy.ShardCopy.make, BlockReplayer.settle, []
+    monkeypatch.setattr(shard_copy, "FOLLOW_INTERVAL_MS", 10**9)
+    monkeypatch.setattr(
+        BlockReplayer, "settle", lambda it: (reached.append(it.root.epoch), settle(it))
+    )
+
+    async def scene():
+        async with running(identity(tmp_path)) as cluster:
+
+            async def make_and_fall_behind(copy):
+                await make(copy)
+                before = await balance(cluster)
+                await pay(cluster, 0)
+                while await balance(cluster) == before:  # noqa: ASYNC110 - nobody tells
+                    await asyncio.sleep(0.02)
+                reached.append(cluster.router.root.head().number)
+                await cluster.router.request(ReadAccount(bytes(19) + b"\3", reached[-1]))
+
+            monkeypatch.setattr(shard_copy.ShardCopy, "make", make_and_fall_behind)
+            assert await cluster.move(3, "slave-0") == ""
+            by_source, by_copy = reached
+            assert height(cluster, 3) < by_source <= by_copy
 
     run_steadily(scene())
 
