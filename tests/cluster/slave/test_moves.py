@@ -142,7 +142,7 @@ def test_a_move_that_fails_leaves_everything_as_it_was(
 
 @pytest.mark.slow
 def test_the_copy_of_an_idle_shard_ends_at_its_sources_last_root_block(tmp_path, monkeypatch):
-    """Otherwise the shard's other replicas would be ahead of it, and couldn't follow it."""
+    """A replica that has applied a later root block couldn't follow the copy."""
     make, settle, reached = shard_copy.ShardCopy.make, BlockReplayer.settle, []
     monkeypatch.setattr(shard_copy, "FOLLOW_INTERVAL_MS", 10**9)
     monkeypatch.setattr(
