@@ -22,6 +22,7 @@ import click
 import uvloop
 
 from cluster.bus.identity import Identity, load_identity
+from cluster.command_line.command import Command, Group
 from cluster.command_line.options import log_options
 from cluster.command_line.progress import progress_to_launcher
 from cluster.configuration.cluster_file import load_config
@@ -139,12 +140,17 @@ def etcd(config: Path, logs: LogOptions, name: str) -> None:
         run_etcd_member(config, name, logs.level)
 
 
-@main.group()
+@main.group(cls=Group, examples=["log refill --config data/cluster.json --name master-0"])
 def log() -> None:
     """Repair or leave the masters' log in etcd. All masters must be stopped."""
 
 
-@log.command()
+@log.command(
+    cls=Command,
+    short_help="Continue the log in an etcd that has lost it",
+    examples=["log refill --config data/cluster.json --name master-0"],
+    usual="--config --name",
+)
 @config_option
 @log_options
 @name_option
@@ -161,7 +167,12 @@ def refill(config: Path, logs: LogOptions, name: str) -> None:
     )
 
 
-@log.command()
+@log.command(
+    cls=Command,
+    short_help="Let one master go on without etcd",
+    examples=["log leave --config data/cluster.json --name master-0"],
+    usual="--config --name",
+)
 @config_option
 @log_options
 @name_option

@@ -1,4 +1,6 @@
-"""Command lines that end alike.
+"""Command lines that explain themselves and end alike.
+
+A command's help begins with examples, and shows its usual options before the others.
 
 A command that cannot do what it was asked to prints one line to standard error, `Error: ` and the reason. As with
 grep and diff, status 1 means "no": a rule forbids it, or the data is damaged. Status 2 means that it could not be
@@ -9,6 +11,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
+from textwrap import indent
 from typing import Any, Final
 
 import click
@@ -23,6 +26,9 @@ CONTEXT_SETTINGS: Final = {
     "max_content_width": 100,
 }
 
+USUAL: Final = "Options"
+"""The heading of a command's usual options."""
+
 
 class NotTried(click.ClickException):
     """The command could not do its work, for a reason outside it."""
@@ -36,7 +42,22 @@ class WrongRelease(click.ClickException):
     exit_code = INCOMPATIBLE
 
 
-class Switch(click.Option):
+class Option(click.Option):
+    """An option that the help shows under a `heading`, unless it is a usual one, and with how long it `lasts`."""
+
+    def __init__(
+        self, names: Sequence[str], heading: str = "", lasts: str = "", **options: Any
+    ) -> None:
+        super().__init__(names, **options)
+        self.heading: Final = heading
+        self.lasts: Final = lasts
+
+    def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
+        record = super().get_help_record(ctx)
+        return (record[0], f"{record[1]} [{self.lasts}]") if record and self.lasts else record
+
+
+class Switch(Option):
     """An option that means true if it stands alone, as in Go. Only a truth value after it belongs to it."""
 
     def __init__(self, names: Sequence[str], **options: Any) -> None:
@@ -54,8 +75,39 @@ class Switch(click.Option):
 class Command(click.Command):
     """A command whose expected errors are told in one line."""
 
-    def __init__(self, name: str | None, **options: Any) -> None:
+    def __init__(
+        self, name: str | None, examples: Sequence[str] = (), usual: str = "", **options: Any
+    ) -> None:
+        """`examples`: what follows `quarkparsec`. `usual`: the flags that most users need; by default all."""
         super().__init__(name, context_settings=CONTEXT_SETTINGS, **options)
+        self.examples: Final = [f"quarkparsec {each}" for each in examples]
+        self._usual: Final = usual.split()
+
+    def sections(self) -> dict[str, list[click.Option]]:
+        """The options by their headings, the usual ones first."""
+        shown = {
+            it.opts[0]: it for it in self.params if isinstance(it, click.Option) and not it.hidden
+        }
+        sections = {USUAL: [shown.pop(flag) for flag in self._usual or list(shown)]}
+        for option in sorted(shown.values(), key=lambda it: not getattr(it, "heading", "")):
+            sections.setdefault(getattr(option, "heading", "") or "More options", []).append(
+                option
+            )
+        return sections
+
+    def format_help(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        if self.examples:
+            formatter.write_heading("Examples" if self.examples[1:] else "Example")
+            formatter.write(indent("\n".join(self.examples), "  ") + "\n\n")
+        super().format_help(ctx, formatter)
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        for heading, options in self.sections().items():
+            listed = [*options, self.get_help_option(ctx) if heading == USUAL else None]
+            with formatter.section(heading):
+                formatter.write_dl(
+                    [row for it in listed if it and (row := it.get_help_record(ctx))]
+                )
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         for option in self.params:
@@ -79,6 +131,10 @@ class Command(click.Command):
 
 class Group(Command, click.Group):
     """A command with subcommands, which end in the same way."""
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        self.format_commands(ctx, formatter)
+        super().format_options(ctx, formatter)
 
 
 def confirm(question: str = "Go on?", *, yes: bool) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
+from click.shell_completion import CompletionItem
 
 from cluster import GENESIS_FILES
 from cluster.limits import START_TIMEOUT_MS
@@ -40,6 +41,13 @@ class GenesisPath(UserPath):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         included = {path.stem: path for path in GENESIS_FILES.glob("*.json")}
         return super().convert(included.get(value, value), param, ctx)
+
+    def shell_complete(
+        self, ctx: click.Context, param: click.Parameter, incomplete: str
+    ) -> list[CompletionItem]:
+        names = sorted(path.stem for path in GENESIS_FILES.glob("*.json"))
+        found = [CompletionItem(name) for name in names if name.startswith(incomplete)]
+        return found + super().shell_complete(ctx, param, incomplete)
 
 
 data_dir_option: Final = click.option(

@@ -25,7 +25,7 @@ LUA_EXAMPLES: Final = (ROOT / "cluster" / "examples").resolve()
 _EXAMPLES: Final = {path.stem: path for path in sorted(LUA_EXAMPLES.glob("*.lua"))}
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["compile-lua --example token", "compile-lua escrow.lua"])
 @click.argument("file", type=UserPath(), required=False)
 @click.option(
     "--example", type=click.Choice(list(_EXAMPLES)), help="Compile this example instead of a file."

@@ -10,6 +10,7 @@ from pkgutil import resolve_name
 from typing import Final
 
 import click
+from click.shell_completion import CompletionItem
 
 from cluster.command_line.command import Group
 from quarkparsec.versions import RELEASE
@@ -44,20 +45,91 @@ SUBCOMMANDS: Final = {
     "restore": "cluster.commands.backups.restore:main",
     "repair": "cluster.commands.operating.repair:main",
     "log": "cluster.__main__:log",
+    "completion": "cluster.commands.completion:main",
 }
+
+TASKS: Final = {
+    "Run a chain": {
+        "run": "Run a cluster on this machine",
+        "new-genesis": "Create a genesis file for a chain of your own",
+        "status": "Show how a cluster is doing, and what to do about it",
+    },
+    "Develop and test": {
+        "send": "Send one transaction, and wait for its receipt",
+        "compile-lua": "Check a contract in Lua, and print its ABI and bytecode",
+        "loadtest": "Measure how fast a node commits transactions",
+    },
+    "Use more hosts and shards": {
+        "new-cluster": "Write the files for a cluster on several hosts",
+        "run-host": "Run this host's part of a cluster, or join one",
+        "retire-host": "Take a host out of the cluster for good",
+        "run-slave": "Add a slave to a running cluster",
+        "autopilot": "Let the cluster place its replicas itself, or pause that",
+        "reshard": "Double the number of shards",
+        "rebalance": "Move shards to even out the slaves' load",
+    },
+    "Govern a chain": {
+        "change-rules": "Change the fork, limits, fees, permissions or members",
+        "add-key": "Give a cluster a member's or the producer's key",
+        "handover": "Change which cluster produces the blocks",
+        "pause": "Pause or resume a follower",
+    },
+    "Control access": {
+        "new-token": "Print a token with which a user may use JSON-RPC",
+        "withdraw-token": "Withdraw a token, or all of a user's",
+        "replace-secrets": "Replace the cluster's secrets while it runs",
+    },
+    "Back up and check": {
+        "backup": "Back up a running or stopped cluster",
+        "export-genesis": "Write the state as the genesis file of a new chain",
+        "audit": "Check every hash and balance in a cluster's databases",
+        "verify": "Prove an account or a receipt without trusting the node",
+    },
+    "Recover": {
+        "restore": "Make a new cluster from a backup",
+        "repair": "Rebuild the damaged or lost database of a shard",
+        "rewind": "Take a stopped cluster back to an earlier block",
+        "confirm-clock": "Confirm the master's clock after a warning about it",
+        "log": "Repair or leave the masters' log in etcd",
+    },
+    "Set up your shell": {
+        "completion": "Print a script for completion in bash, zsh or fish",
+    },
+}
+"""The commands by what a person wants to do. Their summaries stand here, so that `--help` imports none of them."""
+
+SUMMARIES: Final = {name: text for each in TASKS.values() for name, text in each.items()}
+
+_HIDDEN: Final = {"__complete": "cluster.commands.completion:candidates"}
 
 
 class _Subcommands(Group):
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(SUBCOMMANDS)
+        return list(SUMMARIES)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        return resolve_name(SUBCOMMANDS[cmd_name]) if cmd_name in SUBCOMMANDS else None
+        place = (SUBCOMMANDS | _HIDDEN).get(cmd_name)
+        return resolve_name(place) if place else None
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        width = max(map(len, SUMMARIES))
+        for task, commands in TASKS.items():
+            with formatter.section(task):
+                formatter.write_dl([(name.ljust(width), text) for name, text in commands.items()])
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
+        if incomplete.startswith("-"):
+            run = resolve_name(SUBCOMMANDS["run"])
+            found = click.Command.shell_complete(self, ctx, incomplete)
+            found += run.shell_complete(ctx, incomplete)
+            return list({each.value: each for each in found}.values())
+        names = [name for name in SUMMARIES if name.startswith(incomplete)]
+        return [CompletionItem(name, help=SUMMARIES[name]) for name in names]
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         own = {name for option in self.get_params(ctx) for name in option.opts}
         is_bare = not args or (args[0].startswith("-") and args[0] not in own)
-        is_completing = ctx.resilient_parsing  # a shell asks for the subcommands
+        is_completing = ctx.resilient_parsing and not args  # a shell asks for the subcommands
         if is_completing or not is_bare:
             return super().parse_args(ctx, args)
         if len(args) > 2 and args[-1] in SUBCOMMANDS and not args[-2].startswith("-"):
@@ -66,13 +138,15 @@ class _Subcommands(Group):
         return super().parse_args(ctx, ["run", *args])
 
 
-@click.group(cls=_Subcommands, subcommand_metavar="[COMMAND] [ARGS]...")
+@click.group(
+    cls=_Subcommands,
+    subcommand_metavar="[COMMAND] [ARGS]...",
+    examples=[
+        "             # a chain in ./data, at http://127.0.0.1:8545",
+        "--dev        # with the methods of hardhat and anvil, for tests",
+        "run --help   # the examples and options of a command",
+    ],
+)
 @click.version_option(RELEASE, message="quarkparsec %(version)s")
 def main() -> None:
-    """A sharded EVM blockchain node. Without a command, it runs a chain.
-
-    \b
-      quarkparsec              a chain in ./data, at http://127.0.0.1:8545
-      quarkparsec --dev        with the methods of hardhat and anvil, for tests
-      quarkparsec run --help   all options
-    """
+    """A sharded EVM blockchain node. Without a command, it runs a chain."""

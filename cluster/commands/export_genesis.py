@@ -28,7 +28,9 @@ from quarkparsec.root.store import RootStore
 UNFINISHED_PREFIX: Final = "unfinished-export-"
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command, examples=["export-genesis --output next-chain.json"], usual="--output --data-dir"
+)
 @data_dir_option
 @click.option(
     "--block",

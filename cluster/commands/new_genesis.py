@@ -109,7 +109,11 @@ class _Gift(ValueType[Gift]):
             self.fail(str(error), param, ctx)
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=["new-genesis --chain-id 4242 --faucet --output chain.json"],
+    usual="--output --chain-id --shards --fund --faucet --free-gas --base",
+)
 @click.option(
     "--chain-id",
     type=int,

@@ -84,7 +84,11 @@ from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=["run", "run --dev", "run --genesis chain.json --data-dir my-chain --port 9545"],
+    usual="--data-dir --genesis --dev --in-memory --rpc-port --host --shards --replicas --follow --clean",
+)
 @click.option(
     "--genesis",
     type=GenesisPath(),

@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from inspect import cleandoc
 
 import click
 
-from cluster.commands.entry import SUBCOMMANDS, main
-from references.markdown import escaped, one_line, quoted, summary, table
+from cluster.command_line.command import USUAL, Command
+from cluster.commands.entry import SUBCOMMANDS, TASKS, main
+from references.markdown import escaped, one_line, quoted, table
 
 
 def overview() -> str:
-    """A table with one row for each command."""
+    """A table with one row for each command, grouped as in `--help`."""
     rows = [
-        (f"[`{name}`](#{name.replace(' ', '-')})", _prose(summary(command.help)))
-        for name, command in _commands(main, "quarkparsec")
+        ("" if index else f"**{task}**", f"[`{name}`](#quarkparsec-{name})", text)
+        for task, commands in TASKS.items()
+        for index, (name, text) in enumerate(commands.items())
     ]
-    return table(("command", "what it does"), rows)
+    return table(("task", "command", "what it does"), rows)
 
 
 def details() -> str:
@@ -25,28 +28,33 @@ def details() -> str:
     return "\n".join(_section(name, command) for name, command in _commands(main, "quarkparsec"))
 
 
-def _commands(group: click.Group, prefix: str) -> Iterator[tuple[str, click.Command]]:
+def _commands(group: click.Group, prefix: str) -> Iterator[tuple[str, Command]]:
     """The commands of a group and of its inner groups, each with its whole name."""
     context = click.Context(group)
     for name in group.list_commands(context):
         command = group.get_command(context, name)
+        if isinstance(command, Command):
+            yield f"{prefix} {name}", command
         if isinstance(command, click.Group):
             yield from _commands(command, f"{prefix} {name}")
-        elif command is not None:
-            yield f"{prefix} {name}", command
 
 
-def _section(name: str, command: click.Command) -> str:
+def _section(name: str, command: Command) -> str:
     context = click.Context(command, show_default=True)
     usage = " ".join([name, *command.collect_usage_pieces(context)])
-    paragraphs = [_prose(one_line(each)) for each in (command.help or "").split("\n\n")]
-    rows = [
-        _row(option, context)
-        for option in command.params
-        if isinstance(option, click.Option) and not option.hidden
-    ]
-    options = table(("option", "meaning", "default"), rows)
-    return "\n\n".join([f"## {name}", f"`{usage}`", *paragraphs, options])
+    parts = [f"## {name}", _code("\n".join(command.examples)), f"`{usage}`"]
+    for each in cleandoc(command.help or "").split("\n\n"):
+        parts.append(_code(each.lstrip("\b\n")) if "\b" in each else _prose(one_line(each)))
+    rows = []
+    for heading, options in command.sections().items():
+        rows += [] if heading == USUAL else [(f"**{heading}**", "", "")]
+        rows += [_row(option, context) for option in options]
+    parts += [table(("option", "meaning", "default"), rows).rstrip()] if rows else []
+    return "\n\n".join(parts) + "\n"
+
+
+def _code(lines: str) -> str:
+    return f"```sh\n{lines}\n```"
 
 
 def _row(option: click.Option, context: click.Context) -> tuple[str, str, str]:

@@ -24,7 +24,7 @@ LIFETIME_DAYS_MAX: Final = 36_500
 _DAY_S: Final = 86_400
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["new-token ann --expires-in 90d"])
 @click.argument("user")
 @click.option(
     "--permissions",

@@ -57,7 +57,7 @@ class NewSecrets(NamedTuple):
     of_admin: bytes
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["replace-secrets"])
 @click.argument("step", type=click.Choice(["new", *_DONE]), required=False)
 @click.argument("file", type=UserPath(), required=False)
 @data_dir_option

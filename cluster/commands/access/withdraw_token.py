@@ -28,7 +28,7 @@ from quarkparsec.jsonrpc.users import (
 )
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["withdraw-token --user ann"], usual="--user --data-dir")
 @click.argument("token", required=False)
 @click.option("--user", help="Withdraw all tokens that this user has been given so far.")
 @click.option(

@@ -32,7 +32,7 @@ _ALWAYS_COUNTED: Final = ("root blocks", "shard blocks", "states", "blocks run a
 """Programs find these fields even if there was nothing of the kind to check."""
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["audit", "audit --all"])
 @data_dir_option
 @click.option(
     "--epoch",

@@ -61,7 +61,11 @@ class _Destination(UserPath):
         return path
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=["backup chain.backup", "backup --verify chain.backup"],
+    usual="--data-dir --verify",
+)
 @click.argument("path", type=_Destination())
 @data_dir_option
 @click.option(

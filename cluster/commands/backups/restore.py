@@ -64,7 +64,11 @@ class WantedShape(NamedTuple):
     rpc_port: int | None = None
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=["restore chain.backup --data-dir restored"],
+    usual="--data-dir --replicas --rpc-port",
+)
 @click.argument("path", type=UserPath(), metavar="BACKUP")
 @data_dir_option
 @click.option(

@@ -42,7 +42,11 @@ _PAUSED: Final = (
 )
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=["handover http://10.0.0.2:8545", "handover --appoint --owner-key owner.key"],
+    usual="--address --appoint --owner-key --signature --yes --data-dir",
+)
 @click.argument("url", type=Url(), required=False)
 @click.option(
     "--address",

@@ -17,7 +17,9 @@ SETTLE_WAIT_S: Final = 120
 """How long the command waits for the block ranges that are being imported. They may need a shard that is away."""
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command, examples=["pause --data-dir follower", "pause --data-dir follower --resume"]
+)
 @click.option("--resume", is_flag=True, help="Follow and sign again.")
 @data_dir_option
 def main(resume: bool, data_dir: Path) -> None:

@@ -28,7 +28,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.types import ShardId
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["rewind 1200 --data-dir follower --dry-run"])
 @click.argument("block", type=click.IntRange(0, 2**61), required=False)
 @click.option("--dry-run", is_flag=True, help="Only show which receipts would go.")
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")

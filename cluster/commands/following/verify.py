@@ -70,7 +70,14 @@ _OFFLINE: Final[dict[str, type[SavedReceipt | MemberEvidence]]] = {
 """The files that need no node, by their kind."""
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=[
+        "verify --account 0x70997970C51812dc3A010C7d01b50e0d17dc79C8",
+        "verify receipt.json --genesis chain.json",
+    ],
+    usual="--account --receipt --url --genesis --save",
+)
 @click.argument("evidence", type=UserPath(), required=False)
 @data_dir_option
 @click.option(

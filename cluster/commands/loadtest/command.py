@@ -42,7 +42,11 @@ from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 MNEMONIC_ACCOUNTS: Final = 10
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=["loadtest --transactions 2000", "loadtest --kind erc20 --cross-shard 50"],
+    usual="--url --data-dir --transactions --kind --cross-shard --json",
+)
 @url_options("JSON-RPC URL of the node.")
 @transactions_option(10_000)
 @senders_option

@@ -46,7 +46,11 @@ def _signer_option(
     return click.option(f"--external-signer.{name}", name.replace("-", "_"), type=kind, help=words)
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=["add-key member --new", "add-key producer --file chain.producer.key"],
+    usual="--new --file --password-file --data-dir",
+)
 @click.argument("role", type=click.Choice(("member", "producer")))
 @click.option(
     "--file",

@@ -28,7 +28,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | N
     return time_ms // 1_000
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["autopilot on --max-shards 16", "autopilot pause"])
 @click.argument(
     "switch", type=click.Choice(["on", "pause", "off"]), required=False, metavar="[on|pause]"
 )

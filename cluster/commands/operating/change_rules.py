@@ -123,7 +123,14 @@ class _Number(ValueType[int]):
         return number
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=[
+        "change-rules --gas-limit 60000000 --dry-run",
+        "change-rules --proposal proposal-1.txt \\\n  --signature @bank-a.sig --signature @bank-b.sig",
+    ],
+    usual="--gas-limit --fork --at-block --dry-run --yes --data-dir",
+)
 @click.option("--gas-limit", type=_Number(), help="Gas limit of each shard's block.")
 @click.option("--transaction-gas-limit", type=_Number(), help="Gas limit of one transaction.")
 @click.option(

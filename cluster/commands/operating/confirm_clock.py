@@ -16,7 +16,7 @@ _SHOWN_S_MAX: Final = 2**37
 """Later times have no date that every platform can print."""
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["confirm-clock --dry-run"])
 @click.option("--dry-run", is_flag=True, help="Only show the clock and the chain's time.")
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option

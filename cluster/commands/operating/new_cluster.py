@@ -56,7 +56,13 @@ from quarkparsec.root.survival import survival_text
 from quarkparsec.root.topology import first_topology
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=[
+        "new-cluster --genesis chain.json --bundle cluster.tgz \\\n  10.0.0.1 10.0.0.2 10.0.0.3"
+    ],
+    usual="--genesis --bundle --replicas --slaves --data-dir",
+)
 @click.argument("hosts", nargs=-1, required=True, metavar="ADDRESS[=ZONE]...")
 @click.option(
     "--genesis",

@@ -25,7 +25,7 @@ from quarkparsec.root.topology import Topology
 MEBIBYTE = 2**20
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["rebalance --dry-run", "rebalance --remove slave-2"])
 @data_dir_option
 @click.option(
     "--yes", "-y", is_flag=True, help="Move shards without asking. Needed without a terminal."

@@ -40,7 +40,7 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.types import Epoch, ShardId
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["repair --shard 2 --backup chain.backup"])
 @click.option(
     "--shard", type=click.IntRange(0), required=True, help="Number of the shard to repair."
 )

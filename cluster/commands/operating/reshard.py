@@ -28,7 +28,7 @@ PATIENCE_S: Final = 60.0
 SWEPT: Final = 100
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["reshard --shards 8"])
 @click.option(
     "--shards", type=int, required=True, help="Number of shards to reach, a power of two."
 )

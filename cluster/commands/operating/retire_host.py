@@ -33,7 +33,7 @@ from quarkparsec.root.survival import STANDBY_LAG_MAX, survival_text
 Result = TypeVar("Result")
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["retire-host 10.0.0.3"])
 @click.argument("host", metavar="ADDRESS")
 @click.option(
     "--yes",

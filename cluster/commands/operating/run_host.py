@@ -36,7 +36,11 @@ from cluster.runtime.logs import LogOptions
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=["run-host --bundle cluster.tgz", "run-host --bundle cluster.tgz --join"],
+    usual="--bundle --join --replace --data-dir",
+)
 @click.option(
     "--bundle",
     type=UserPath(),

@@ -36,7 +36,9 @@ from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.scalars import parse_slave_name
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command, examples=["run-slave --name slave-2"], usual="--name --data-dir --host --port"
+)
 @click.option("--name", required=True, help="Name of the slave, for example slave-2.")
 @data_dir_option
 @click.option(

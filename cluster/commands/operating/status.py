@@ -55,7 +55,7 @@ _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its 
 _IF_UNAUTHORIZED: Final = "Name the cluster by --data-dir, or put a token with qp:* into --url"
 
 
-@click.command(cls=Command)
+@click.command(cls=Command, examples=["status", "status --data-dir my-chain --watch"])
 @data_dir_option
 @click.option(
     "--url",

@@ -47,7 +47,13 @@ WEI_PER_ETHER: Final = 10**18
 VARIABLE: Final = "QUARKPARSEC_PRIVATE_KEY"
 
 
-@click.command(cls=Command)
+@click.command(
+    cls=Command,
+    examples=[
+        "send --devnet-account 0 --value 1ether \\\n  --to 0x70997970C51812dc3A010C7d01b50e0d17dc79C8"
+    ],
+    usual="--to --value --data --key-file --devnet-account --url --data-dir",
+)
 @url_options("JSON-RPC URL of the cluster, or of one shard key (…/key/<hex8>).")
 @click.option(
     "--to",
