@@ -1,9 +1,9 @@
-"""The options that say who may send and who may deploy, for `new-genesis` and `change-rules`."""
+"""The lists of who may send and who may deploy, for `new-genesis` and `change-rules`."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -43,25 +43,6 @@ class Accounts(ValueType[list[str]]):
         if not found:
             self.fail(f"{value!r} names no address", param, ctx)
         return found
-
-
-def allow_option(role: str, verb: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """The option `--allow-sender` or `--allow-deployer`."""
-    return click.option(
-        f"--allow-{role}",
-        type=Accounts(),
-        multiple=True,
-        help=f"Accounts that may {verb}, or @FILE with one in each line. Once some are listed, no others may. "
-        f"`{EVERYBODY}` empties the list. Can be repeated.",
-    )
-
-
-deny_option: Final = click.option(
-    "--deny-sender",
-    type=Accounts(),
-    multiple=True,
-    help="Accounts that may send no transactions, or @FILE with one in each line. Can be repeated.",
-)
 
 
 def edited_denials(

@@ -21,8 +21,6 @@ from cluster.command_line.options import (
 )
 from cluster.commands.allow_lists import (
     EVERYBODY,
-    allow_option,
-    deny_option,
     deployer_notes,
     edited,
     edited_denials,
@@ -34,12 +32,17 @@ from cluster.commands.members.options import (
     threshold_option,
     with_approvers,
 )
-from cluster.commands.operating.fee_options import fee_options, shown_fee_rule
 from cluster.commands.role_contracts import (
     add_role_contracts,
     admin_option,
     circulating,
     with_sender_role,
+)
+from cluster.commands.rule_options import (
+    block_option,
+    key_option,
+    rule_options,
+    shown_fee_rule,
 )
 from cluster.configuration.genesis_file import (
     check_timestamp,
@@ -137,30 +140,21 @@ class _Gift(ValueType[Gift]):
 @click.option(
     "--free-gas", is_flag=True, help="No base fee, so that accounts without ether can send."
 )
-@fee_options
-@click.option(
-    "--coinbase",
-    help="Account that receives the priority fees.",
-    show_default="the base file's if it is a real one, else the faucet or the first funded account",
+@rule_options(
+    gas_limit="that of a base file of yours, or 120,000 for each millisecond between blocks",
+    coinbase="the base file's if it is a real one, else the faucet or the first funded account",
+    children_at_home="the base file's, or else yes, unless that has same_key or a common key",
 )
-@allow_option("sender", "send transactions")
-@deny_option
-@allow_option("deployer", "create contracts")
 @admin_option("sender", "Only accounts with a role may send transactions. These")
 @admin_option("deployer", "Only accounts with a role may create contracts. These")
 @admin_option("minter", "Accounts with a role can issue ether from a reserve. These")
-@click.option(
+@key_option(
     "--producer",
     type=Account(),
     help="Account whose key signs the blocks, so that others can follow the chain.",
     show_default="a new key beside the file",
 )
-@click.option(
-    "--owner",
-    type=Account(),
-    help="Account whose key, kept offline, can appoint another producer.",
-)
-@click.option(
+@key_option(
     "--member",
     type=LabelledAddress(),
     multiple=True,
@@ -168,26 +162,13 @@ class _Gift(ValueType[Gift]):
 )
 @approver_option
 @threshold_option("just above half")
-@click.option(
+@block_option(
     "--min-epoch-ms",
     type=click.IntRange(0, 2**63 - 1),
     help="Minimum time between two blocks. Below 500, receipts come sooner, but ethers 5 can miss events.",
     show_default=f"{POLLED_EPOCH_MS}, or that of a base file of yours",
 )
-@click.option(
-    "--gas-limit",
-    type=int,
-    help="Gas limit of each shard's block.",
-    show_default="that of a base file of yours, or 120,000 for each millisecond between blocks",
-)
-@click.option("--code-size-limit", type=int, help="Bytes of code that a new contract may have.")
-@click.option(
-    "--children-at-home/--no-children-at-home",
-    default=None,
-    help="Whether the pairs, Safes or clones that a factory creates get their own home keys, instead of its key.",
-    show_default="the base file's, or else yes, unless that has same_key or a common key",
-)
-@click.option(
+@block_option(
     "--timestamp",
     type=int,
     help="Time of block 0, in seconds since 1970.",
@@ -322,12 +303,21 @@ def _fund(alloc: dict[str, Any], gifts: list[Gift]) -> None:
 
 
 def _set_rules(fields: dict[str, Any], options: dict[str, Any]) -> None:
-    for name in ("chain_id", "code_size_limit", "timestamp", "min_epoch_ms"):
+    for name in (
+        "chain_id",
+        "code_size_limit",
+        "timestamp",
+        "min_epoch_ms",
+        "fork",
+        "spread_contracts",
+    ):
         if options[name] is not None:
             fields[name] = options[name]
     if (gas_limit := options["gas_limit"]) is not None:
         for_one = min(gas_limit, read_number(fields["transaction_gas_limit"]))
         fields |= {"gas_limit": hex(gas_limit), "transaction_gas_limit": hex(for_one)}
+    if options["transaction_gas_limit"] is not None:
+        fields["transaction_gas_limit"] = hex(options["transaction_gas_limit"])
     _set_fees(fields, options)
     _set_children(fields, options["children_at_home"])
     if denied := options["deny_sender"]:
@@ -369,13 +359,13 @@ def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:
         fields["base_fee"] = "0x0"
 
 
-def _choose_coinbase(fields: dict[str, Any], wanted: str | None, gifts: list[Gift]) -> str:
+def _choose_coinbase(fields: dict[str, Any], wanted: Recipient | None, gifts: list[Gift]) -> str:
     """Tips that go to a placeholder are lost. So without a real coinbase, an account with ether gets them.
 
     Returns a remark for an account that the user hasn't named.
     """
     if wanted is not None:
-        fields["coinbase"] = data(read_checked_address(wanted))
+        fields["coinbase"] = data(wanted)
     elif int(fields["coinbase"], 16) in _PLACEHOLDERS:
         users = (
             name

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-import click
-
 from cluster.commands.allow_lists import Accounts
+from cluster.commands.rule_options import (
+    permission_option,
+)
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.genesis.accounts import write_contract
 from quarkparsec.chain.genesis.values import read_address
@@ -22,7 +23,7 @@ _CONTRACTS: Final = {"sender": SENDER_LIST, "deployer": DEPLOYER_LIST, "minter":
 
 def admin_option(role: str, effect: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """The option `--sender-admin`, `--deployer-admin` or `--minter-admin`."""
-    return click.option(
+    return permission_option(
         f"--{role}-admin",
         type=Accounts(for_none=None),
         multiple=True,

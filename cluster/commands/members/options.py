@@ -8,6 +8,9 @@ from typing import Any
 import click
 
 from cluster.command_line.options import ValueType
+from cluster.commands.rule_options import (
+    key_option,
+)
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.members.quorum import ChainMember, usual_threshold
 from quarkparsec.chain.revisions import APPROVERS
@@ -49,7 +52,7 @@ class _Approver(LabelledAddress):
 
 def approver_option(command: Callable[..., None]) -> Callable[..., None]:
     """The option `--approver`."""
-    return click.option(
+    return key_option(
         "--approver",
         type=_Approver(),
         multiple=True,
@@ -60,7 +63,7 @@ def approver_option(command: Callable[..., None]) -> Callable[..., None]:
 
 def threshold_option(usual: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """The option `--threshold`."""
-    return click.option(
+    return key_option(
         "--threshold",
         type=click.IntRange(1, 2**31),
         help="How many members must sign: more than half of them.",
@@ -70,13 +73,13 @@ def threshold_option(usual: str) -> Callable[[Callable[..., None]], Callable[...
 
 def member_edits(command: Callable[..., None]) -> Callable[..., None]:
     """The options `--add-member`, `--remove-member`, `--approver` and `--threshold`."""
-    add = click.option(
+    add = key_option(
         "--add-member",
         type=LabelledAddress(),
         multiple=True,
         help="An organisation that certifies blocks and approves changes. Can be repeated.",
     )
-    remove = click.option(
+    remove = key_option(
         "--remove-member",
         metavar="LABEL|ADDRESS",
         multiple=True,

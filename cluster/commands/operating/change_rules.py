@@ -11,13 +11,11 @@ from typing import Any, Final
 import click
 
 from cluster.command_line.command import Command, confirm
-from cluster.command_line.options import Account, UserPath, ValueType, data_dir_option
+from cluster.command_line.options import UserPath, data_dir_option
 from cluster.commands.allow_lists import (
     EVERYBODY,
     NOBODY,
     Accounts,
-    allow_option,
-    deny_option,
     deployer_notes,
     edited,
     edited_denials,
@@ -37,16 +35,17 @@ from cluster.commands.members.consequences import (
     threshold_warning,
 )
 from cluster.commands.members.options import edited_members, member_edits
-from cluster.commands.operating.fee_options import (
+from cluster.commands.rule_options import (
     FEE_RULES,
-    fee_options,
+    Number,
+    key_option,
+    permission_option,
+    rule_options,
     shown_fee_rule,
 )
-from cluster.commands.sending.arguments import AddressOrRecipient, Destination
 from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.rollback import Rollback
-from quarkparsec.chain.fork import FORKS
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.revisions import LATEST_REVISION
 from quarkparsec.codec.quantities import data
@@ -103,25 +102,6 @@ _FLAG_WORDS: Final = {
 
 _LISTS: Final = ("senders", "deployers", "deniedSenders")
 
-_DECIMAL: Final = re.compile(r"\d{1,19}|\d{1,3}(?:[,_]\d{3}){1,6}", re.ASCII)
-_HEXADECIMAL: Final = re.compile(r"0[xX][0-9a-fA-F]{1,16}")
-
-
-class _Number(ValueType[int]):
-    """A positive number as people write it: 60000000, 60_000_000, 60,000,000 or 0x3938700."""
-
-    name = "number"
-
-    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        text, number = str(value), 0
-        if _DECIMAL.fullmatch(text):
-            number = int(text.replace(",", ""))
-        elif _HEXADECIMAL.fullmatch(text):
-            number = int(text, 16)
-        if not 0 < number < 2**63:
-            self.fail(f"{value!r} is not a whole number between 1 and 2^63 - 1", param, ctx)
-        return number
-
 
 @click.command(
     cls=Command,
@@ -131,88 +111,59 @@ class _Number(ValueType[int]):
     ],
     usual="--gas-limit --fork --at-block --dry-run --yes --data-dir",
 )
-@click.option("--gas-limit", type=_Number(), help="Gas limit of each shard's block.")
-@click.option("--transaction-gas-limit", type=_Number(), help="Gas limit of one transaction.")
-@click.option(
-    "--fork", type=click.Choice(FORKS, case_sensitive=False), help="A later Ethereum fork."
-)
-@click.option(
-    "--coinbase", type=AddressOrRecipient(), help="Account that receives the priority fees."
-)
-@click.option(
-    "--code-size-limit", type=_Number(), help="Bytes of code that a new contract may have."
-)
-@fee_options
-@allow_option("sender", "send transactions")
-@click.option(
+@rule_options()
+@permission_option(
     "--revoke-sender", type=Accounts(), multiple=True, help="Accounts that may no longer send."
 )
-@deny_option
-@click.option(
+@permission_option(
     "--undeny-sender",
     type=Accounts(),
     multiple=True,
     help=f"Accounts that leave the deny-list. `{EVERYBODY}` empties it.",
 )
-@allow_option("deployer", "create contracts")
-@click.option(
+@permission_option(
     "--revoke-deployer", type=Accounts(), multiple=True, help="Accounts that may no longer deploy."
 )
-@click.option(
+@permission_option(
     "--sender-roles/--no-sender-roles",
     default=None,
     help="Whether senders need a role in the contract at 0x0200…0002, unless they are listed.",
 )
-@click.option(
+@permission_option(
     "--deployer-roles/--no-deployer-roles",
     default=None,
     help="Whether deployers need a role in the contract at 0x0200…0000, unless they are listed.",
 )
-@click.option(
+@permission_option(
     "--role-admins",
     type=Accounts(NOBODY),
     help=f"All accounts that become admins of those contracts and of the minter by calling them, or `{NOBODY}`.",
 )
-@click.option(
+@permission_option(
     "--reserve-refills",
     type=click.IntRange(0, 2**63 - 1),
     metavar="NUMBER",
     help="Raise this by one to let the next mint by one of --role-admins refill the minter's reserve with new ether.",
 )
-@click.option(
+@permission_option(
     "--direct-mints/--no-direct-mints",
     default=None,
     help="Whether the minter only adds to a balance, as on a new chain, instead of running its recipient's code.",
 )
-@click.option(
+@key_option(
     "--producer",
     metavar="ADDRESS|new",
     help="Sign the blocks with this key from producer.key, or with a new one, so that others can follow the chain.",
 )
-@click.option(
-    "--owner",
-    type=Account(),
-    help="Account whose key, kept offline, can appoint another producer.",
-)
 @member_edits
 @click.option(
     "--revision",
-    type=_Number(),
+    type=Number(),
     help="On a chain with members: the revision of the rules to switch to.",
 )
 @click.option(
-    "--spread-contracts/--no-spread-contracts",
-    default=None,
-    help="Whether transactions can create spread contracts.",
-)
-@click.option(
-    "--children-at-home/--no-children-at-home",
-    default=None,
-    help="Whether the pairs, Safes or clones that a factory creates get their own home keys, instead of its key.",
-)
-@click.option(
     "--at-block",
-    type=_Number(),
+    type=Number(),
     help="First block with the new rules.",
     show_default="the next after the one that records the change",
 )
@@ -419,14 +370,11 @@ def _wanted(
     rules: Mapping[str, Any], at_block: int | None, options: Mapping[str, Any]
 ) -> dict[str, Any]:
     """The argument of admin_changeRules, for a block that would have these rules. Raises InvalidInput."""
-    coinbase: Destination | None = options["coinbase"]
-    if coinbase is not None and coinbase.shard_key is not None:
-        raise click.UsageError("--coinbase takes 20 bytes, without a shard key")
     wanted = {
         "fork": options["fork"],
         "gasLimit": options["gas_limit"],
         "transactionGasLimit": options["transaction_gas_limit"],
-        "coinbase": None if coinbase is None else data(coinbase.recipient),
+        "coinbase": data(options["coinbase"]) if options["coinbase"] else None,
         "codeSizeLimit": options["code_size_limit"],
         "producer": data(options["producer"]) if options["producer"] else None,
         "owner": data(options["owner"]) if options["owner"] else None,

@@ -15,7 +15,7 @@ from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
 from cluster.commands.operating.busiest import busiest
 from cluster.commands.operating.diagnosis import View, since, warnings
-from cluster.commands.operating.fee_options import FEE_RULES, shown_fee_rule
+from cluster.commands.rule_options import FEE_RULES, shown_fee_rule
 from quarkparsec.chain.rules import (
     LATEST_REVISION,
     USUAL_DOUBLING_S,

@@ -1,0 +1,158 @@
+"""The options for the rules that `new-genesis` sets and `change-rules` changes, and how fees are shown."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from contextlib import suppress
+from decimal import Decimal
+from fractions import Fraction
+from functools import partial
+from typing import Any, Final
+
+import click
+
+from cluster.command_line.command import Option
+from cluster.command_line.options import Account, ValueType, together
+from cluster.commands.allow_lists import EVERYBODY, Accounts
+from quarkparsec.chain.fork import FORKS
+from quarkparsec.chain.rules import PRICE_MAX, USUAL_DOUBLING_S
+
+FEE_RULES: Final = {
+    "baseFeeDoublingSeconds": "base_fee_doubling",
+    "minBaseFee": "min_base_fee",
+    "fixedBaseFee": "fixed_base_fee",
+}
+"""The names of these rules in JSON-RPC, and those of their options."""
+
+_WEI_PER_GWEI: Final = 10**9
+_PRICE: Final = re.compile(r"(\d{1,30}(?:\.\d{1,18})?) ?(gwei|wei)?", re.ASCII | re.IGNORECASE)
+_THOUSANDS: Final = re.compile(r"\d{1,3}(?:[,_]\d{3})+")
+
+block_option: Final = partial(click.option, cls=Option, heading="Blocks and contracts")
+_fee_option: Final = partial(click.option, cls=Option, heading="Fees")
+permission_option: Final = partial(click.option, cls=Option, heading="Permissions")
+key_option: Final = partial(click.option, cls=Option, heading="Keys and members")
+
+
+class _Price(ValueType[int]):
+    """Wei per gas, as cast takes it: 25gwei, 0.5gwei or 25000000000."""
+
+    name = "price"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        wei = Fraction(-1)
+        if found := _PRICE.fullmatch(str(value)):
+            wei = Fraction(found[1]) * (_WEI_PER_GWEI if str(found[2]).lower() == "gwei" else 1)
+        if wei.denominator != 1 or not 0 <= wei <= PRICE_MAX:
+            self.fail(
+                f"{value!r} is not a price such as 25gwei, in whole wei below 2^63", param, ctx
+            )
+        return int(wei)
+
+
+class Number(ValueType[int]):
+    """A positive number as people write it: 60000000, 60_000_000, 60,000,000 or 0x3938700."""
+
+    name = "number"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        text, number = str(value), 0
+        with suppress(ValueError):
+            digits = text.replace(",", "") if _THOUSANDS.fullmatch(text) else text
+            number = int(digits, 16 if text.lower().startswith("0x") else 10)
+        if not 0 < number < 2**63:
+            self.fail(f"{value!r} is not a whole number between 1 and 2^63 - 1", param, ctx)
+        return number
+
+
+def rule_options(**defaults: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """Add the options that both commands have. `defaults`: what the help says of some of them, by their names."""
+    return together(
+        block_option(
+            "--gas-limit",
+            type=Number(),
+            help="Gas limit of each shard's block.",
+            show_default=defaults.get("gas_limit"),
+        ),
+        block_option(
+            "--transaction-gas-limit", type=Number(), help="Gas limit of one transaction."
+        ),
+        block_option(
+            "--fork",
+            type=click.Choice(FORKS, case_sensitive=False),
+            help="Ethereum fork. A chain can only change to a later one.",
+        ),
+        block_option(
+            "--code-size-limit", type=Number(), help="Bytes of code that a new contract may have."
+        ),
+        block_option(
+            "--spread-contracts/--no-spread-contracts",
+            default=None,
+            help="Whether transactions can create spread contracts.",
+        ),
+        block_option(
+            "--children-at-home/--no-children-at-home",
+            default=None,
+            help="Whether the pairs, Safes or clones that a factory creates get their own home keys, instead of its key.",
+            show_default=defaults.get("children_at_home"),
+        ),
+        _fee_option(
+            "--coinbase",
+            type=Account(),
+            help="Account that receives the priority fees.",
+            show_default=defaults.get("coinbase"),
+        ),
+        _fee_options,
+        _allow_option("sender", "send transactions"),
+        _allow_option("deployer", "create contracts"),
+        permission_option(
+            "--deny-sender",
+            type=Accounts(),
+            multiple=True,
+            help="Accounts that may send no transactions, or @FILE with one in each line. Can be repeated.",
+        ),
+        key_option(
+            "--owner",
+            type=Account(),
+            help="Account whose key, kept offline, can appoint another producer.",
+        ),
+    )
+
+
+_fee_options: Final = together(
+    _fee_option(
+        "--base-fee-doubling",
+        type=click.IntRange(0, 2**32),
+        metavar="SECONDS",
+        help=f"Time in which a full cluster doubles the base fee; {USUAL_DOUBLING_S} is Ethereum's pace, and "
+        "that of a new chain. With 0, the fee moves with every block, and follows the fullest shard.",
+    ),
+    _fee_option(
+        "--min-base-fee",
+        type=_Price(),
+        help="Lowest base fee, in wei or as 25gwei. 0 means the usual 0.001 gwei.",
+    ),
+    _fee_option(
+        "--fixed-base-fee",
+        type=_Price(),
+        help="Base fee of every block, in wei or as 25gwei. 0 lets it move.",
+    ),
+)
+
+
+def _allow_option(role: str, verb: str) -> Callable[..., Any]:
+    return permission_option(
+        f"--allow-{role}",
+        type=Accounts(),
+        multiple=True,
+        help=f"Accounts that may {verb}, or @FILE with one in each line. Once some are listed, no others may. "
+        f"`{EVERYBODY}` empties the list. Can be repeated.",
+    )
+
+
+def shown_fee_rule(name: str, value: int) -> str:
+    """The value of one of FEE_RULES, in words."""
+    if name == "baseFeeDoublingSeconds":
+        return f"doubles in {value:,} s of full load" if value else "moves with every block"
+    return f"{Decimal(value) / _WEI_PER_GWEI:,f} gwei" if value else "none"
