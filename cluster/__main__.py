@@ -23,12 +23,12 @@ import uvloop
 
 from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command, Group
-from cluster.command_line.options import log_options
 from cluster.command_line.progress import progress_to_launcher
 from cluster.configuration.cluster_file import load_config
 from cluster.disk.data_lock import LOCK_FILE, DataLock, slave_lock
 from cluster.disk.open_files import allow_open_files
 from cluster.limits import THREAD_STACK_BYTES
+from cluster.local.options.flags import log_options
 from cluster.local.sizing.huge_pages import use_huge_pages
 from cluster.migration.directory import migrate
 from cluster.runtime import exit_status

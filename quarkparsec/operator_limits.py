@@ -1,6 +1,6 @@
 """The limits that an operator sets. They have geth's names where geth has them.
 
-`Limits` is the one table of them. Each field gives a flag of the launcher (cluster/local/options/limit_options.py), a
+`Limits` is the one table of them. Each field gives a flag of the launcher (cluster/local/options/table.py), a
 member of `limits` in cluster.json, and a row in docs/reference/limits.md. Every process reads them from cluster.json
 when it starts. They decide nothing about blocks, so clusters of one chain may have different ones.
 """

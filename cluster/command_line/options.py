@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable
-from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -13,14 +12,11 @@ import click
 from click.shell_completion import CompletionItem
 
 from cluster import GENESIS_FILES
-from cluster.limits import START_TIMEOUT_MS
-from cluster.runtime.logs import LEVELS, LogOptions
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import SHARDS_MAX
 from quarkparsec.types import Hash32, Recipient
-from quarkparsec.wire.autopilot import check_max_shards
 
 
 class UserPath(click.Path):
@@ -55,38 +51,6 @@ data_dir_option: Final = click.option(
     type=UserPath(),
     default=Path("data"),
     help="Data directory of the cluster.",
-)
-
-_log_level_option: Final = click.option(
-    "--log-level",
-    type=click.Choice(LEVELS[:-1]),
-    default="info",
-    help="Log messages of this level and above.",
-)
-
-_log_format_option: Final = click.option(
-    "--log-format",
-    "--log.format",
-    "log_format",
-    type=click.Choice(["text", "json"]),
-    default="text",
-    envvar="QUARKPARSEC_LOG_FORMAT",
-    show_envvar=True,
-    help="Lines for people, or one JSON object per line.",
-)
-
-console_level_option: Final = click.option(
-    "--console-level",
-    type=click.Choice([*LEVELS[:-1], "off"]),
-    default="warning",
-    help="Also print the processes' log messages of this level and above.",
-)
-
-start_timeout_option: Final = click.option(
-    "--start-timeout-s",
-    type=click.FloatRange(1),
-    default=START_TIMEOUT_MS / 1000,
-    help="Seconds to wait for a start that makes no progress.",
 )
 
 
@@ -155,18 +119,6 @@ class BlockHash(ValueType[Hash32]):
             self.fail("a block's hash is 0x and 64 hex digits", param, ctx)
 
 
-def cores_option(whose: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """The option `--cores`, for the processes of what `whose` names."""
-    return click.option(
-        "--cores",
-        type=click.IntRange(1),
-        envvar="QUARKPARSEC_CORES",
-        show_envvar=True,
-        help=f"Choose the slaves and gateways of {whose} for this many cores.",
-        show_default="those that its affinity and cgroups allow",
-    )
-
-
 def zone_name(text: str) -> str:
     """The type of an option that names a zone. Raises ValueError."""
     if not re.fullmatch(r"[\w./-]{1,63}", text):
@@ -182,35 +134,6 @@ def anchor_option(effect: str) -> Callable[[Callable[..., None]], Callable[..., 
     return click.option("--anchor", "--trusted-block", "anchor", type=BlockHash(), help=words)
 
 
-def follow_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add `--follow`, `--trust` and `--anchor` to a command that makes a cluster."""
-    follow_option = click.option(
-        "--follow",
-        type=Url(),
-        multiple=True,
-        help="Follow the chain from this node, and check every block. Can be repeated. "
-        "With `URL#token-file=PATH`, its token comes from that file, and can be renewed there.",
-        show_default="as before, or produce",
-    )
-    trust_option = click.option(
-        "--trust", type=Account(), help="The first producer, if the genesis file names none."
-    )
-    anchored = anchor_option("A follower shows no blocks until it has that one.")
-    return follow_option(trust_option(anchored(command)))
-
-
-def log_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options for logs to a command. It gets them as `logs`, with `--console-level` if it has that."""
-
-    @wraps(command)
-    def with_logs(
-        log_level: str, log_format: str, console_level: str = "off", **others: Any
-    ) -> None:
-        command(logs=LogOptions(log_level, log_format, console_level), **others)
-
-    return _log_level_option(_log_format_option(with_logs))
-
-
 def together(*options: Callable[..., Any]) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """A decorator that adds several options to a command, in this order."""
 
@@ -220,22 +143,3 @@ def together(*options: Callable[..., Any]) -> Callable[[Callable[..., Any]], Cal
         return command
 
     return add
-
-
-def _checked_max_shards(_: click.Context, __: click.Parameter, count: int | None) -> int | None:
-    try:
-        check_max_shards(count or 0)
-    except InvalidInput as error:
-        raise click.BadParameter(str(error)) from error
-    return count
-
-
-max_shards_option = click.option(
-    "--max-shards",
-    type=int,
-    callback=_checked_max_shards,
-    metavar="N",
-    help="Let the autopilot double the shards up to this power of two, while slaves stay idle under a lasting "
-    "backlog that would divide. A split can't be undone. With 0, it never splits.",
-    show_default="as before, or 0",
-)

@@ -94,7 +94,8 @@ def rule_options(**defaults: str) -> Callable[[Callable[..., None]], Callable[..
         block_option(
             "--children-at-home/--no-children-at-home",
             default=None,
-            help="Whether the pairs, Safes or clones that a factory creates get their own home keys, instead of its key.",
+            help="Whether the pairs, Safes or clones that a factory creates get their own home keys, "
+            "instead of its key.",
             show_default=defaults.get("children_at_home"),
         ),
         _fee_option(

@@ -504,14 +504,6 @@ def _listeners(config: ClusterConfig) -> Iterator[tuple[str, str, int]]:
             yield name, member.host, member.port
 
 
-def with_retention(config: ClusterConfig, keep_blocks: str | None) -> ClusterConfig:
-    """A copy of the configuration with what `--keep-blocks` says, if anything. Raises InvalidInput."""
-    if keep_blocks is None:
-        return config
-    is_all = parse_retention(keep_blocks) is None
-    return msgspec.structs.replace(config, keep_blocks=msgspec.UNSET if is_all else keep_blocks)
-
-
 def save_config(path: Path, config: ClusterConfig) -> None:
     """Write a cluster file. If this is interrupted, the old file stays."""
     text = msgspec.json.format(msgspec.json.encode(config), indent=2) + b"\n"

@@ -29,18 +29,11 @@ from cluster.access.rpc_client import RpcClient
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command
 from cluster.command_line.options import (
-    GenesisPath,
-    console_level_option,
-    cores_option,
     data_dir_option,
-    follow_options,
-    log_options,
-    max_shards_option,
-    start_timeout_option,
 )
 from cluster.command_line.private_keys import password_option
 from cluster.command_line.progress import progress_bars
-from cluster.configuration.cluster_file import GATEWAY_PROCESSES_MAX, ClusterConfig, load_config
+from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.configuration.genesis_file import is_large, load_genesis
 from cluster.disk.data_lock import DataLock, running_slaves
 from cluster.disk.free_space import shortage
@@ -62,14 +55,13 @@ from cluster.local.joining.followers import (
     check_followers,
     prepare_followers,
 )
-from cluster.local.joining.kept_ports import kept_ports
 from cluster.local.joining.members import announce_members
 from cluster.local.joining.progress import until_synced
 from cluster.local.joining.snap_sync import snap_sync
-from cluster.local.options.access_options import access_of, access_options
-from cluster.local.options.client_rules import rule_options, rules_of
-from cluster.local.options.limit_options import limit_options, limits_of
-from cluster.local.sizing.choice import SLAVES_MAX, describe
+from cluster.local.options.flags import changes_of, flags
+from cluster.local.options.kept_ports import kept_ports
+from cluster.local.options.table import SETTINGS
+from cluster.local.sizing.choice import describe
 from cluster.local.supervisor.adding import add_slave
 from cluster.local.supervisor.log_files import open_console
 from cluster.local.supervisor.readiness import Readiness
@@ -89,138 +81,33 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
     examples=["run", "run --dev", "run --genesis chain.json --data-dir my-chain --port 9545"],
     usual="--data-dir --genesis --dev --in-memory --rpc-port --host --shards --replicas --follow --clean",
 )
-@click.option(
-    "--genesis",
-    type=GenesisPath(),
-    help="Genesis file, or the name devnet or testnet.",
-    show_default="the one in the data directory, else devnet",
-)
-@click.option(
-    "--shards",
-    type=int,
-    help="Number of shards of a new chain, a power of two.",
-    show_default="from the genesis file",
-)
-@click.option(
-    "--slaves",
-    type=click.IntRange(1, SLAVES_MAX),
-    help="Number of slave processes of a new cluster.",
-    show_default="by the cores and the shards",
-)
-@click.option(
-    "--gateways",
-    type=click.IntRange(1, GATEWAY_PROCESSES_MAX),
-    help="Number of gateway processes behind the JSON-RPC port.",
-    show_default="as before, or by the cores",
-)
-@cores_option("a new cluster")
-@click.option(
-    "--replicas",
-    type=click.Choice(["1", "3", "5"]),
-    callback=lambda _, __, value: int(value) if value else None,
-    help="How many processes have each piece of data. Three can lose one of them, five can lose two.",
-    show_default="as before, or 1",
-)
-@click.option(
-    "--dev",
-    is_flag=True,
-    help="A development chain, with the methods of hardhat and anvil: its user may change everything.",
-)
-@click.option(
-    "--in-memory",
-    is_flag=True,
-    help="A development chain that ends with its process. It needs no data directory.",
-)
 @data_dir_option
-@click.option(
-    "--rpc-port",
-    "--port",
-    "--http.port",
-    "rpc_port",
-    type=click.IntRange(0, 65_535),
-    default=8545,
-    help="Port of the JSON-RPC server. 0: any free one.",
-    show_default="8545, or a follower's as before",
-)
-@rule_options
-@access_options
-@limit_options
-@click.option(
-    "--admin-port",
-    type=click.IntRange(0, 65_535),
-    help="Port of the admin JSON-RPC server, which asks for a token. 0: any free one.",
-    show_default=f"{ADMIN_PORT}, or a follower's as before, or 0 with --port 0 or --in-memory",
-)
-@click.option(
-    "--min-epoch-ms",
-    type=click.IntRange(0),
-    help="Minimum time between two blocks, for this start.",
-    show_default="from cluster.json, or from the genesis file",
-)
-@click.option(
-    "--keep-blocks",
-    metavar="TIME|NUMBER",
-    help="Prune blocks that are older, such as 30d, 12h or 100000, with their receipts and states. "
-    "all keeps everything.",
-    show_default="as before, or all",
-)
-@max_shards_option
+@flags(*SETTINGS)
 @password_option
-@follow_options
-@click.option(
-    "--sync",
-    "--syncmode",
-    "sync",
-    type=click.Choice(["full", "snap"]),
-    default="full",
-    help="How a new follower begins: with every block, or with the state at a recent one.",
-)
-@click.option(
-    "--clusters",
-    type=click.IntRange(1, 16),
-    default=1,
-    help="Run this many clusters: the first one, and followers of it, each with its own URL.",
-)
-@click.option(
-    "--members",
-    type=click.IntRange(1, 15),
-    help="Also run this many followers, and make them the chain's members. That can't be undone.",
-)
-@log_options
-@console_level_option
-@start_timeout_option
-@click.option("--quiet", "--silent", "-q", is_flag=True, help="Print no line for each block.")
 @click.option(
     "--clean",
     is_flag=True,
     help="First delete the chain, and all else that the node has written into the data directory.",
 )
-def main(
-    data_dir: Path,
-    clean: bool,
-    in_memory: bool,
-    quiet: bool,
-    logs: LogOptions,
-    start_timeout_s: float,
-    **options: Any,
-) -> None:
+def main(data_dir: Path, clean: bool, in_memory: bool, **options: Any) -> None:
     """Run a QuarkParsec cluster on this machine until Ctrl-C.
 
     The first start creates the chain in the data directory; later starts continue it.
     """
+    logs = LogOptions(options["log_level"], options["log_format"], options["console_level"])
     console = open_console(logs)
-    rules, limits, access = rules_of(options), limits_of(options), access_of(options)
     if not (clean or in_memory):
         options |= kept_ports(data_dir, click.get_current_context())
     if options["admin_port"] is None:
         options["admin_port"] = ADMIN_PORT if options["rpc_port"] and not in_memory else 0
-    joining = Joining(*map(options.pop, ("follow", "trust", "sync", "anchor")))
-    members = options.pop("members") or 0
-    count = max(options.pop("clusters"), members + 1)
+    options["changes"] = changes_of(options)
+    options["joining"] = Joining(*map(options.pop, ("follow", "trust", "sync", "anchor")))
+    members = options["members"] or 0
+    count = max(options["clusters"], members + 1)
     options["cores"] = max(1, (options["cores"] or usable_cores()) // count)
     if in_memory:
         options["dev"], data_dir = True, _temporary_folder()
-    wanted = Options(**options, rules=rules, limits=limits, joining=joining, access=access)
+    wanted = Options._make(options[name] for name in Options._fields)
     check_can_have_followers(wanted, count - 1, members)
     check_options(wanted)
     wanted_engine()  # slaves would refuse a wrong one again and again
@@ -245,10 +132,10 @@ def main(
                 directory,
                 config,
                 logs,
-                start_timeout_s,
+                options["start_timeout_s"],
                 dev=wanted.dev,
                 in_memory=in_memory,
-                quiet=quiet,
+                quiet=options["quiet"],
                 others=others,
                 members=members,
                 on_ready=rollback.commit,
@@ -299,7 +186,7 @@ def _plan(
 def _migrate(console: Console, directory: DataDirectory, wanted: Options) -> None:
     if needs_migration(directory.path):
         with PortReservations() as briefly:
-            host = wanted.rules.host or LOOPBACK
+            host = wanted.host or LOOPBACK
             reserve_client_ports(briefly, host, wanted.rpc_port, LOOPBACK, wanted.admin_port)
     migrate(
         directory.config, partial(console.print, soft_wrap=True, highlight=False, markup=False)

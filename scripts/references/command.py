@@ -16,7 +16,11 @@ from references.python_names import python_names
 WRITERS: Final[Mapping[str, Mapping[str, Callable[[], str]]]] = {
     "docs/how-to/alerts.md": {"alerts": monitoring.alerts},
     "docs/reference/cluster-json.md": {"fields": files.cluster_fields},
-    "docs/reference/commands.md": {"overview": commands.overview, "commands": commands.details},
+    "docs/reference/commands.md": {
+        "overview": commands.overview,
+        "lifetimes": commands.lifetimes,
+        "commands": commands.details,
+    },
     "docs/reference/dev-methods.md": {"methods": methods.development_methods},
     "docs/reference/genesis.md": {"fields": files.genesis_fields},
     "docs/reference/json-rpc.md": {"methods": methods.public_methods},

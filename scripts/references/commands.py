@@ -5,12 +5,35 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from inspect import cleandoc
+from typing import Final
 
 import click
 
 from cluster.command_line.command import USUAL, Command
 from cluster.commands.entry import SUBCOMMANDS, TASKS, main
+from cluster.local.options.table import SETTINGS, Lasts
 from references.markdown import escaped, one_line, quoted, table
+
+_NEXT_START: Final = {
+    Lasts.FIXED: "keeps what the first start has made",
+    Lasts.REMEMBERED: "keeps the value, which `cluster.json` holds",
+    Lasts.FOLLOWER: "keeps the value on a follower, and has the default on a producer",
+    Lasts.OVERRIDE: "has your own value in `cluster.json` again, or else the genesis file's",
+    Lasts.START: "has the default",
+}
+
+
+def lifetimes() -> str:
+    """The flags of `run` by how long they last."""
+    rows = [
+        (
+            lasts,
+            _NEXT_START[lasts],
+            quoted(f"--{name}" for name, it in SETTINGS.items() if it.lasts is lasts),
+        )
+        for lasts in Lasts
+    ]
+    return table(("`--help` says", "a later start without the flag", "flags"), rows)
 
 
 def overview() -> str:
@@ -67,6 +90,8 @@ def _row(option: click.Option, context: click.Context) -> tuple[str, str, str]:
         meaning.append(f"Range: `{extra['range']}`.")
     if "envvars" in extra:
         meaning.append(f"Variable: {quoted(extra['envvars'])}.")
+    if lasts := getattr(option, "lasts", ""):
+        meaning.append(f"*{lasts.capitalize()}.*")
     default = re.sub(r"^\((.*)\)$", r"\1", extra.get("default", ""))
     return names, " ".join(meaning), "required" if option.required else _prose(default)
 

@@ -32,7 +32,7 @@ def test_the_container_listens_where_its_port_is_published_on_loopback(
     node = yaml.safe_load((DEPLOY / "compose.yaml").read_text())["services"]["node"]
     options = launcher.main.make_context("run", node["command"]).params
     assert options["host"] == "0.0.0.0"  # noqa: S104 - nothing listens here
-    assert "node" in options["hosts"]
+    assert "node" in options["http_vhosts"]
     (published,) = node["ports"]
     assert re.fullmatch(rf"127\.0\.0\.1:.+:{options['rpc_port']}", published)
 

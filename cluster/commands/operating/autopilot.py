@@ -9,9 +9,10 @@ from pathlib import Path
 import click
 
 from cluster.command_line.command import Command
-from cluster.command_line.options import data_dir_option, max_shards_option
+from cluster.command_line.options import data_dir_option
 from cluster.commands.operating.diagnosis import View, since
 from cluster.local.directory.admin_port import ask_admin
+from cluster.local.options.flags import flags
 from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.wire.autopilot import NO_AUTOPILOT, AutopilotSettings, check_replace_after
@@ -32,7 +33,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | N
 @click.argument(
     "switch", type=click.Choice(["on", "pause", "off"]), required=False, metavar="[on|pause]"
 )
-@max_shards_option
+@flags("max-shards")
 @click.option(
     "--replace-after",
     "replace_after_s",

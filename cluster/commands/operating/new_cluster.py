@@ -17,8 +17,6 @@ from cluster.command_line.options import (
     GenesisPath,
     UserPath,
     data_dir_option,
-    follow_options,
-    max_shards_option,
     zone_name,
 )
 from cluster.command_line.private_keys import password_option
@@ -28,7 +26,6 @@ from cluster.configuration.cluster_file import (
     EtcdConfig,
     check_config,
     save_config,
-    with_retention,
 )
 from cluster.disk.durable import make_folder, write_file
 from cluster.etcd.certificates import create_authority
@@ -42,14 +39,12 @@ from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import Replicas, RpcPorts
-from cluster.local.joining.chain import Joining, begun_chain, check_followable
+from cluster.local.joining.chain import begun_chain, check_followable
 from cluster.local.options.access_options import (
-    access_of,
-    access_options,
     give_token_key,
-    with_access,
 )
-from cluster.local.options.limit_options import limit_options, limits_of, with_limits
+from cluster.local.options.changes import with_changes
+from cluster.local.options.flags import changes_of, flags
 from cluster.local.sizing.choice import SLAVES_MAX
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.survival import survival_text
@@ -101,17 +96,8 @@ from quarkparsec.root.topology import first_topology
     default=8546,
     help="Port of the admin JSON-RPC servers, which ask for a token.",
 )
-@click.option(
-    "--keep-blocks",
-    metavar="TIME|NUMBER",
-    help="Prune blocks that are older, such as 30d or 100000.",
-    show_default="all",
-)
-@max_shards_option
 @password_option
-@follow_options
-@access_options
-@limit_options
+@flags("keep-blocks", "max-shards", "follow", "trust", "anchor", "Users and TLS", "Limits")
 def main(
     hosts: tuple[str, ...], data_dir: Path, genesis: Path, bundle: Path | None, **options: Any
 ) -> None:
@@ -125,16 +111,13 @@ def main(
         raise InvalidInput(f"{directory.path} already exists; choose another --data-dir")
     if bundle is not None and os.path.lexists(bundle):
         raise InvalidInput(f"{bundle} already exists; choose another --bundle")
-    config = _shape(hosts, options)
-    config = replace(config, autopilot=True, max_shards=options["max_shards"] or UNSET)
-    config = with_limits(with_retention(config, options["keep_blocks"]), limits_of(options))
-    config = with_access(config, access_of(options), directory.path)
     urls, trusted = options["follow"], options["trust"]
+    options |= {"max_shards": options["max_shards"] or None, "trust": trusted if urls else None}
+    config = with_changes(_shape(hosts, options), changes_of(options), directory.path)
     with progress_bars() as track:
         text, chain = begun_chain(genesis, None, track)
     if urls:
         check_followable(chain, trusted)
-        config = Joining(urls, trusted, anchor=options["anchor"]).applied_to(config)
     elif options["anchor"]:
         raise InvalidInput("--anchor belongs to --follow")
     check_config(config)
@@ -171,7 +154,7 @@ def _shape(words: Sequence[str], options: dict[str, Any]) -> ClusterConfig:
     hosts = apart_first([host for host, _, _ in parts], zones)
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports, options["slaves"])
-    return replace(config, zones=zones or UNSET)
+    return replace(config, zones=zones or UNSET, autopilot=True)
 
 
 def _survival_line(config: ClusterConfig, shards: int) -> str:

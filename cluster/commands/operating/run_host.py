@@ -12,10 +12,7 @@ import click
 from cluster.command_line.command import Command
 from cluster.command_line.options import (
     UserPath,
-    console_level_option,
-    cores_option,
     data_dir_option,
-    log_options,
     zone_name,
 )
 from cluster.configuration.cluster_file import load_config
@@ -29,6 +26,7 @@ from cluster.local.directory.hosts import names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.options.access_options import check_access
+from cluster.local.options.flags import flags, log_options
 from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.local.supervisor.log_files import open_console
 from cluster.runtime.cores import usable_cores
@@ -85,10 +83,9 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
     help="With --join: the number of slave processes on this machine.",
     show_default="by the cores and the shards",
 )
-@cores_option("a host that joins")
 @data_dir_option
 @log_options
-@console_level_option
+@flags("console-level", "cores")
 def main(
     bundle: Path | None,
     runs_etcd: bool | None,

@@ -13,10 +13,7 @@ from rich.console import Console
 
 from cluster.command_line.command import Command
 from cluster.command_line.options import (
-    console_level_option,
     data_dir_option,
-    log_options,
-    start_timeout_option,
 )
 from cluster.configuration.cluster_file import SlaveConfig
 from cluster.disk.data_lock import DataLock, running_slaves, slave_lock
@@ -27,6 +24,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import LOOPBACK
+from cluster.local.options.flags import flags, log_options
 from cluster.local.supervisor.adding import add_slave
 from cluster.local.supervisor.log_files import open_console
 from cluster.local.supervisor.watchdog import Child, Watchdog
@@ -51,8 +49,7 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_slave_name
     show_default="the next free one",
 )
 @log_options
-@console_level_option
-@start_timeout_option
+@flags("console-level", "start-timeout-s")
 def main(
     name: str,
     data_dir: Path,

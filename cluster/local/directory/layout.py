@@ -21,9 +21,8 @@
     slave-0/ …      the shards of each slave, the topology as it last heard it, and the journal of its pools
     txpool.journal  that journal, of a development chain
 
-A later start continues the same chain with the same processes, and refuses options that ask for others. Only the
-ports, processes and rules for clients, the time between blocks, how many are kept, whom it follows, and whether there
-are several masters can change.
+A later start continues the same chain with the same processes, and refuses options that ask for others.
+cluster/local/options/table.py says which flags can change, and how long each lasts.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from types import MappingProxyType
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import click
 from msgspec.structs import replace
@@ -49,7 +48,6 @@ from cluster.configuration.cluster_file import (
     create_secret,
     load_config,
     save_config,
-    with_retention,
 )
 from cluster.configuration.genesis_file import DEVNET, load_genesis, save_genesis
 from cluster.disk.checkpoint import is_database
@@ -63,7 +61,6 @@ from cluster.gateway.page.faucet_key import FAUCET_FILE
 from cluster.local.directory.chosen_chain import continue_chain, new_chain
 from cluster.local.directory.etcd_member import etcd_member_names, mark_as_new
 from cluster.local.directory.first_keys import FirstKeys, first_keys, give_keys
-from cluster.local.directory.pace_override import Override, own_pace, record
 from cluster.local.directory.ports import PortReservations, check_can_listen
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import (
@@ -77,9 +74,9 @@ from cluster.local.directory.shape import (
     with_rpc_ports,
 )
 from cluster.local.joining.chain import Joining, check_followable, followed_chain
-from cluster.local.options.access_options import Access, give_token_key, with_access
-from cluster.local.options.client_rules import ClientRules, with_rules
-from cluster.local.options.limit_options import with_limits
+from cluster.local.options.access_options import give_token_key
+from cluster.local.options.changes import with_changes
+from cluster.local.options.pace_override import Override, own_pace, record
 from cluster.local.sizing.choice import SMALL_MACHINE_CORES, choose
 from cluster.migration.directory import GENESIS_FILE, check_is_current, needs_migration
 from quarkparsec.chain.block import RootBlock
@@ -87,7 +84,6 @@ from quarkparsec.chain.genesis import Genesis, edited_since
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.following.urls import check_url
 from quarkparsec.interfaces.progress import Track, untracked
-from quarkparsec.operator_limits import Written
 from quarkparsec.root.retention.window import parse_retention
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import is_shard_count
@@ -108,22 +104,20 @@ class Options(NamedTuple):
     """The least time between two blocks. None means as before, or else as in the genesis file."""
     replicas: Replicas | None = None
     """The replicas of each shard. None means as many as before, or else one."""
-    rules: ClientRules = ClientRules()
     dev: bool = False
     """Whether it is a development chain."""
-    max_shards: int | None = None
-    keep_blocks: str | None = None
-    """The blocks to keep. None means as before, or else all."""
     joining: Joining = Joining()
-    gateways: int | None = None
-    """The processes behind the JSON-RPC port. None: as many as before, or else as many as suit the cores."""
     cores: int = SMALL_MACHINE_CORES
     """What a new cluster may use."""
-    limits: Mapping[str, Written] = {}
-    """The limits to change, by their names."""
-    access: Access = Access()
+    changes: Mapping[str, Any] = {}
+    """The remembered flags that are given, by their fields in cluster.json."""
     password: Password = PROMPT
     """The password of keystores beside the genesis file."""
+
+    @property
+    def host(self) -> str | None:
+        """The address for clients, if one is given."""
+        return self.changes.get("gateways.host")
 
     @property
     def rpc_ports(self) -> RpcPorts:
@@ -263,11 +257,7 @@ class DataDirectory:
         else:
             plan = _plan_first_start(options, ports, track)
             self._check_replaces_nothing(plan)
-        config = with_retention(with_rules(plan.config, options.rules), options.keep_blocks)
-        if options.max_shards is not None:
-            config = replace(config, autopilot=True, max_shards=options.max_shards)
-        config = with_access(with_limits(config, options.limits), options.access, self.path)
-        config = options.joining.applied_to(with_gateway_processes(config, options.gateways))
+        config = with_changes(plan.config, options.changes, self.path)
         if options.joining.anchor and not config.follow:
             raise InvalidInput(
                 "--anchor belongs to --follow; without a source, nothing is held against it"
@@ -474,7 +464,7 @@ class DataDirectory:
                 f"this cluster has {len(held.slaves)} slaves; start it without --slaves, "
                 f"then add more with quarkparsec run-slave"
             )
-        host = options.rules.host or (held.gateways[0].host if held.gateways else LOOPBACK)
+        host = options.host or (held.gateways[0].host if held.gateways else LOOPBACK)
         rpc_ports = chosen_rpc_ports(options.rpc_ports, host, held, ports)
         replicas = options.replicas or held.replicas
         if replicas != held.replicas:
@@ -495,7 +485,7 @@ def _plan_first_start(options: Options, ports: PortReservations, track: Track) -
         text, genesis = followed_chain(options.genesis, options.shards, options.joining, track)
     else:
         text, genesis = new_chain(path, options.shards, dev=options.dev, track=track)
-    rpc_ports = chosen_rpc_ports(options.rpc_ports, options.rules.host or LOOPBACK, None, ports)
+    rpc_ports = chosen_rpc_ports(options.rpc_ports, options.host or LOOPBACK, None, ports)
     config = _for_cores(genesis, options, rpc_ports, ports)
     keys = {} if options.joining.urls else first_keys(genesis, path, options.password)
     return Plan(config, genesis, text, path, keys=keys)
@@ -529,11 +519,11 @@ def check_options(options: Options) -> None:
         )
     if options.dev and (options.replicas or 1) > 1:
         raise InvalidInput("a development chain has one replica; start it without --replicas")
-    if options.dev and (options.gateways or 1) > 1:
+    if options.dev and options.changes.get("gateways.processes", 1) > 1:
         raise InvalidInput("a development chain runs in one process; start it without --gateways")
-    if options.max_shards and options.dev:
+    if options.changes.get("max_shards") and options.dev:
         raise InvalidInput("a development chain has no autopilot; leave out --max-shards or --dev")
-    if parse_retention(options.keep_blocks or "all") is not None and options.dev:
+    if parse_retention(options.changes.get("keep_blocks") or "all") is not None and options.dev:
         raise InvalidInput(
             "a development chain may go back to any block, so it keeps all; start it without --keep-blocks"
         )

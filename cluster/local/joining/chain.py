@@ -12,9 +12,7 @@ from pathlib import Path
 from typing import Final, Literal, NamedTuple
 
 import click
-from msgspec.structs import replace
 
-from cluster.configuration.cluster_file import ClusterConfig
 from cluster.configuration.genesis_file import DEVNET, read_genesis
 from cluster.following.fetching import ClusterView, NetworkView
 from cluster.following.proving import fetch_anchor
@@ -53,12 +51,6 @@ class Joining(NamedTuple):
     anchor: Hash32 | None = None
     is_local: bool = False
     """Whether the same launcher starts the source, which doesn't run yet."""
-
-    def applied_to(self, config: ClusterConfig) -> ClusterConfig:
-        """A configuration with those of these options that are given."""
-        config = replace(config, follow=self.urls) if self.urls else config
-        config = replace(config, anchor=data(self.anchor)) if self.anchor else config
-        return replace(config, trust=data(self.trusted)) if self.trusted else config
 
 
 def followed_chain(

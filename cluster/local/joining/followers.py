@@ -16,7 +16,8 @@ from cluster.local.directory.ports import PortReservations, reserve_client_ports
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import LOOPBACK, RpcPorts
 from cluster.local.joining.chain import Joining, check_followable
-from cluster.local.options.access_options import Access
+from cluster.local.options.access_options import sharing_access
+from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
 from quarkparsec.interfaces.progress import untracked
 
@@ -47,11 +48,16 @@ def check_followers(first: Plan, options: Options, count: int, ports: PortReserv
         )
     for number in range(1, count + 1):
         rpc_port, admin_port = _ports_of(number, options)
-        reserve_client_ports(ports, options.rules.host or LOOPBACK, rpc_port, LOOPBACK, admin_port)
+        reserve_client_ports(ports, options.host or LOOPBACK, rpc_port, LOOPBACK, admin_port)
 
 
 def _ports_of(number: int, options: Options) -> RpcPorts:
     return RpcPorts(*(port and port + PORT_STEP * number for port in options.rpc_ports))
+
+
+def is_passed_on(field: str) -> bool:
+    """Whether the flag for a field of cluster.json also holds for the followers."""
+    return field not in ("replicas", "gateways.processes", "follow", "anchor")
 
 
 def prepare_followers(
@@ -66,6 +72,9 @@ def prepare_followers(
     """The data directories and configurations. They stay locked in `locks`. Raises InvalidInput, Rejected,
     OSError."""
     found = []
+    changes = {field: it for field, it in options.changes.items() if is_passed_on(field)}
+    changes |= {"authentication": False, "tls": False}  # the first one's take their place
+    changes |= {"trust": data(config.trusted)} if config.trusted else {}
     for number in range(1, count + 1):
         name = f"follower-{number}"
         url = public_url(first.path, config, config.gateways[0], name, lasts_s=TOKEN_S)
@@ -76,14 +85,14 @@ def prepare_followers(
             genesis=first.genesis,
             shards=None,
             slaves=None,
-            gateways=None,
             replicas=None,
             rpc_port=rpc_port,
             admin_port=admin_port,
             joining=Joining((url,), config.trusted, is_local=True),
-            access=Access(shared_with=config),
+            changes=changes | {"follow": (url,)},
         )
         plan = directory.plan(own, ports, untracked)
+        plan = plan._replace(config=sharing_access(plan.config, config))
         reserve_ports(plan.config, ports)
         directory.write(plan, own.joining, rollback)
         found.append((directory, plan.config))

@@ -1,1 +1,1 @@
-"""The launcher's options for clients, users and limits, and what they write into cluster.json."""
+"""The launchers' flags: their table, and how each is remembered or not."""

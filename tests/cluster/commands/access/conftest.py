@@ -5,14 +5,13 @@ from click.testing import CliRunner
 
 from cluster.commands.entry import main
 from cluster.local.directory.layout import DataDirectory
-from cluster.local.options.access_options import Access
 from tests.cluster.devnet import ORDINARY
 
 
 @pytest.fixture
 def directory(tmp_path):
     made = DataDirectory(tmp_path / "data")
-    made.prepare(ORDINARY._replace(rpc_port=0, admin_port=0, access=Access(has_users=True)))
+    made.prepare(ORDINARY._replace(rpc_port=0, admin_port=0, changes={"authentication": True}))
     return made
 
 

@@ -10,7 +10,7 @@ from cluster.access import users
 from cluster.access.users import Users
 from cluster.configuration.cluster_file import Authentication, load_config
 from cluster.local.directory.layout import DataDirectory
-from cluster.local.options.access_options import Access, check_access
+from cluster.local.options.access_options import check_access
 from quarkparsec.errors import InvalidInput, Unavailable
 from tests.cluster.access.keys import foreign_token, private_key, public_pem
 from tests.cluster.devnet import ORDINARY
@@ -98,8 +98,8 @@ def test_a_withdrawn_token_from_the_future_never_becomes_valid(
 ):
     issuer, passed_s = tmp_path / "issuer.pem", [1000.5]
     issuer.write_bytes(public_pem(private_key("ES256")))
-    access = Access(public_key=issuer, algorithm="ES256")
-    config = directory.prepare(ORDINARY._replace(rpc_port=0, admin_port=0, access=access))
+    access = {"authentication.public_key": str(issuer), "authentication.algorithm": "ES256"}
+    config = directory.prepare(ORDINARY._replace(rpc_port=0, admin_port=0, changes=access))
     monkeypatch.setattr(time, "time", lambda: sum(passed_s))
     monkeypatch.setattr(time, "sleep", passed_s.append)
     command("withdraw-token", "--user", "ann", *options)

@@ -302,7 +302,9 @@ def test_the_included_testnet_says_what_to_do_instead(tmp_path, capsys):
 def test_the_kept_blocks_stay_until_they_are_changed(tmp_path):
     directory = DataDirectory(tmp_path / "data")
     kept = [
-        directory.prepare(ORDINARY._replace(keep_blocks=each)).retention
+        directory.prepare(
+            ORDINARY._replace(changes={"keep_blocks": each} if each else {})
+        ).retention
         for each in (None, "1h", None, "all")
     ]
     assert kept == [None, (32, 3_600), (32, 3_600), None]

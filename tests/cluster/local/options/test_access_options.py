@@ -16,19 +16,22 @@ from cluster.hosts.bundle import unpack
 from cluster.local.directory import own_urls
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
-from cluster.local.options.access_options import Access, access_of, access_options
+from cluster.local.options.flags import changes_of, flags
 from quarkparsec.errors import InvalidInput
 from tests.cluster.access.keys import write_certificate
 from tests.cluster.devnet import ORDINARY
 
 
-def start(folder, **asked):
-    options = ORDINARY._replace(rpc_port=0, admin_port=0, access=Access(**asked))
+def start(folder, *words):
+    """`words`: the flags without `--rpc-http-`."""
+    command = click.command()(flags("Users and TLS")(lambda **options: changes_of(options)))
+    changes = command([f"--rpc-http-{each}" for each in words], standalone_mode=False)
+    options = ORDINARY._replace(rpc_port=0, admin_port=0, changes=changes)
     return DataDirectory(folder / "data").prepare(options)
 
 
 def test_without_them_the_file_stays_one_that_earlier_releases_read(tmp_path):
-    start(tmp_path, open_methods=())
+    start(tmp_path, "api-methods-no-auth=")
     text = (tmp_path / "data/cluster.json").read_text()
     assert "authentication" not in text
     assert "tls" not in text
@@ -36,12 +39,17 @@ def test_without_them_the_file_stays_one_that_earlier_releases_read(tmp_path):
 
 
 def test_settings_and_the_key_are_kept_until_they_are_turned_off(tmp_path):
-    tls, files = write_certificate(tmp_path), {"tls_cert": tmp_path / "cert.pem"}
-    start(tmp_path, open_methods=("eth_chainId",), tls_key=tmp_path / "key.pem", **files)
+    tls = write_certificate(tmp_path)
+    start(
+        tmp_path,
+        "api-methods-no-auth=eth_chainId",
+        f"tls-cert-file={tls.cert}",
+        f"tls-key-file={tls.key}",
+    )
     key = (tmp_path / "data/token.key").read_bytes()
     kept = start(tmp_path)
     assert (kept.authentication, kept.tls) == (Authentication(open_methods=("eth_chainId",)), tls)
-    off = start(tmp_path, has_users=False, has_tls=False)
+    off = start(tmp_path, "authentication-enabled=false", "tls-enabled=false")
     assert (off.authentication, off.tls) == (UNSET, UNSET)
     assert (tmp_path / "data/token.key").read_bytes() == key
 
@@ -49,14 +57,14 @@ def test_settings_and_the_key_are_kept_until_they_are_turned_off(tmp_path):
 def test_a_mistake_is_named_before_anything_is_written(tmp_path):
     missing = tmp_path / "missing.pem"
     for asked, reason in [
-        ({"has_tls": True}, "TLS needs both"),
-        ({"tls_cert": missing}, "TLS needs both"),
-        ({"tls_cert": missing, "tls_key": missing}, "can't read .*missing.pem"),
-        ({"public_key": missing}, "can't read .*missing.pem"),
-        ({"algorithm": "ES256"}, "public-key-file, which is missing"),
+        (["tls-enabled"], "TLS needs both"),
+        ([f"tls-cert-file={missing}"], "TLS needs both"),
+        ([f"tls-cert-file={missing}", f"tls-key-file={missing}"], "can't read .*missing.pem"),
+        ([f"authentication-jwt-public-key-file={missing}"], "can't read .*missing.pem"),
+        (["authentication-jwt-algorithm=ES256"], "public-key-file, which is missing"),
     ]:
         with pytest.raises(InvalidInput, match=reason):
-            start(tmp_path, **asked)
+            start(tmp_path, *asked)
         assert not (tmp_path / "data").exists()
 
 
@@ -77,11 +85,11 @@ def test_a_token_of_one_host_works_at_a_host_from_the_bundle(tmp_path, monkeypat
 
 @pytest.mark.parametrize("name", ["authentication", "tls"])
 def test_either_setting_is_switched_off_without_the_other(tmp_path, name):
-    write_certificate(tmp_path)
-    start(tmp_path, has_users=True, tls_cert=tmp_path / "cert.pem", tls_key=tmp_path / "key.pem")
-    command = click.command()(access_options(lambda **options: access_of(options)))
-    asked = command([f"--rpc-http-{name}-enabled=false"], standalone_mode=False)
-    config = start(tmp_path, **asked._asdict())
+    tls = write_certificate(tmp_path)
+    start(
+        tmp_path, "authentication-enabled", f"tls-cert-file={tls.cert}", f"tls-key-file={tls.key}"
+    )
+    config = start(tmp_path, f"{name}-enabled=false")
     assert (bool(config.authentication), bool(config.tls)) == (name == "tls", name != "tls")
 
 
@@ -91,7 +99,7 @@ def test_tls_has_at_least_version_1_2(tmp_path):
 
 
 def test_a_clean_start_deletes_the_users_with_their_key_and_withdrawals(tmp_path):
-    start(tmp_path, has_users=True)
+    start(tmp_path, "authentication-enabled")
     (tmp_path / "data/withdrawn-tokens.txt").touch()
     DataDirectory(tmp_path / "data").clear()
     assert not start(tmp_path).authentication

@@ -11,40 +11,45 @@ from click.testing import CliRunner
 
 from cluster.configuration.cluster_file import GatewayConfig, load_config, save_config
 from cluster.local.directory.layout import DataDirectory, Options
-from cluster.local.options.client_rules import ClientRules, rule_options, rules_of, with_rules
+from cluster.local.options.changes import with_changes
+from cluster.local.options.flags import changes_of
+from cluster.local.options.flags import flags as add_flags
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from tests.cluster.free_port import free_port
 
 
-def parsed(*arguments: str) -> ClientRules | str:
+def of_gateways(**fields):
+    return {f"gateways.{name}": value for name, value in fields.items()}
+
+
+def parsed(*arguments: str) -> dict | str:
     """What a command with these arguments gets, or its output if they are refused."""
-    found: list[ClientRules] = []
+    found: list[dict] = []
 
     @click.command()
-    @rule_options
+    @add_flags("Clients")
     def command(**options: Any) -> None:
-        found.append(rules_of(options))
-        assert not options
+        found.append(changes_of(options))
 
     result = CliRunner().invoke(command, arguments)
     return found[0] if found else result.output
 
 
 def test_the_options_have_the_names_that_people_know() -> None:
-    assert parsed() == ClientRules()
+    assert parsed() == of_gateways()
     assert (
         parsed("--host", "10.0.0.1")
         == parsed("--http.addr", "10.0.0.1")
-        == ClientRules("10.0.0.1")
+        == of_gateways(host="10.0.0.1")
     )
     pages = parsed("--http.corsdomain", "https://a.example/, http://b.example:1")
-    assert pages == ClientRules(origins=("https://a.example", "http://b.example:1"))
-    assert parsed("--ws.origins", "https://a.example,http://b.example:1") == ClientRules(
-        ws_origins=pages.origins
+    assert pages == of_gateways(origins=("https://a.example", "http://b.example:1"))
+    assert parsed("--ws.origins", "https://a.example,http://b.example:1") == of_gateways(
+        ws_origins=pages["gateways.origins"]
     )
-    assert parsed("--http.vhosts", "node") == ClientRules(hosts=("localhost", "node"))
-    assert parsed("--http.api", "eth,net", "--client-budget", "0") == ClientRules(
+    assert parsed("--http.vhosts", "node") == of_gateways(hosts=("localhost", "node"))
+    assert parsed("--http.api", "eth,net", "--client-budget", "0") == of_gateways(
         apis=("eth", "net"), budget=0
     )
 
@@ -53,7 +58,7 @@ def test_the_options_have_the_names_that_people_know() -> None:
 def test_namespaces_must_include_eth_and_lacking_ones_get_a_warning(flag: str) -> None:
     assert "eth must be among them" in str(parsed(flag, "net"))
     assert parsed(flag, "eth,miner,admin") == parsed(flag, "eth")
-    command = click.command()(rule_options(lambda **_: None))
+    command = click.command()(add_flags("Clients")(lambda **_: None))
     said = CliRunner().invoke(command, [flag, "eth,miner,admin"]).output
     assert said.startswith(f"Warning: {flag}: there is no namespace admin, miner; there are ")
 
@@ -85,7 +90,7 @@ def test_a_list_that_is_given_alone_stands_in_for_the_other_or_narrows_it(
         for server, name in zip(words[::2], words[1::2], strict=True):
             pages = ",".join(f"https://{each}" for each in name)
             arguments += [flags[server][0], apis[name], flags[server][1], pages]
-        options = Options(None, None, None, 8545, 8546, None, rules=parsed(*arguments))
+        options = Options(None, None, None, 8545, 8546, None, changes=parsed(*arguments))
         DataDirectory(tmp_path).prepare(options)
     (gateway,) = load_config(DataDirectory(tmp_path).config).gateways
     served = [",".join(gateway.namespaces(is_socket=each)) for each in (False, True)]
@@ -107,7 +112,7 @@ def test_a_list_that_is_given_alone_stands_in_for_the_other_or_narrows_it(
 )
 def test_narrowing_knows_wildcards_and_is_told(tmp_path, capsys, stored, given, kept):
     for arguments in ("--http.corsdomain", stored), ("--ws.origins", given):
-        options = Options(None, None, None, 8545, 8546, None, rules=parsed(*arguments))
+        options = Options(None, None, None, 8545, 8546, None, changes=parsed(*arguments))
         (gateway,) = DataDirectory(tmp_path).prepare(options).gateways
     assert gateway.origins == (kept,)
     warning = f"--ws.origins also narrows --http.corsdomain, to {kept};"
@@ -119,7 +124,7 @@ def test_what_was_asked_for_is_kept_at_the_next_start(tmp_path: Path) -> None:
     ordinary = Options(None, None, None, free_port(), free_port(), None)
     (first,) = directory.prepare(ordinary).gateways
     assert (first.host, first.origins, first.client_budget) == ("127.0.0.1", ("localhost",), 0)
-    asked = ordinary._replace(rules=ClientRules("10.0.0.1", hosts=("localhost", "Node")))
+    asked = ordinary._replace(changes=of_gateways(host="10.0.0.1", hosts=("localhost", "Node")))
     (changed,) = directory.prepare(asked).gateways
     assert (changed.host, changed.policy.hosts) == ("10.0.0.1", {"localhost", "node", "10.0.0.1"})
     assert changed.client_budget == RPC_BUDGET_PER_SECOND
@@ -130,8 +135,8 @@ def test_what_was_asked_for_is_kept_at_the_next_start(tmp_path: Path) -> None:
 def test_trusted_proxies_are_kept_and_bring_the_budget_to_loopback(tmp_path: Path) -> None:
     def start(*arguments: str) -> GatewayConfig:
         rules = parsed(*arguments)
-        assert isinstance(rules, ClientRules)
-        options = Options(None, None, None, 8545, 8546, None, rules=rules)
+        assert isinstance(rules, dict)
+        options = Options(None, None, None, 8545, 8546, None, changes=rules)
         return DataDirectory(tmp_path).prepare(options).gateways[0]
 
     start("--trusted-proxies", "127.0.0.1, 10.0.0.0/24")
@@ -144,10 +149,10 @@ def test_trusted_proxies_are_kept_and_bring_the_budget_to_loopback(tmp_path: Pat
 def test_a_proxy_is_an_address_or_a_network(tmp_path: Path) -> None:
     assert "is an address or a network" in str(parsed("--trusted-proxies", "nginx"))
     directory = DataDirectory(tmp_path)
-    rules = ClientRules(trusted_proxies=("10.0.0.1/8",))
+    rules = of_gateways(trusted_proxies=("10.0.0.1/8",))
     options = Options(None, None, None, 8545, 8546, None)
     with pytest.raises(InvalidInput, match="host bits"):
-        directory.prepare(options._replace(rules=rules))
-    save_config(directory.config, with_rules(directory.prepare(options), rules))
+        directory.prepare(options._replace(changes=rules))
+    save_config(directory.config, with_changes(directory.prepare(options), rules, tmp_path))
     with pytest.raises(InvalidInput, match=r"cluster\.json: a trusted proxy .* host bits"):
         load_config(directory.config)

@@ -1,6 +1,6 @@
 """What each flag of the launcher writes into cluster.json, and what the next start keeps of that.
 
-tests/cluster/local/test_kept_ports.py has the ports.
+test_kept_ports.py has the ports.
 """
 
 import pytest

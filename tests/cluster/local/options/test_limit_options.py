@@ -14,7 +14,8 @@ from cluster.command_line.command import Command
 from cluster.configuration.cluster_file import load_config
 from cluster.local.directory.layout import DataDirectory, Options
 from cluster.local.launcher import main as run
-from cluster.local.options.limit_options import limit_options, limits_of
+from cluster.local.options.flags import changes_of
+from cluster.local.options.flags import flags as add_flags
 from quarkparsec.errors import InvalidInput
 from quarkparsec.operator_limits import GAS_UNLIMITED, Limits
 from tests.system.processes.running_cluster import ROOT
@@ -23,14 +24,14 @@ OPTIONS = Options(None, None, None, 0, 0, None)
 
 
 @click.command()
-@limit_options
+@add_flags("Limits")
 def show(**options: Any) -> None:
-    click.echo(json.dumps(limits_of(options)))
+    click.echo(json.dumps(changes_of(options)))
 
 
 def start(directory: DataDirectory, *flags: str) -> Limits:
     given = json.loads(CliRunner().invoke(show, flags).output)
-    directory.prepare(OPTIONS._replace(limits=given))
+    directory.prepare(OPTIONS._replace(changes=given))
     return load_config(directory.config).limits_in_force
 
 
@@ -72,13 +73,13 @@ def test_a_wrong_limit_in_the_file_is_refused(tmp_path: Path) -> None:
 )
 def test_a_switch_leaves_the_next_argument_to_the_command(words: str, value: str) -> None:
     @click.command(cls=Command)
-    @limit_options
+    @add_flags("Limits")
     @click.argument("host")
     def command(host: str, **options: Any) -> None:
-        click.echo(json.dumps([host, limits_of(options)]))
+        click.echo(json.dumps([host, changes_of(options)]))
 
     said = CliRunner().invoke(command, words.split()).output
-    assert json.loads(said) == ["10.0.0.1", {"history.logs.disable": value}]
+    assert json.loads(said) == ["10.0.0.1", {"limits.history.logs.disable": value}]
 
 
 def test_the_reference_compares_each_flag_that_has_a_name_of_geth() -> None:

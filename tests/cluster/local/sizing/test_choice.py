@@ -65,14 +65,20 @@ def test_a_later_start_keeps_the_layout_unless_it_names_gateways(tmp_path):
 
     others = ["master-0", "slave-0", "slave-1"]
     assert started(cores=4) == started(cores=64) == [*others, "gateway-0", "gateway-0-1"]
-    assert started(gateways=3) == started() == [*others, "gateway-0", "gateway-0-1", "gateway-0-2"]
+    assert (
+        started(changes={"gateways.processes": 3})
+        == started()
+        == [*others, "gateway-0", "gateway-0-1", "gateway-0-2"]
+    )
     assert set(started()) == names_here(load_config(directory.config))
-    assert started(gateways=1) == started(cores=64) == others
+    assert started(changes={"gateways.processes": 1}) == started(cores=64) == others
     assert "processes" not in directory.config.read_text()
 
 
 def test_with_replicas_only_the_first_port_has_several_processes(tmp_path):
-    config = DataDirectory(tmp_path).prepare(ORDINARY._replace(replicas=3, gateways=2))
+    config = DataDirectory(tmp_path).prepare(
+        ORDINARY._replace(replicas=3, changes={"gateways.processes": 2})
+    )
     shares = {each.name: each.shares for each in processes(config) if "gateway" in each.name}
     first = config.gateways[0]
     assert shares == {
@@ -87,7 +93,7 @@ def test_a_development_chain_is_one_process_on_any_machine(tmp_path):
     config = DataDirectory(tmp_path).prepare(ORDINARY._replace(dev=True, cores=64))
     assert (len(config.slaves), config.own_gateways) == (2, [])
     with pytest.raises(InvalidInput, match="without --gateways"):
-        check_options(ORDINARY._replace(dev=True, gateways=2))
+        check_options(ORDINARY._replace(dev=True, changes={"gateways.processes": 2}))
 
 
 @pytest.mark.parametrize("count", [0, -1, 33])

@@ -12,6 +12,7 @@ import click
 from click.core import ParameterSource
 
 from cluster.configuration.cluster_file import CONFIG_FILE, load_config
+from cluster.local.options.table import SETTINGS, Lasts
 from quarkparsec.errors import QuarkparsecError
 
 
@@ -21,7 +22,11 @@ def kept_ports(data_dir: Path, context: click.Context) -> dict[str, int]:
     with contextlib.suppress(QuarkparsecError, OSError):  # if that matters, the launcher says so
         held = load_config(data_dir / CONFIG_FILE)
         if held.follow and held.gateways and context.params["rpc_port"] != 0:
-            kept = {"rpc_port": held.gateways[0].port, "admin_port": held.gateways[0].admin.port}
+            kept = {
+                it.parameter: it.read(held)
+                for it in SETTINGS.values()
+                if it.lasts is Lasts.FOLLOWER
+            }
     given = {
         name: context.params[name]
         for name in kept

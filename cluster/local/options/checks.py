@@ -1,0 +1,96 @@
+"""Callbacks that check the values of the table's flags."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Any
+
+import click
+
+from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.policy import ANY, LOCALHOST
+from quarkparsec.jsonrpc.proxies import parse_proxies
+from quarkparsec.operator_limits import Written, read_limit
+from quarkparsec.wire.autopilot import check_max_shards
+
+
+def given(read: Callable[[Any], object]) -> Callable[..., object]:
+    """A callback that reads the value of a flag that is given. `read` may raise InvalidInput."""
+
+    def callback(_: object, __: object, value: object) -> object:
+        try:
+            return None if value is None else read(value)
+        except InvalidInput as error:
+            raise click.BadParameter(str(error)) from error
+
+    return callback
+
+
+def limit(name: str, text: str) -> Written:
+    """A limit as cluster.json has it."""
+    read_limit(name, text)
+    return int(text) if text.isdecimal() and int(text) < 2**63 else text
+
+
+@given
+def max_shards(count: int) -> int:
+    """Refuse a number at which splits can't end."""
+    check_max_shards(count)
+    return count
+
+
+@given
+def proxies(names: tuple[str, ...]) -> tuple[str, ...]:
+    """Refuse what is neither an address nor a network."""
+    parse_proxies(names)
+    return names
+
+
+@given
+def methods(names: tuple[str, ...]) -> tuple[str, ...]:
+    """Refuse what no method is called."""
+    for method in names:
+        if not re.fullmatch(r"[a-zA-Z0-9]+_\w+", method, re.ASCII):
+            raise click.BadParameter(f"{method!r} is no name of a method, such as eth_chainId")
+    return names
+
+
+@given
+def hosts(names: tuple[str, ...]) -> tuple[str, ...]:
+    """Add localhost, which programs on this machine can always name."""
+    for host in names:
+        if "://" in host or re.fullmatch(r"[^:]+:\d+", host):
+            warn(f"--http.vhosts takes names without scheme and port, so {host} matches nothing")
+    return tuple(dict.fromkeys((LOCALHOST, *names))) if names else names
+
+
+@given
+def origins(names: tuple[str, ...]) -> tuple[str, ...]:
+    """Warn of origins that no browser sends."""
+    for origin in names:
+        if "://" not in origin and origin not in (ANY, LOCALHOST, "null"):
+            warn(
+                f"browsers send origins with a scheme, such as https://{origin}, so {origin} matches nothing"
+            )
+    return names
+
+
+def apis(_: object, option: click.Parameter, names: tuple[str, ...] | None) -> object:
+    """Drop the namespaces that the node lacks, with a warning."""
+    if names is not None:
+        # This loads all that a gateway needs.
+        from quarkparsec.jsonrpc.methods.table import lacking_namespaces
+
+        if "eth" not in names:
+            raise click.BadParameter("eth must be among them")
+        if lacking := lacking_namespaces(names):
+            warn(f"{option.opts[0]}: {lacking}")
+        # Otherwise each gateway would repeat the warning at every start.
+        return tuple([each for each in names if not lacking_namespaces([each])])
+    return names
+
+
+def warn(message: str) -> None:
+    """Tell of a value that may not do what was meant."""
+    click.echo(f"Warning: {message}", err=True)
