@@ -18,6 +18,7 @@ from quarkparsec.versions import RELEASE
 SUBCOMMANDS: Final = {
     "run": "cluster.local.launcher:main",
     "status": "cluster.commands.operating.status:main",
+    "settings": "cluster.commands.settings.command:main",
     "send": "cluster.commands.sending.command:main",
     "loadtest": "cluster.commands.loadtest.command:main",
     "compile-lua": "cluster.commands.compile_lua:main",
@@ -53,6 +54,7 @@ TASKS: Final = {
         "run": "Run a cluster on this machine",
         "new-genesis": "Create a genesis file for a chain of your own",
         "status": "Show how a cluster is doing, and what to do about it",
+        "settings": "Show the settings in force, and where each comes from",
     },
     "Develop and test": {
         "send": "Send one transaction, and wait for its receipt",

@@ -40,7 +40,7 @@ from quarkparsec.root.retention.window import Retention, parse_retention
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.types import Hash32, Recipient
 from quarkparsec.versions import FIRST_FORMAT, check_format
-from quarkparsec.wire.autopilot import check_max_shards
+from quarkparsec.wire.autopilot import AutopilotSettings, check_max_shards
 from quarkparsec.wire.session import SECRET_BYTES
 
 CONFIG_FILE: Final = "cluster.json"
@@ -308,6 +308,11 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def limits_in_force(self) -> Limits:
         """All limits that an operator can set. Raises InvalidInput."""
         return read_limits(self.limits or {})
+
+    @property
+    def autopilot_defaults(self) -> AutopilotSettings:
+        """The autopilot's settings until an operator changes one."""
+        return AutopilotSettings(bool(self.autopilot), self.max_shards or 0)
 
     @property
     def trusted(self) -> Recipient | None:

@@ -18,6 +18,7 @@ from typing import Any, Final
 import msgspec
 
 from cluster import GENESIS_FILES
+from cluster.configuration.cluster_file import GatewayConfig
 from cluster.disk.durable import write_file
 from cluster.disk.json_files import read_json_text
 from quarkparsec.chain.genesis import (
@@ -101,6 +102,13 @@ def load_genesis(path: Path, track: Track = untracked) -> Genesis:
     with contextlib.suppress(OSError):  # the next start will take as long as this one
         save_summary(path, summary)
     return summary.genesis(path, track) if is_large(path) else genesis  # that frees the accounts
+
+
+def takes_unprotected(genesis: Genesis, gateway: GatewayConfig) -> bool:
+    """By default, only chains whose money is worth nothing take transactions that were signed for any chain."""
+    if isinstance(gateway.allow_unprotected_txs, bool):
+        return gateway.allow_unprotected_txs
+    return genesis.development or genesis.chain_id == DEVNET_CHAIN_ID
 
 
 def is_large(path: Path) -> bool:

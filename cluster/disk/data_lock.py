@@ -39,20 +39,21 @@ def slave_lock(slave: str) -> str:
 def running_slaves(folder: Path, slaves: Iterable[str]) -> set[str]:
     """The slaves that are already running. One that was just killed may hold its lock for another moment."""
     deadline = time.monotonic() + LAST_BREATH_MS / 1000
-    running = {slave for slave in slaves if _is_held(folder / slave_lock(slave))}
+    running = {slave for slave in slaves if is_held(folder / slave_lock(slave))}
     while running and time.monotonic() < deadline:
         time.sleep(_POLL_S)
-        running = {slave for slave in running if _is_held(folder / slave_lock(slave))}
+        running = {slave for slave in running if is_held(folder / slave_lock(slave))}
     return running
 
 
 def is_in_use(folder: Path) -> bool:
     """Whether a launcher or a master runs in a data directory."""
-    return _is_held(folder / LOCK_FILE)
+    return is_held(folder / LOCK_FILE)
 
 
-def _is_held(path: Path) -> bool:
-    if not path.exists():
+def is_held(path: Path) -> bool:
+    """Whether a process has locked a file."""
+    if not path.is_file():
         return False
     with path.open("rb") as file:
         try:

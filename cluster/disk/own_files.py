@@ -90,7 +90,10 @@ def own_paths(folder: Path) -> list[Path]:
     found = [path for path in _named(folder, f"({_FILES}){_DRAFT}") if not path.is_dir()]
     found += _named(folder, _DRAFT_FOLDERS)
     found += filter(_has_only_work, _named(folder, _DATABASE_FOLDERS))
-    in_folders = {"logs": rf"({name})(-\d+)?\.log(\.1)?", "run": rf"({name})(-\d+)?\.pid"}
+    in_folders = {
+        "logs": rf"({name})(-\d+)?\.log(\.1)?",
+        "run": rf"({name})(-\d+)?\.(pid|start\.json)|start\.json",
+    }
     for each, pattern in (_IN_FOLDERS | in_folders).items():
         ours = [*_named(folder / each, f"({pattern}){_DRAFT}")]
         if each == "etcd":

@@ -28,7 +28,7 @@ from cluster.bus.identity import Identity
 from cluster.bus.upkeep import read_upkeep
 from cluster.command_line.private_keys import exposure_of
 from cluster.configuration.cluster_file import GatewayConfig
-from cluster.configuration.genesis_file import DEVNET_CHAIN_ID
+from cluster.configuration.genesis_file import takes_unprotected
 from cluster.disk.open_files import allow_open_files
 from cluster.gateway.admission import Admission
 from cluster.gateway.cluster_node import ClusterNode
@@ -120,7 +120,7 @@ async def serve(
         scoreboard=share.scoreboard if share else None,
     )
     async with open_node(
-        identity, router, takes_unprotected=_takes_unprotected(identity, config)
+        identity, router, takes_unprotected=takes_unprotected(identity.genesis, config)
     ) as node:
         publisher = Publisher(node)
         scrapes = Scrapes(router, meter, node.network, config.name)
@@ -215,13 +215,6 @@ def _faucet(
         return None
     faucet = faucet_method(node, key)
     return faucet if is_first else relayed(faucet, identity, config)
-
-
-def _takes_unprotected(identity: Identity, config: GatewayConfig) -> bool:
-    """By default, only chains whose money is worth nothing take transactions that were signed for any chain."""
-    if config.allow_unprotected_txs is not UNSET:
-        return config.allow_unprotected_txs
-    return identity.genesis.development or identity.genesis.chain_id == DEVNET_CHAIN_ID
 
 
 def _public_server(

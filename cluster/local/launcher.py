@@ -61,6 +61,7 @@ from cluster.local.joining.snap_sync import snap_sync
 from cluster.local.options.flags import changes_of, flags
 from cluster.local.options.kept_ports import kept_ports
 from cluster.local.options.table import SETTINGS
+from cluster.local.settings.starts import record_start
 from cluster.local.sizing.choice import describe
 from cluster.local.supervisor.adding import add_slave
 from cluster.local.supervisor.log_files import open_console
@@ -119,6 +120,7 @@ def main(data_dir: Path, clean: bool, in_memory: bool, **options: Any) -> None:
         check_followers(plan, wanted, count - 1, ports)
         _write(console, directory, lock, plan, wanted, logs, rollback, clean=clean)
         others = prepare_followers(directory, config, wanted, count - 1, ports, locks, rollback)
+        record_start("run", directory, locks, rollback)
         _finish_sync(console, directory, config, rollback)
         if not plan.keeps_processes or others:  # they write data that needs their configuration
             rollback.commit()

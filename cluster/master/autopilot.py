@@ -19,7 +19,7 @@ from quarkparsec.placement.autopilot import Autopilot, Situation, Split
 from quarkparsec.placement.planner import Step
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView
+from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.health import ClusterHealth
 from quarkparsec.wire.operations import MoveShard, RemoveSlave, Reshard, SetAutopilot
 
@@ -42,8 +42,7 @@ class MasterAutopilot:
         before: AutopilotView | None,
     ) -> None:
         """`before`: what the last leading master has told."""
-        config = identity.config
-        defaults = AutopilotSettings(bool(config.autopilot), config.max_shards or 0)
+        defaults = identity.config.autopilot_defaults
         self._autopilot: Final = Autopilot(now_ms(), defaults, machine.balancer.minute, before)
         self.hear: Final = self._autopilot.hear
         self.lacking_room: Final = self._autopilot.lacking_room

@@ -130,10 +130,7 @@ class Autopilot:
 
     def settings(self, topology: Topology) -> AutopilotSettings:
         """The settings in force."""
-        settings, configured = topology.autopilot or self._defaults, self._defaults.max_shards
-        if settings.configured_max == configured:
-            return settings
-        return replace(settings, max_shards=configured, configured_max=configured)
+        return self._defaults.changed_to(topology.autopilot)
 
     def view(self, topology: Topology) -> AutopilotView:
         """What operators and the standbys are told."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from quarkparsec.codec.durations import duration_text
 from quarkparsec.errors import InvalidInput
@@ -31,6 +32,13 @@ class AutopilotSettings(Struct, frozen=True, array_like=True):
     replace_after_ms: int = REPLACE_AFTER_MS
     configured_max: int = 0
     """The `max_shards` that cluster.json had when these settings were made. A later change of that file holds."""
+
+    def changed_to(self, stored: AutopilotSettings | None) -> AutopilotSettings:
+        """The settings in force, if these are cluster.json's, and `stored` those that an operator has made."""
+        settings = stored or self
+        if settings.configured_max == self.max_shards:
+            return settings
+        return replace(settings, max_shards=self.max_shards, configured_max=self.max_shards)
 
     @property
     def text(self) -> str:

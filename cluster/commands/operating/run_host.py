@@ -27,6 +27,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.options.access_options import check_access
 from cluster.local.options.flags import flags, log_options
+from cluster.local.settings.starts import record_start
 from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.local.supervisor.log_files import open_console
 from cluster.runtime.cores import usable_cores
@@ -138,6 +139,7 @@ def main(
         rollback.watch_folders(directory.logs)
         rollback.watch_folders(directory.run)
         directory.make_folders()
+        record_start("run-host", directory, locks, rollback)
         rollback.commit()
         lock.share()
         asyncio.run(running.run(console, host, logs))

@@ -25,6 +25,7 @@ from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import LOOPBACK
 from cluster.local.options.flags import flags, log_options
+from cluster.local.settings.starts import record_start
 from cluster.local.supervisor.adding import add_slave
 from cluster.local.supervisor.log_files import open_console
 from cluster.local.supervisor.watchdog import Child, Watchdog
@@ -76,6 +77,7 @@ def main(
         locks.enter_context(DataLock(directory.path, slave_lock(name))).share()
         rollback.watch_folders(directory.run)
         directory.make_folders()
+        record_start("run-slave", directory, locks, rollback, slave=name)
         asyncio.run(_run(open_console(logs), directory, slave, logs, start_timeout_s, rollback))
 
 

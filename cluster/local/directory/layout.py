@@ -14,7 +14,7 @@
     evidence/       a follower's proof that the producer has lied
     follower-1/ …   with --clusters, the data directories of the other clusters
     logs/           one file per process
-    run/            one file per process with its process id
+    run/            one file per process with its process id, and the settings that each launcher has started with
     master-0/ …     the root chain, as each master has it
     etcd-0/ …       the masters' log, if there are several
     format-2/       after a migration, the old release's data (cluster/migration/directory.py)

@@ -17,6 +17,7 @@ from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import LOOPBACK, RpcPorts
 from cluster.local.joining.chain import Joining, check_followable
 from cluster.local.options.access_options import sharing_access
+from cluster.local.settings.starts import record_start
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput
 from quarkparsec.interfaces.progress import untracked
@@ -55,9 +56,9 @@ def _ports_of(number: int, options: Options) -> RpcPorts:
     return RpcPorts(*(port and port + PORT_STEP * number for port in options.rpc_ports))
 
 
-def is_passed_on(field: str) -> bool:
+def _is_passed_on(field: str) -> bool:
     """Whether the flag for a field of cluster.json also holds for the followers."""
-    return field not in ("replicas", "gateways.processes", "follow", "anchor")
+    return field not in ("slaves", "replicas", "gateways.processes", "follow", "anchor")
 
 
 def prepare_followers(
@@ -72,7 +73,7 @@ def prepare_followers(
     """The data directories and configurations. They stay locked in `locks`. Raises InvalidInput, Rejected,
     OSError."""
     found = []
-    changes = {field: it for field, it in options.changes.items() if is_passed_on(field)}
+    changes = {field: it for field, it in options.changes.items() if _is_passed_on(field)}
     changes |= {"authentication": False, "tls": False}  # the first one's take their place
     changes |= {"trust": data(config.trusted)} if config.trusted else {}
     for number in range(1, count + 1):
@@ -97,4 +98,6 @@ def prepare_followers(
         directory.write(plan, own.joining, rollback)
         found.append((directory, plan.config))
         lock.share()
+    for directory, _ in found:
+        record_start("run", directory, locks, rollback, applies=_is_passed_on)
     return found

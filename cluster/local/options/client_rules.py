@@ -43,9 +43,9 @@ def _narrowed(gateway: GatewayConfig, rules: dict[str, Any]) -> dict[str, Any]:
     """
     lists = {}
     for name, (_, other) in _LISTS.items():
-        stored, given = getattr(gateway, name), rules.get(other)
+        stored, given = getattr(gateway, name), rules.get(other, ())
         is_own = stored and not (name == "origins" and _has_usual_origins(gateway))
-        is_left_out = given is not None and name not in rules
+        is_left_out = other in rules and name not in rules
         if is_own and is_left_out and (kept := _allowed(stored, given)) != stored:
             lists[name] = tuple(dict.fromkeys(kept + _allowed(given, stored)))
     return lists

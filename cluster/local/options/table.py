@@ -41,7 +41,7 @@ class Setting(NamedTuple):
 
     flags: list[str]
     field: str
-    """Its path in cluster.json, if it has one."""
+    """The path of the value in cluster.json, if that holds it."""
     option: Mapping[str, Any]
     """The arguments of `click.option`."""
     lasts: Lasts = Lasts.START

@@ -151,7 +151,7 @@ WRITERS = (
     "withdraw-token --user ann",
 )
 
-READERS = {"status", "send", "loadtest", "verify", "audit", "log", "completion"}
+READERS = {"status", "send", "loadtest", "verify", "audit", "log", "completion", "settings"}
 """Commands that write no file of their own. `log` works on etcd (tests/cluster/master/test_standby.py)."""
 
 

@@ -1,0 +1,1 @@
+"""`quarkparsec settings`: the settings in force, and where each comes from."""

@@ -1,0 +1,106 @@
+"""A launcher's record of the settings with which it has started, in the folder `run`.
+
+cluster.json tells neither the flags of one start, nor who wrote a value, and it may have been edited since.
+A launcher locks its record for as long as it runs. Only `quarkparsec settings` depends on it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import Final
+
+import click
+import msgspec
+from click.core import ParameterSource
+
+from cluster.configuration.cluster_file import ClusterConfig, load_config
+from cluster.configuration.genesis_file import load_genesis
+from cluster.disk.data_lock import DataLock
+from cluster.disk.durable import write_file
+from cluster.local.directory.layout import DataDirectory
+from cluster.local.directory.rollback import Rollback
+from cluster.local.options.table import SETTINGS, Lasts
+from cluster.local.settings.values import (
+    VARIABLES,
+    Source,
+    Value,
+    Values,
+    configured,
+    from_environment,
+)
+from quarkparsec.codec.json_text import read_typed_json
+from quarkparsec.errors import MALFORMED, InvalidInput, QuarkparsecError
+
+_GIVEN: Final[dict[ParameterSource | None, Source]] = {
+    ParameterSource.COMMANDLINE: Source.FLAG,
+    ParameterSource.ENVIRONMENT: Source.ENVIRONMENT,
+}
+
+
+class Start(msgspec.Struct, frozen=True):
+    """The record."""
+
+    command: str = ""
+    """The launcher: run, run-host or run-slave; "" if there is no record."""
+    values: Values = {}
+
+    def remembered_in(self, values: Values, config: ClusterConfig) -> Values:
+        """The values of a configuration, with those marked that a flag of this start or an earlier one has left."""
+        lasting = {Lasts.REMEMBERED, Lasts.FIXED, *[Lasts.FOLLOWER] * bool(config.follow)}
+        return values | {
+            name: Value(it.value, Source.REMEMBERED)
+            for name, it in self.values.items()
+            if name in SETTINGS.keys() & values.keys()
+            and SETTINGS[name].lasts in lasting
+            and it.source in (*_GIVEN.values(), Source.REMEMBERED)
+            and it.value == values[name].value
+        }
+
+
+def record_path(directory: DataDirectory, slave: str = "") -> Path:
+    """The record of `run` and `run-host`, or that of a slave's `run-slave`."""
+    return directory.run / (f"{slave}.start.json" if slave else "start.json")
+
+
+def read_start(path: Path) -> Start:
+    """A record. It is empty if the file is missing or damaged."""
+    with suppress(OSError, InvalidInput, *MALFORMED):
+        return read_typed_json(path.read_bytes(), Start)
+    return Start()
+
+
+def record_start(
+    command: str,
+    directory: DataDirectory,
+    locks: ExitStack,
+    rollback: Rollback,
+    *,
+    slave: str = "",
+    applies: Callable[[str], bool] = lambda _: True,
+) -> None:
+    """Record the settings of the running command. `applies`: whether its flag for a field holds in this directory."""
+    context, path = click.get_current_context(), record_path(directory, slave)
+    with suppress(OSError, QuarkparsecError):  # no start may fail for this, even on a full disk
+        config = load_config(directory.config)
+        values = configured(config, load_genesis(directory.path / config.genesis))
+        values = read_start(record_path(directory)).remembered_in(values, config)
+        for name, setting in SETTINGS.items():
+            source = _GIVEN.get(context.get_parameter_source(setting.parameter))
+            if not applies(setting.field) or setting.parameter not in context.params:
+                continue
+            if setting.lasts is Lasts.START:
+                values[name] = Value(context.params[setting.parameter], source or Source.DEFAULT)
+            elif (
+                command == "run" and name in values
+            ):  # the others' --host and --port mean something else
+                is_chosen_anew = setting.lasts is Lasts.FOLLOWER and not config.follow
+                otherwise = Source.DEFAULT if is_chosen_anew else values[name].source
+                values[name] = Value(values[name].value, source or otherwise)
+        if source := _GIVEN.get(context.get_parameter_source("runs_etcd")):
+            values["etcd"] = Value(context.params["runs_etcd"], source)
+        values |= {name: from_environment(name, usual) for name, usual in VARIABLES.items()}
+        rollback.watch(path)
+        write_file(path, msgspec.json.encode(Start(command, values)))
+        locks.enter_context(DataLock(path.parent, path.name)).share()

@@ -1,0 +1,133 @@
+"""The values that a configuration gives the settings, as they may be shown: without any secret."""
+
+from __future__ import annotations
+
+import os
+from enum import StrEnum
+from typing import Any, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from cluster.configuration.cluster_file import (
+    Authentication,
+    ClusterConfig,
+    Endpoint,
+    GatewayConfig,
+)
+from cluster.configuration.genesis_file import takes_unprotected
+from cluster.local.directory.hosts import is_ours
+from cluster.local.directory.shape import ADMIN_PORT, LOOPBACK
+from cluster.local.options.table import SETTINGS
+from cluster.runtime import engine
+from quarkparsec.chain.genesis import Genesis
+from quarkparsec.following.urls import shown_url
+from quarkparsec.jsonrpc.policy import LOCALHOST
+from quarkparsec.operator_limits import TABLE
+
+USUAL_GATEWAY: Final = GatewayConfig(
+    "",
+    LOOPBACK,
+    SETTINGS["rpc-port"].option["default"],
+    Endpoint(LOOPBACK, ADMIN_PORT),
+    (LOCALHOST,),
+)
+_USUAL: Final = ClusterConfig("", "", "", [], [], [USUAL_GATEWAY], authentication=Authentication())
+"""What a start without flags writes, and the fields that users begin with."""
+
+VARIABLES: Final = {engine.VARIABLE: "native", "QUARKPARSEC_OPEN_DEV": "0"}
+"""The variables that have no flag, with their defaults."""
+
+
+class Source(StrEnum):
+    """Where a value comes from."""
+
+    DEFAULT = "default"
+    FILE = "file"
+    REMEMBERED = "remembered"
+    FLAG = "flag"
+    ENVIRONMENT = "environment"
+    CHAIN = "chain"
+    UNKNOWN = "unknown"
+
+
+class Value(Struct, frozen=True):
+    """The value of a setting, as JSON has it."""
+
+    value: Any
+    source: Source
+
+
+Values = dict[str, Value]
+
+
+def configured(config: ClusterConfig, genesis: Genesis) -> Values:
+    """What the files say. Of this machine's further gateways, only that in which they differ from its first."""
+    first, *others = (
+        [it for it in config.gateways if is_ours(it.host)]
+        or config.gateways[:1]
+        or [USUAL_GATEWAY]
+    )
+    values = _with_gateway(config, genesis, first)
+    for other in others:
+        values |= differing(other.name, _with_gateway(config, genesis, other), values)
+    for name in ("heartbeat_ms", "confirmations", "history_ms", "archive"):
+        values[f"genesis.{name}"] = Value(getattr(genesis, name), Source.FILE)
+    if config.min_epoch_ms is None:
+        values["min-epoch-ms"] = Value(genesis.min_epoch_ms, Source.FILE)
+    return values
+
+
+def differing(process: str, own: Values, shared: Values) -> Values:
+    """The values in which a process differs from the others, with its name before theirs."""
+    return {
+        f"{process}.{name}": it
+        for name, it in own.items()
+        if name not in shared or it.value != shared[name].value
+    }
+
+
+def from_environment(variable: str, default: object) -> Value:
+    """What a variable of this process says, or else the default."""
+    text = os.environ.get(variable)
+    return Value(text, Source.ENVIRONMENT) if text else Value(default, Source.DEFAULT)
+
+
+def _with_gateway(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfig) -> Values:
+    own, effective, values = (
+        replace(config, gateways=[gateway]),
+        _effective(config, genesis, gateway),
+        {},
+    )
+    for name, setting in SETTINGS.items():
+        if setting.field and (config.gateways or not setting.field.startswith("gateways.")):
+            held = setting.read(own)
+            is_usual = held is None or (held == setting.read(_USUAL) and held != Authentication())
+            value = effective.get(setting.field, list(held) if isinstance(held, tuple) else held)
+            values[name] = Value(value, Source.DEFAULT if is_usual else Source.FILE)
+    return values
+
+
+def _effective(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfig) -> dict[str, Any]:
+    """The fields whose value in force isn't simply what the file has."""
+    limits = config.limits_in_force
+    limits = replace(limits, proof_window_ms=limits.proofs_ms(is_archive=genesis.archive))
+    apis, ws_apis = (gateway.namespaces(is_socket=each) for each in (False, True))
+    return {
+        **{f"limits.{name}": limits.written(name) for name in TABLE},
+        "limits.history.logs.disable": limits.is_index_disabled,
+        "slaves": len(config.slaves),
+        "keep_blocks": config.keep_blocks or "all",
+        "max_shards": config.max_shards or 0,
+        "follow": [shown_url(each) for each in dict.fromkeys(config.follow or ())],
+        "authentication": bool(config.authentication),
+        "tls": bool(config.tls),
+        "gateways.processes": len(gateway.process_names),
+        "gateways.origins": sorted(gateway.policy.origins),
+        "gateways.ws_origins": sorted(gateway.policy.socket_origins or ()),
+        "gateways.apis": "all" if apis is None else list(apis),
+        "gateways.ws_apis": "all" if ws_apis is None else list(ws_apis),
+        "gateways.page": gateway.has_page,
+        "gateways.budget": gateway.client_budget,
+        "gateways.allow_unprotected_txs": takes_unprotected(genesis, gateway),
+    }
