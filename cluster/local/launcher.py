@@ -28,9 +28,7 @@ from rich.console import Console
 from cluster.access.rpc_client import RpcClient
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command
-from cluster.command_line.options import (
-    data_dir_option,
-)
+from cluster.command_line.options import data_dir_option
 from cluster.command_line.private_keys import password_option
 from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import ClusterConfig, load_config

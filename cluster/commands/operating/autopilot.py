@@ -8,11 +8,12 @@ from pathlib import Path
 
 import click
 
-from cluster.command_line.command import Command
+from cluster.command_line.command import Command, Option
 from cluster.command_line.options import data_dir_option
 from cluster.commands.operating.diagnosis import View, since
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.options.flags import flags
+from cluster.local.options.table import Lasts
 from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.wire.autopilot import NO_AUTOPILOT, AutopilotSettings, check_replace_after
@@ -40,7 +41,9 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> int | N
     metavar="TIME",
     callback=_seconds,
     help="Replace the replicas of a host that has been away for so long, such as 90s or 1h.",
-    show_default="as before, or 5m",
+    show_default="5m",
+    cls=Option,
+    lasts=Lasts.REMEMBERED,
 )
 @data_dir_option
 def main(

@@ -40,9 +40,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import Replicas, RpcPorts
 from cluster.local.joining.chain import begun_chain, check_followable
-from cluster.local.options.access_options import (
-    give_token_key,
-)
+from cluster.local.options.access_options import give_token_key
 from cluster.local.options.changes import with_changes
 from cluster.local.options.flags import changes_of, flags
 from cluster.local.sizing.choice import SLAVES_MAX

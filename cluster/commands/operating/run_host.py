@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from cluster.command_line.command import Command
+from cluster.command_line.command import Command, Option
 from cluster.command_line.options import (
     UserPath,
     data_dir_option,
@@ -27,6 +27,7 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.options.access_options import check_access
 from cluster.local.options.flags import flags, log_options
+from cluster.local.options.table import Lasts
 from cluster.local.settings.starts import record_start
 from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.local.supervisor.log_files import open_console
@@ -51,7 +52,9 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
     "runs_etcd",
     default=None,
     help="Run this host's etcd member, too, and give a new etcd its password.",
-    show_default="as before, or yes with --bundle, --join or --replace",
+    show_default="yes with --bundle, --join or --replace",
+    cls=Option,
+    lasts=Lasts.REMEMBERED,
 )
 @click.option(
     "--join",

@@ -42,9 +42,10 @@ def asked(directory: DataDirectory) -> ChainSettings:
         **_rules(status.get("rules", {})),
     }
     if network := status.get("network"):
-        values["follow"] = [
-            it["url"] for it in network["sources"] if network["role"] == "follower"
-        ]
+        if network["role"] != "follower":
+            values["follow"] = []
+        elif network["sources"]:  # it names none before it has begun to ask them
+            values["follow"] = [it["url"] for it in network["sources"]]
     if view := status.get("autopilot"):
         most, after_s = int(view["maxShards"], 16), int(view["replaceAfterSeconds"], 16)
         values |= _autopilot(AutopilotSettings(view["on"], most, after_s * 1_000))

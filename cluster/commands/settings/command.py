@@ -27,7 +27,7 @@ def main(data_dir: Path, as_json: bool) -> None:
     cluster, they are those of a start without flags from this shell. No secret is shown.
     """
     directory = DataDirectory(data_dir)
-    if not directory.config.exists():
+    if not directory.config.exists():  # data that is old or unfinished has settings, too
         directory.check_is_there()
     report = Report(directory)
     values = {

@@ -8,18 +8,18 @@ from typing import Final
 from cluster.local.options.table import SETTINGS
 from cluster.local.settings.values import Source, Values
 
+_OTHERS: Final = "This machine"
 _HEADINGS: Final = {"genesis": "The genesis file", "autopilot": "The autopilot", "rules": "Rules"}
 
 
 def lines(values: Values) -> Iterator[str]:
     """A line for each setting, under the headings of `run --help`. The value is last, because it may be long."""
-    sections: dict[str, list[str]] = {}
-    for name in values:
-        other = _HEADINGS.get(name.partition(".")[0], "This machine")
-        sections.setdefault(SETTINGS[name].heading if name in SETTINGS else other, []).append(name)
-    for heading, names in sections.items():
+    headings = *(it.heading for it in SETTINGS.values()), _OTHERS, *_HEADINGS.values()
+    for heading in dict.fromkeys(headings):
+        if not (names := [name for name in values if _heading_of(name) == heading]):
+            continue
         yield f"\n{heading}:"
-        width = max(28, *map(len, names))
+        width = max(map(len, names))
         for name in names:
             it = values[name]
             is_open = name in ("rules.senders", "rules.deployers") and not it.value
@@ -27,6 +27,12 @@ def lines(values: Values) -> Iterator[str]:
                 "" if it.source is Source.UNKNOWN else "everybody" if is_open else shown(it.value)
             )
             yield f"  {name:{width}}  {it.source:11}  {text}".rstrip()
+
+
+def _heading_of(name: str) -> str:
+    if name in SETTINGS:
+        return SETTINGS[name].heading
+    return _HEADINGS.get(name.partition(".")[0], _OTHERS)
 
 
 def shown(value: object) -> str:

@@ -92,9 +92,7 @@ def record_start(
                 continue
             if setting.lasts is Lasts.START:
                 values[name] = Value(context.params[setting.parameter], source or Source.DEFAULT)
-            elif (
-                command == "run" and name in values
-            ):  # the others' --host and --port mean something else
+            elif command == "run" and name in values:  # the others' --host isn't for clients
                 is_chosen_anew = setting.lasts is Lasts.FOLLOWER and not config.follow
                 otherwise = Source.DEFAULT if is_chosen_anew else values[name].source
                 values[name] = Value(values[name].value, source or otherwise)

@@ -102,7 +102,9 @@ def _with_gateway(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfi
     for name, setting in SETTINGS.items():
         if setting.field and (config.gateways or not setting.field.startswith("gateways.")):
             held = setting.read(own)
-            is_usual = held is None or (held == setting.read(_USUAL) and held != Authentication())
+            is_usual = held is None or (
+                held == setting.read(_USUAL) and setting.field != "authentication"
+            )
             value = effective.get(setting.field, list(held) if isinstance(held, tuple) else held)
             values[name] = Value(value, Source.DEFAULT if is_usual else Source.FILE)
     return values

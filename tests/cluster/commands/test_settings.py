@@ -173,7 +173,9 @@ def test_what_commands_have_changed_comes_from_the_chain_also_after_a_stop(tmp_p
         RunningCluster(second, "--follow", old.url) as new,
     ):
         assert settings(first)["max-shards"] == (2, "flag")
-        assert settings(second)["follow"] == ([old.url], "flag")
+        for line in ("pause", "pause --resume"):
+            said(second, line)
+            assert settings(second)["follow"] == ([old.url], "flag")
         for line in (
             "autopilot pause --max-shards 4",
             "change-rules --gas-limit 40000000",
