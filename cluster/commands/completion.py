@@ -32,7 +32,7 @@ _ZSH: Final = r"""#compdef quarkparsec
 _quarkparsec() {
     local program=${(Q)words[1]/#\~/$HOME} result=1
     local -a found named
-    found=(${(f)"$($program __complete "${words[1,CURRENT-1]} $PREFIX" 2>/dev/null </dev/null)"})
+    found=(${(f)"$($program __complete "${words[1,CURRENT-1]} $QIPREFIX$PREFIX" 2>/dev/null </dev/null)"})
     named=(${${found:#:paths}/$'\t'/:})
     compset -P 1 '--*='
     _describe quarkparsec named && result=0

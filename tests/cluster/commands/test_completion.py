@@ -27,6 +27,7 @@ COMPLETED = {
     "compile-lua --list": "compile-lua --list-examples",
     "compile-lua --example=to": "compile-lua --example=token",
     "compile-lua my": "compile-lua my file.lua",
+    "compile-lua 'my f": "compile-lua my file.lua",
     "new-genesis --output=folder/in": "new-genesis --output=folder/inner.json",
     "new-genesis --base testn": "new-genesis --base testnet",
     "completion my": "completion my",
