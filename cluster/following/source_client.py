@@ -89,13 +89,13 @@ class SourceClient:
     def __init__(self, url: str, tls: ssl.SSLContext | None = None) -> None:
         """`tls`: in place of the system's authorities."""
         self._tls: Final = tls
-        parts = urlsplit(url)
+        parts, token_file = urlsplit(url), token_file_of(url)
         self.name: Final = shown_url(url)
         self._url = self._former_url = parts._replace(
-            scheme=HTTP_SCHEMES[parts.scheme], fragment=""
+            scheme=HTTP_SCHEMES[parts.scheme],
+            fragment=parts.fragment if token_file is None else "",
         )
         self._path: Final = parts.path.rstrip("/")
-        token_file = token_file_of(url)
         self._token: Final = None if token_file is None else TokenFile(Path(token_file))
         self._is_socket: Final = parts.scheme.startswith("ws")
         self._session: aiohttp.ClientSession | None = None
