@@ -54,11 +54,17 @@ def test_a_pruned_chain_gets_members_whose_certificates_let_others_join_without_
             with follower_of(member, tmp_path, "--sync", "snap") as follower:
                 assert catch_up(follower, member) == until_finalized(follower) == head
                 assert follower.rpc("eth_getBalance", BOB, "finalized") == hex(43)
-                assert "Warning" not in log_of(follower)
+                (warning,) = log_of(follower).split("Warning: ")[1:]
+                assert warning.startswith("the genesis file names no members")
                 succeeds(follower, "backup", str(tmp_path / "backup"))
-                with follower_of(follower, tmp_path, "--sync", "snap", name="third") as third:
+                anchor = member.rpc("eth_getBlockByNumber", "finalized", False)["hash"]
+                flags = "--sync", "snap", "--anchor", anchor
+                with follower_of(follower, tmp_path, *flags, name="third") as third:
                     assert catch_up(third, member) == until_finalized(third)
-    code, said = run_script("restore", tmp_path / "backup", "--data-dir", tmp_path / "restored")
+                    assert "Warning" not in log_of(third)
+    code, said = run_script(
+        "restore", tmp_path / "backup", "--data-dir", tmp_path / "restored", "--anchor", anchor
+    )
     assert (code, f"certified its blocks up to {head} Note" in said) == (0, True), said
 
 
