@@ -71,6 +71,13 @@ def test_the_first_start_fixes_the_shape(tmp_path):
     assert flat(start(tmp_path)) == first
 
 
+def test_the_gateways_of_later_replicas_get_the_remembered_rules(tmp_path):
+    start(tmp_path, "--http.api eth --no-page --gateways 2")
+    gateways = start(tmp_path, "--replicas 3")["gateways"]
+    assert [(it["apis"], it["page"]) for it in gateways] == 3 * [(["eth"], False)]
+    assert [it.get("processes") for it in gateways] == [2, None, None]
+
+
 def test_further_clusters_get_the_rules_and_the_users_but_not_the_shape(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     write_certificate(tmp_path)
