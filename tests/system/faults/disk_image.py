@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import shutil
 import struct
 import subprocess
 from collections.abc import Iterator
@@ -45,7 +46,8 @@ class DiskImage:
     def restore_power(self) -> None:
         """Mount the file system again, as soon as no process uses it any more."""
         wait_for(lambda: try_unmount(self.path), f"{self.path} stays in use")
-        # Another mount, perhaps in another namespace, keeps the dead file system, and mounting would reuse it.
+        unmount_in_other_namespaces(self.path)
+        # Any other mount keeps the dead file system, and mounting would reuse it.
         wait_for(self._is_detached, f"{self.image} stays attached")
         self.mount()
 
@@ -83,6 +85,12 @@ def try_unmount(path: Path, *flags: str) -> bool:
     """Unmount a folder. Returns whether that was possible."""
     done = subprocess.run(["umount", *flags, str(path)], check=False, capture_output=True)
     return done.returncode == 0
+
+
+def unmount_in_other_namespaces(path: Path) -> None:
+    """Other tests' `ip netns exec` has copied all mounts. Linux detaches those whose folder is deleted."""
+    shutil.rmtree(path)
+    path.mkdir()
 
 
 def run(*command: str) -> None:

@@ -18,7 +18,13 @@ from cluster.disk.free_space import DISK_RESERVE_BYTES
 from tests.patience import wait_for
 from tests.settings import amount
 from tests.system.faults.damage import fill
-from tests.system.faults.disk_image import DiskImage, mounted_image, run, try_unmount
+from tests.system.faults.disk_image import (
+    DiskImage,
+    mounted_image,
+    run,
+    try_unmount,
+    unmount_in_other_namespaces,
+)
 from tests.system.faults.rounds import Rounds
 from tests.system.processes.failover import gateways, leader
 from tests.system.processes.running_cluster import RunningCluster
@@ -53,7 +59,8 @@ class HostDisk:
 
     def unbind(self) -> None:
         for name in self.NAMES:
-            try_unmount(self._data_dir / name, "--lazy")
+            if try_unmount(self._data_dir / name, "--lazy"):
+                unmount_in_other_namespaces(self._data_dir / name)
 
 
 @pytest.fixture
