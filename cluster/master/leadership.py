@@ -141,6 +141,10 @@ class Leadership:
         leadership = cls(access, leader_key, name)
         is_won = False
         try:
+            # On a busy machine, the handshake and the login would use up much of the lease.
+            await leadership._do(
+                partial(leadership._etcd.read, [get(leader_key)], ETCD_TIMEOUT_MS)
+            )
             is_won = await leadership._do(leadership._lease.win)
         finally:
             if not is_won:
@@ -156,6 +160,14 @@ class Leadership:
         """For how long no other master can lead."""
         return self._lease.left_ms()
 
+    async def renew(self) -> None:
+        """Renew the lease once. Raises Deposed."""
+        try:
+            async with asyncio.timeout(self.left_ms() / 1000):
+                await self._do(self._lease.renew)
+        except TimeoutError as error:
+            raise Deposed("the lease of this master couldn't be renewed in time") from error
+
     async def keep(self, transfer: LeaderTransfer, shown: Callable[[], Reach | None]) -> None:
         """Renew the lease until the leadership is lost or given away, then raise Deposed.
 
@@ -164,11 +176,7 @@ class Leadership:
         transfer.begin(now_ms())
         while True:
             await asyncio.sleep(min(LEASE_RENEWAL_MS, self.left_ms()) / 1000)
-            try:
-                async with asyncio.timeout(self.left_ms() / 1000):
-                    await self._do(self._lease.renew)
-            except TimeoutError as error:
-                raise Deposed("the lease of this master couldn't be renewed in time") from error
+            await self.renew()
             transferee = await self._do(partial(self._lease.show, shown()))
             if transferee and transfer.gives_way(now_ms(), shown(), transferee):
                 await asyncio.sleep(self.left_ms() / 1000)  # no other master could lead meanwhile

@@ -181,7 +181,9 @@ class Standby:
             return None
         may_lead = False
         try:
-            may_lead = await self._do(lambda: self._may_lead(leadership))
+            if await self._do(lambda: self._may_lead(leadership)):
+                await leadership.renew()  # or the term's first write would only have what is left
+                may_lead = True
         finally:
             if not may_lead:
                 await leadership.resign()

@@ -8,6 +8,7 @@ import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -21,6 +22,7 @@ from cluster.master.health import HealthMonitor
 from cluster.master.log_tools import leave_log, refill_log
 from cluster.master.loss_watch import LossWatch
 from cluster.master.process import run_master
+from cluster.master.standby import Standby
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import RootStore, block_batch
@@ -277,3 +279,28 @@ def test_a_master_that_leads_again_knows_since_when_slaves_are_away(identity, mo
     run_steadily(scene())
     slaves = [each for each in inherited[-1].processes if each.kind == "slave"]
     assert [bool(each.away_since_s) for each in slaves] == [True, True]
+
+
+@pytest.mark.parametrize(("owner", "step"), [(Etcd, "_connect"), (Standby, "_may_lead")])
+def test_a_slow_takeover_leaves_the_new_master_a_whole_lease(identity, monkeypatch, owner, step):
+    """Connecting takes longer than a lease, or the last look at the log takes half of one."""
+    clock, quick, lefts_ms = SimpleNamespace(ms=0), getattr(owner, step), []
+
+    def slow(*arguments):
+        clock.ms += 60_000 if owner is Etcd else 15_000
+        return quick(*arguments)
+
+    async def lead(*arguments):
+        lefts_ms.append(arguments[-1].leadership.left_ms())
+        await asyncio.Event().wait()
+
+    async def scene():
+        async with running(identity, "master-0"):
+            await until(lambda: lefts_ms)
+
+    monkeypatch.setattr("cluster.master.leadership.LEASE_S", 30)
+    monkeypatch.setattr("cluster.master.leadership.awake_or_asleep_ms", lambda: clock.ms)
+    monkeypatch.setattr("cluster.master.process._lead", lead)
+    monkeypatch.setattr(owner, step, slow)
+    run_steadily(scene())
+    assert lefts_ms[0] > 29_000
