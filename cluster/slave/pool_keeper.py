@@ -66,6 +66,7 @@ class PoolKeeper:
         self._unconfirmed: Final = Counter[PoolVersion]()
         """The admissions that wait for their second copy."""
         self._stepped = asyncio.Event()
+        self._next_fill: asyncio.Handle | None = None
         self._is_closed = False
         self._tasks: Final = {self._loop.create_task(self._keep_ticking())}
         self._journal.start()
@@ -221,8 +222,16 @@ class PoolKeeper:
             task = self._loop.create_task(self._ask(request))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
+        if self.machine.is_filling and self._next_fill is None:
+            self._next_fill = self._loop.call_soon(self._fill)
         self._stepped.set()
         self._stepped = asyncio.Event()
+
+    def _fill(self) -> None:
+        self._next_fill = None
+        if not self._is_closed:
+            self.machine.go_on_filling(now_ms())
+            self._go_on()
 
     async def _ask(self, request: SyncRequest) -> None:
         slave, message, saves_first = request

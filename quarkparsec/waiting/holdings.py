@@ -18,7 +18,7 @@ from quarkparsec.shard.txpool.stranded import (
     is_superseded,
     stranded_of,
 )
-from quarkparsec.types import Epoch, Hash32, ShardId, shard_of
+from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, shard_of
 from quarkparsec.wire.pools import TransactionCopy
 
 
@@ -103,13 +103,25 @@ class Holdings:
         ]
 
 
-def readmit(now_ms: int, shard: LedShard, copies: Iterable[TransactionCopy]) -> None:
-    """Offer copies to a pool, which checks them like new transactions. Raises Unavailable."""
-    pool = shard.pool
-    new = [stranded_of(each, pool.rules.chain_id) for each in copies if is_new_to(pool, each)]
+def readmit(now_ms: int, shard: LedShard, copies: Iterable[TransactionCopy]) -> Iterator[None]:
+    """Offer copies to a pool, which checks them like new transactions. Raises Unavailable.
+
+    It yields after each small step. Transactions with one nonce share one, or a block could take the replaced one.
+    """
+    pool, new = shard.pool, list[Stranded]()
+    for copy in copies:
+        if is_new_to(pool, copy):
+            new.append(stranded_of(copy, pool.rules.chain_id))
+            yield
+    by_nonce = defaultdict[tuple[Recipient, int], list[Stranded]](list)
     for each in in_nonce_order(new):
-        if (refusal := _refusal(now_ms, shard, each)) and shard.has_joined:
-            pool.refusals.note_invalid(Epoch(shard.epoch + 1), [Invalid(each.hash, refusal)])
+        transaction = each.candidate.transaction
+        by_nonce[transaction.sender, transaction.nonce].append(each)
+    for rivals in by_nonce.values():
+        for each in [each for each in rivals if is_new_to(pool, each)]:
+            if (refusal := _refusal(now_ms, shard, each)) and shard.has_joined:
+                pool.refusals.note_invalid(Epoch(shard.epoch + 1), [Invalid(each.hash, refusal)])
+        yield
 
 
 def _refusal(now_ms: int, shard: LedShard, stranded: Stranded) -> str:

@@ -13,7 +13,8 @@ from __future__ import annotations
 
 import contextlib
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -30,6 +31,10 @@ from quarkparsec.wire.pools import Listed, OpenSync, Synced, SyncPools, Transact
 
 CONNECTING_MS: Final = 2_000
 """For so long after its start, a slave doesn't take another one for lost because there is no connection yet."""
+
+FILL_STEPS_MAX: Final = 500
+"""Transactions that are decoded or admitted without a pause: about 25 ms. Full pools at once would silence a new
+leader for seconds, so that it would be replaced, and the next one, too."""
 
 
 class SyncRequest(NamedTuple):
@@ -54,6 +59,13 @@ class _Served(NamedTuple):
 
     number: int
     unlisted: list[Listed]
+
+
+class _Filling(NamedTuple):
+    """A pool that is getting its copies."""
+
+    shard: LedShard
+    steps: Iterator[None]
 
 
 class WaitingMachine:
@@ -81,6 +93,7 @@ class WaitingMachine:
         self._version = 0
         """Rises whenever this slave gets transactions of its own shards."""
         self._shown: dict[ShardId, LedShard] = {}
+        self._filling: Final[dict[ShardId, _Filling]] = {}
         self._saved: set[Hash32] = set()
         """Transactions from the journal whose shard has had no other leader since."""
         self._unwanted: Collection[Hash32] = ()
@@ -111,6 +124,11 @@ class WaitingMachine:
             for each in self._sessions.values()
         )
 
+    @property
+    def is_filling(self) -> bool:
+        """Whether `go_on_filling` should be called, after whatever else is due."""
+        return bool(self._filling)
+
     # --- events of this slave
 
     def load(self, saved: Collection[TransactionCopy]) -> None:
@@ -131,6 +149,7 @@ class WaitingMachine:
                 del self._served[leader]
         if not _leads_the_same(self._name, before, topology):
             self._sessions.clear()
+            self._filling.clear()
         self._shown = {each: old for each, old in self._shown.items() if self._leads(each, old)}
         for shard_id, some in self.holdings.copies.items():
             if self._saved and shard_id not in self._groups:
@@ -144,6 +163,16 @@ class WaitingMachine:
             if slave not in reachable:
                 del self._sessions[slave]
         self._fill_pools(now_ms)
+
+    def go_on_filling(self, now_ms: int) -> None:
+        """Give the pools some more of their copies."""
+        left = FILL_STEPS_MAX
+        for shard_id, (shard, steps) in list(self._filling.items()):
+            if self._led.get(shard_id) is shard and self._may_fill(now_ms, shard_id, shard):
+                left -= len([*islice(steps, left)])
+                if not left:
+                    return
+            self._filling.pop(shard_id, None)
 
     def admitted(self, shard_id: ShardId, hashes: Iterable[Hash32]) -> PoolVersion:
         """A pool has admitted these transactions. Its verdicts may be given out once the result `is_safe`."""
@@ -168,12 +197,14 @@ class WaitingMachine:
     def ban(self, hashes: Collection[Hash32]) -> None:
         """Drop transactions that may have caused a crash, and don't collect them again."""
         self._unwanted = hashes
+        self._filling.clear()
         for some in self.holdings.copies.values():
             for each in some.keys() & hashes:
                 del some[each]
 
     def clear(self, sender: Recipient | None) -> int:
         """Drop what waits in this slave's shards, of one sender or of all. Returns their number."""
+        self._filling.clear()
         count = 0
         for shard_id in self._groups:
             some, shard = self.holdings.copies[shard_id], self._led.get(shard_id)
@@ -268,21 +299,34 @@ class WaitingMachine:
         return shard_id in self._groups and self._groups[shard_id].term == shard.term
 
     def _fill_pools(self, now_ms: int) -> None:
-        """Give the pools their copies, but not a part of them: later nonces alone might be too many to queue."""
-        is_partial = any(each.wanted for each in self._sessions.values())
-        for shard_id, shard in list(self._led.items()):
-            copies = self.holdings.copies[shard_id]
-            if self.is_complete(shard_id):
-                if not copies or is_partial or shard.shard_count != self.topology.shard_count:
-                    continue
-            elif not self._may_show(now_ms, shard_id, shard):
-                continue
-            with contextlib.suppress(Unavailable):  # the shard has stopped
-                readmit(now_ms, shard, self._renewed(shard_id, shard))
-                self._shown[shard_id] = shard
-                if shard.has_joined:  # until then, it may refuse what its last block has paid for
-                    self._saved -= copies.keys()
-                    copies.clear()
+        for shard_id, shard in self._led.items():
+            begun = self._filling.get(shard_id)
+            if not (begun and begun.shard is shard) and self._may_fill(now_ms, shard_id, shard):
+                self._filling[shard_id] = _Filling(shard, self._fill(now_ms, shard_id, shard))
+        self.go_on_filling(now_ms)
+
+    def _may_fill(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> bool:
+        """A pool gets its copies, but not a part of them: later nonces alone might be too many to queue."""
+        if not self.is_complete(shard_id):
+            return self._may_show(now_ms, shard_id, shard)
+        return (
+            bool(self.holdings.copies[shard_id])
+            and not any(each.wanted for each in self._sessions.values())
+            and shard.shard_count == self.topology.shard_count
+        )
+
+    def _fill(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> Iterator[None]:
+        """The steps that give a pool its copies, and those that come meanwhile. The last one shows it."""
+        copies, offered = self.holdings.copies[shard_id], set[Hash32]()
+        has_joined = shard.has_joined
+        with contextlib.suppress(Unavailable):  # the shard has stopped
+            while new := copies.keys() - offered:
+                offered |= new
+                yield from readmit(now_ms, shard, self._renewed(shard_id, shard))
+            self._shown[shard_id] = shard
+            if has_joined:  # until then, it may refuse what its last block has paid for
+                self._saved -= copies.keys()
+                copies.clear()
 
     def _may_show(self, now_ms: int, shard_id: ShardId, shard: LedShard) -> bool:
         heard = {self._name, *(name for name, each in self._sessions.items() if each.is_collected)}

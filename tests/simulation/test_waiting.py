@@ -89,9 +89,10 @@ BUGS = {
 
 SEEDS = {
     "counts its own host": 3,
-    "collects from a majority only": 6,
+    "collects from a majority only": 5,
     "shows its pool before it has joined": 1,
-    "hides its restart": 48,
+    "hides its restart": 1,
+    "copies only new transactions": 3,
 }
 """The first seed to try, where 0 takes long or has another symptom."""
 

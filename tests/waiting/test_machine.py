@@ -1,4 +1,4 @@
-"""Which replica gets a new transaction first, and whose confirmation counts."""
+"""Which replica gets a new transaction first, whose confirmation counts, and how a pool is filled."""
 
 from types import SimpleNamespace
 
@@ -7,6 +7,8 @@ import pytest
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.txpool.stranded import Stranded
+from quarkparsec.waiting import holdings
 from quarkparsec.waiting.machine import WaitingMachine
 from tests.shard.txpool.senders import KEY, signed
 from tests.simulation.waiting.slave import Shard
@@ -80,3 +82,13 @@ def test_the_second_copy_is_in_another_zone_if_the_shard_survives_the_loss_of_th
     for name, request in group.tick().items():
         group.answer(request)
         assert group.leader.is_safe(admitted) == (name >= confirming)
+
+
+def test_no_pause_of_a_readmission_leaves_a_replaced_transaction_in_the_pool(monkeypatch):
+    old, new = signed(SENDER, 0, 2), signed(SENDER, 0, 4)
+    monkeypatch.setattr(holdings, "stranded_of", lambda copy, _: copy)
+    for order in ((old, new), (new, old)):
+        shard = Group().shard
+        copies = [Stranded(Candidate(each, KEY), 0, ()) for each in order]
+        seen = [[each.hash for each in shard.pool] for _ in holdings.readmit(0, shard, copies)]
+        assert seen == [[], [], [new.hash]]

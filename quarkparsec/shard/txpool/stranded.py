@@ -70,7 +70,7 @@ def in_nonce_order(stranded: Iterable[Stranded]) -> list[Stranded]:
     return [by_sender[sender].pop() for sender in senders]
 
 
-def is_new_to(pool: Pool, copy: TransactionCopy) -> bool:
+def is_new_to(pool: Pool, copy: TransactionCopy | Stranded) -> bool:
     """Whether a pool neither has a transaction, nor has dropped it. Several slaves may bring copies."""
     return pool.find(copy.hash) is None and pool.refusals.find(copy.hash) is None
 

@@ -145,7 +145,7 @@ async def test_a_long_queue_returns_although_its_first_transaction_came_last(sce
     dearer = payment(0, tip=2 * 10**9, fee_cap=2 * 10**11)
     assert not any(await scene.send(*raws, dearer))
     scene.stop()
-    await scene.start()
+    await (await scene.start()).registry.pools.complete(scene.shard())
     assert scene.pool() == {dearer, *raws[1:]}
 
 
@@ -485,3 +485,18 @@ async def test_what_an_operator_has_cleared_does_not_come_back_after_a_crash(sce
     scene.crash()
     await scene.start()
     assert scene.pool() == {CALL}
+
+
+@played()
+async def test_a_pool_is_filled_in_steps_and_shown_only_after_the_last(scene):
+    await scene.send(*map(payment, range(20)))
+    scene.stop()
+    scene.patch.setattr("quarkparsec.waiting.machine.FILL_STEPS_MAX", 2)
+    scene.patch.setattr(pool_keeper, "SYNC_MS", 10**9)
+    machine, sizes = (await scene.start()).registry.pools.machine, set()
+    for _ in range(100):
+        sizes.add(len(scene.pool()))
+        assert len(scene.pool()) == 20 or not machine.is_complete(SHARD)
+        await asyncio.sleep(0)
+    assert sizes == set(range(0, 21, 2))
+    assert machine.is_complete(SHARD)

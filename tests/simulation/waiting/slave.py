@@ -48,6 +48,7 @@ class Slave:
         self.world, self.name, self.topology, self.journal = world, name, topology, journal
         self.ahead_ms = world.random.randrange(10**6)
         self.led, self.reachable, self.unconfirmed = {}, set(), []
+        self.will_fill = False
         self.machine = WaitingMachine(name, self.led, self.now_ms, 1_000 * world.now_ms + 1)
         self.machine.load(by_own_clock(journal, self.ahead_ms))
         self.machine.follow(topology)
@@ -126,7 +127,14 @@ class Slave:
             self.unconfirmed.append((admitted, candidate.transaction))
             self.go_on()
 
+    def fill(self):
+        self.will_fill = False
+        self.machine.go_on_filling(self.now_ms)
+
     def go_on(self):
+        if self.machine.is_filling and not self.will_fill:
+            self.will_fill = True
+            self.later(10, self.fill)
         for request in self.machine.requests(self.now_ms):
             if request.saves_first:
                 self.save()

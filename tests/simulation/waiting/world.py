@@ -1,7 +1,7 @@
 """Clients, a master, a network and faults around slaves that keep waiting transactions, and the checks of all that.
 
-The seed chooses the hosts, and shrinks the sizes of messages. Requests fail and overtake each other, slaves hear
-late of topologies, and hosts are lost one after the other, for a moment or for long.
+The seed chooses the hosts, and shrinks the sizes of messages and steps. Requests fail and overtake each other,
+slaves hear late of topologies, and hosts are lost one after the other, for a moment or for long.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from quarkparsec.root.topology import Move, SlavePlace, first_topology
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool import stranded
 from quarkparsec.types import home_key, shard_of
-from quarkparsec.waiting import session
+from quarkparsec.waiting import machine, session
 from tests.serializability.violation import require
 from tests.shard.txpool.senders import KEY, signed
 from tests.simulation.waiting.slave import Slave
@@ -62,6 +62,9 @@ class World:
         }
         with (
             patch.multiple(session, **sizes),
+            patch.object(
+                machine, "FILL_STEPS_MAX", self.random.choice([1, 5, machine.FILL_STEPS_MAX])
+            ),
             patch.object(stranded, "decode_transaction", lambda raw, *_, **__: self.signed[raw]),
         ):
             self.heal()
