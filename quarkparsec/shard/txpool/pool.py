@@ -23,6 +23,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from heapq import heapify, heappop, heapreplace
+from math import inf
 from typing import Final
 
 from msgspec.structs import replace
@@ -87,8 +88,8 @@ class Pool:
         self.limits: Final = limits
         self._accounts: dict[Recipient, AccountQueue] = {}
         self._by_hash: dict[Hash32, Pooled] = {}
-        self._is_by_arrival = True
-        """Whether `_by_hash` is in that order. Transactions from an earlier pool come late."""
+        self._unsorted_since_ms = inf
+        """`_by_hash` is in order of arrival, but for transactions from an earlier pool. None of those is older."""
         self._order: Final = EvictionOrder(self._accounts, limits.account_guaranteed)
         self.refusals: Final = Refusals()
         self._crowded: Final = f"account limit exceeded; {limits.cite('txpool.accountqueue')}"
@@ -106,7 +107,7 @@ class Pool:
         return len(self._by_hash)
 
     def __iter__(self) -> Iterator[Pooled]:
-        """All waiting transactions, in order of arrival."""
+        """All waiting transactions, in order of arrival. Those from an earlier pool may come late."""
         return iter(self._by_hash.values())
 
     @property
@@ -336,7 +337,8 @@ class Pool:
         """Remember when a waiting transaction has entered an earlier pool, and what it has replaced there."""
         item = self._by_hash[transaction_hash]
         newer = replace(item, arrived_ms=arrived_ms, replaced=replaced or item.replaced)
-        self._by_hash[transaction_hash], self._is_by_arrival = newer, False
+        self._by_hash[transaction_hash] = newer
+        self._unsorted_since_ms = min(self._unsorted_since_ms, arrived_ms)
         self._accounts[item.transaction.sender].replace(item, newer)
 
     def drop(self, transaction_hash: Hash32) -> None:
@@ -357,10 +359,12 @@ class Pool:
 
     def first_expired(self, now_ms: int) -> Pooled | None:
         """The oldest transaction, if it has waited too long."""
-        if not self._is_by_arrival:
+        deadline_ms = now_ms - self.limits.pool_lifetime_ms
+        # Sorting any sooner would happen for each transaction that a new leader takes over.
+        if self._unsorted_since_ms <= deadline_ms:
             by_arrival = sorted(self, key=lambda item: item.arrived_ms)
-            self._by_hash, self._is_by_arrival = {item.hash: item for item in by_arrival}, True
-        oldest, deadline_ms = next(iter(self), None), now_ms - self.limits.pool_lifetime_ms
+            self._by_hash, self._unsorted_since_ms = {item.hash: item for item in by_arrival}, inf
+        oldest = next(iter(self), None)
         return None if oldest is None or oldest.arrived_ms > deadline_ms else oldest
 
     def expire(self, now_ms: int) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import nullcontext
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import strategies as st
@@ -532,6 +533,18 @@ def test_a_slow_block_is_offered_as_many_heavy_transactions_as_the_quick_ones_in
         add(pool, signed(nonce=nonce, gas_limit=500_000))
     offered = [len(pool.candidates(Wei(1), 1_000, pace_ms)) for pace_ms in (20, 100)]
     assert offered == [64, 300]
+
+
+def test_transactions_from_an_earlier_pool_are_sorted_once_and_not_for_each(monkeypatch) -> None:
+    sort = Mock(wraps=sorted)
+    monkeypatch.setattr(f"{Pool.__module__}.sorted", sort, raising=False)
+    pool = Pool(RULES)
+    for nonce in range(50):
+        pool.expire(100)  # as a shard does before each admission
+        add(pool, transaction := signed(nonce=nonce), now_ms=100)
+        pool.note_past(transaction.hash, 50 - nonce, ())
+    pool.expire(10 + DEFAULT_LIMITS.pool_lifetime_ms)
+    assert (len(pool), sort.call_count) == (40, 1)
 
 
 def test_a_transaction_from_an_earlier_pool_keeps_its_age() -> None:
