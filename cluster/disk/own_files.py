@@ -42,7 +42,7 @@ _IN_PROCESS: Final = (
 _IN_FOLDERS: Final = {
     "evidence": r"(block-\d+|member-0x[0-9a-f]{40})\.json",
     "sources": r"[0-9a-f]+\.json",
-    "etcd": r"(cert|key|member-.+)\.pem|password|member|supervised",
+    "etcd": r"(cert|key|member-.+)\.pem|password|member|(un)?supervised",
 }
 
 

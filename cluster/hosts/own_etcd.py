@@ -26,6 +26,9 @@ from quarkparsec.errors import InvalidInput, Unavailable
 
 SUPERVISED: Final = "etcd/supervised"
 
+UNSUPERVISED: Final = "etcd/unsupervised"
+"""Records `--no-etcd`, unless a later start has written SUPERVISED."""
+
 _REST_S: Final = 0.2
 
 
@@ -55,10 +58,19 @@ def supervises(
         return False
     if wanted is not None:
         return wanted
+    if (before := remembered(directory)) is not None:
+        return before
     members = own_members(directory, config)
-    if (directory.path / SUPERVISED).exists() or not members:  # it may get one later
+    if not members:  # it may get one later
         return True
     return is_usual and not any(has_data(each.folder) for each in members)
+
+
+def remembered(directory: DataDirectory) -> bool | None:
+    """Whether `run-host` runs etcd, if an earlier start has decided that."""
+    if (directory.path / SUPERVISED).exists():
+        return True
+    return False if (directory.path / UNSUPERVISED).exists() else None
 
 
 def take_charge(
@@ -80,8 +92,12 @@ def take_charge(
     write_file(directory.path / SUPERVISED, b"")
 
 
-def leave_to_operator(directory: DataDirectory) -> None:
-    """Record that `run-host` runs no etcd."""
+def leave_to_operator(directory: DataDirectory, rollback: Rollback, *, is_wanted: bool) -> None:
+    """Record that `run-host` runs no etcd. `is_wanted`: the operator has said so."""
+    mark = directory.path / UNSUPERVISED
+    if is_wanted and mark.parent.is_dir():
+        rollback.watch(mark)
+        write_file(mark, b"")
     delete_file(directory.path / SUPERVISED)
 
 

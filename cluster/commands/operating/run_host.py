@@ -117,7 +117,7 @@ def main(
             directory.check_is_there()
         config, roster = load_config(directory.config), Roster(directory)
         check_access(directory.path, config)
-        is_usual = bundle is not None or is_new
+        is_usual, declines_etcd = bundle is not None or is_new, runs_etcd is False
         runs_etcd = own_etcd.supervises(directory, config, runs_etcd, is_usual=is_usual)
         if is_new and runs_etcd:
             check_installed()
@@ -138,7 +138,7 @@ def main(
                 directory, host.etcd_members(config), rollback, etcd_runs=etcd_runs
             )
         else:
-            own_etcd.leave_to_operator(directory)
+            own_etcd.leave_to_operator(directory, rollback, is_wanted=declines_etcd)
         rollback.watch_folders(directory.logs)
         rollback.watch_folders(directory.run)
         directory.make_folders()

@@ -11,7 +11,7 @@ from cluster.commands.settings.text import shown
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.configuration.genesis_file import load_genesis
 from cluster.disk.data_lock import SLAVE_LOCK_PREFIX, is_held, is_in_use
-from cluster.hosts.own_etcd import supervises
+from cluster.hosts.own_etcd import remembered, supervises
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.shape import LOOPBACK
@@ -133,10 +133,8 @@ class Report:
         config = self._config
         if self._is_host and config.etcd is not None:
             runs = supervises(self._directory, config, None, is_usual=False)
-            self.values.setdefault(
-                "etcd",
-                Value(runs, Source.REMEMBERED if runs and self._start.command else Source.DEFAULT),
-            )
+            source = Source.REMEMBERED if remembered(self._directory) is runs else Source.DEFAULT
+            self.values.setdefault("etcd", Value(runs, source))
         for host in filter(is_ours, config.zones or ()):
             self.values.setdefault("zone", Value(config.zone_of(host), Source.FILE))
 
