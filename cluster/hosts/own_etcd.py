@@ -6,6 +6,7 @@ A file records that `run-host` runs it. Without one, the operator does, on the s
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Sequence
 from typing import Final
 
@@ -22,7 +23,7 @@ from cluster.local.directory.hosts import address_of, answers, etcd_members_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.ports import PortReservations
 from cluster.local.directory.rollback import Rollback
-from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 
 SUPERVISED: Final = "etcd/supervised"
 
@@ -30,6 +31,9 @@ UNSUPERVISED: Final = "etcd/unsupervised"
 """Records `--no-etcd`, unless a later start has written SUPERVISED."""
 
 _REST_S: Final = 0.2
+
+_REMOVAL_S: Final = 30
+"""The time that `retire-host` gets to remove an etcd member from its former host."""
 
 
 def own_members(directory: DataDirectory, config: ClusterConfig) -> list[EtcdMember]:
@@ -46,6 +50,20 @@ def enter(directory: DataDirectory, roster: Roster) -> None:
         if not (has_data(member.folder) or answers(member.endpoint.host, member.endpoint.port)):
             delete_file(member.folder / NEW_MARK)  # from a start that has reached nobody
             member.write_configuration(member.join(roster.history.get(member.name, ())))
+
+
+async def prepare(directory: DataDirectory, roster: Roster) -> str:
+    """Write the file for an etcd member that has moved to a running host. Returns what its operator must do."""
+    deadline_s = time.monotonic() + _REMOVAL_S
+    while True:
+        try:
+            await asyncio.to_thread(enter, directory, roster)
+        except (QuarkparsecError, OSError) as error:
+            if time.monotonic() >= deadline_s:
+                return f"start again with --join for its file, which can't be written yet: {error}"
+            await asyncio.sleep(_REST_S)
+        else:
+            return f"start etcd with this host's file in {directory.path / 'etcd'}"
 
 
 def supervises(

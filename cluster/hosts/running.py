@@ -140,9 +140,10 @@ async def _follow_roster(
         await of_etcd.keep_only(members)
         put_aside_what_has_moved(host)
         for member in () if host.runs_etcd else own_etcd.own_members(host.directory, config):
-            if not has_data(member.folder):
-                warning = f"Warning: {member.name} belongs here now; start again with --join for its file"
-                console.print(warning, style="yellow")
+            if before.get(member.name) != member.endpoint.host and not has_data(member.folder):
+                advice = await own_etcd.prepare(host.directory, host.roster)
+                warning = f"Warning: {member.name} belongs here now; {advice}"
+                console.print(warning, style="yellow", markup=False)
         await _repack(console, host)
 
 

@@ -82,6 +82,7 @@ def _described(retirement: Retirement) -> Iterator[str]:
     yield f"{change.retired} leaves with {', '.join(change.removed)}; {counted(replicas, 'replica')} will move."
     for successor in {*moved.values()}:
         yield f"{successor} takes over {', '.join(moved)}."
+        yield "If you run etcd yourself, start it there when run-host says so."
     if change.vacant:
         yield f"No host is free for {', '.join(change.vacant)}; hosts that join will get them."
     yield f"Now:        {survival_text(before.hosts, before.zones)}."
