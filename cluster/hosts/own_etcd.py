@@ -1,6 +1,6 @@
 """This host's etcd member: whether `run-host` runs it, and what its first start needs.
 
-A file records that `run-host` runs it. Without one, the operator does, on the same data.
+A file records whether `run-host` runs it. Otherwise the operator does, on the same data.
 """
 
 from __future__ import annotations

@@ -123,6 +123,7 @@ def _effective(config: ClusterConfig, genesis: Genesis, gateway: GatewayConfig) 
         "max_shards": config.max_shards or 0,
         "follow": [shown_url(each) for each in dict.fromkeys(config.follow or ())],
         "authentication": bool(config.authentication),
+        "authentication.algorithm": (config.authentication or Authentication()).algorithm,
         "tls": bool(config.tls),
         "gateways.processes": len(gateway.process_names),
         "gateways.origins": sorted(gateway.policy.origins),

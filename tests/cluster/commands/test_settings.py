@@ -53,6 +53,7 @@ def test_a_flag_is_this_starts_and_then_remembered_or_gone(tmp_path):
         ("host", ("127.0.0.2", "environment"), ("127.0.0.2", "remembered")),
         ("QUARKPARSEC_ENGINE", ("plain", "environment"), ("native", "default")),
         ("rpc.evmtimeout", ("2s", "default"), ("2s", "default")),
+        ("rpc-http-authentication-jwt-algorithm", ("RS256", "default"), ("RS256", "default")),
     ]:
         assert [each[name] for each in (first, *later)] == [at_first, *[afterwards] * 3]
     assert SETTINGS.keys() - first.keys() == {"cores", "sync"}  # they leave nothing in force
