@@ -23,7 +23,7 @@ def away_names(view: Any) -> set[str]:
     return {each["name"] for each in view["processes"] if each["awaySince"]}
 
 
-def topology_of(view: Any) -> Topology:
+def addressed_topology(view: Any) -> Topology:
     """Where the replicas are, without ports and terms. Raises Unavailable for a moment after a slave has joined."""
     places = {each["name"]: view["places"].get(each["name"]) for each in view["slaves"]}
     if not all(places.values()):

@@ -17,11 +17,11 @@ from cluster.configuration.cluster_file import ClusterConfig
 from cluster.etcd.member import EtcdMember, is_of_new_cluster
 from cluster.hosts import control_plane
 from cluster.hosts.presence import (
+    addressed_topology,
     away_names,
     check_other_master,
     check_releases,
     hosts_with,
-    topology_of,
 )
 from cluster.hosts.roster import Change, Roster, with_change, with_hosts
 from cluster.hosts.tolerance import survival_of
@@ -55,7 +55,7 @@ def known_hosts(config: ClusterConfig, view: Any) -> list[str]:
     """The hosts with a master, a slave or a gateway. `view` is the answer to `admin_status`."""
     gateways, slaves = (
         (it.host for it in config.gateways),
-        (it.host for it in topology_of(view).slaves),
+        (it.host for it in addressed_topology(view).slaves),
     )
     return sorted({*config.hosts, *gateways, *slaves})
 
@@ -65,7 +65,11 @@ def plan(config: ClusterConfig, view: Any, host: str) -> Retirement:
     check_releases(view)
     if host not in (known := known_hosts(config, view)):
         raise InvalidInput(f"{host} is no host of this cluster; those are {', '.join(known)}")
-    own, away, topology = control_plane.names_on(config, host), away_names(view), topology_of(view)
+    own, away, topology = (
+        control_plane.names_on(config, host),
+        away_names(view),
+        addressed_topology(view),
+    )
     _check_goes_on(config, view, host)
     drained = _drained(topology, away, host)
     successor = control_plane.successor(config, host, hosts_with(view, "gateway"))

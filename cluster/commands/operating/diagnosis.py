@@ -10,7 +10,7 @@ from cluster.disk.free_space import DISK_RESERVE_BYTES
 from quarkparsec.following.urls import shown_url
 from quarkparsec.placement.planner import separations
 from quarkparsec.placement.survey import Survey
-from quarkparsec.root.survival import REOPENING_S
+from quarkparsec.root.survival import REOPENING_S, majority
 
 View = Mapping[str, Any]
 
@@ -407,7 +407,7 @@ def _risks(view: View, now_s: float) -> Iterator[str]:
     for shard in view["shards"]:
         replicas = shard["replicas"]
         working = sum(each["state"] in WORKING or _is_reopening(each, now_s) for each in replicas)
-        if working < len(replicas) and working == len(replicas) // 2 + 1 and not shard["trouble"]:
+        if working < len(replicas) and working == majority(len(replicas)) and not shard["trouble"]:
             numbers.append(int(shard["shardId"], 16))
     if numbers:
         yield f"Until then, {_shards(numbers).lower()} can't lose another replica."

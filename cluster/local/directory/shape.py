@@ -152,9 +152,8 @@ def with_rpc_ports(
             known = config.gateways[index]
             at = msgspec.structs.replace(known.admin, port=admin_port)
             gateways.append(msgspec.structs.replace(known, port=port, admin=at))
-        elif (
-            gateways
-        ):  # it closes what the first one closes, but only --host opens it to other machines
+        elif gateways:
+            # It closes what the first one closes, but only --host opens it to other machines.
             like = msgspec.structs.replace(
                 gateways[0], own_process=msgspec.UNSET, processes=msgspec.UNSET
             )

@@ -29,6 +29,7 @@ from quarkparsec.root.failover.shard_failover import (
 )
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.shard_tracker import Hold
+from quarkparsec.root.survival import majority
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import ShardId
 from quarkparsec.wire.replication import ReplicaState
@@ -207,7 +208,7 @@ class Promotions:
         group, replicas = inquiry.group, inquiry.replicas
         if group != self._root.topology.groups[shard_id] or self._root.shards[shard_id].is_held:
             return
-        if 2 * len({group.leader, *replicas}) > len(group.replicas):
+        if len({group.leader, *replicas}) >= majority(len(group.replicas)):
             self._detector.note_quorum(self._now_ms, shard_id)
         is_stuck = self._detector.is_stuck(self._now_ms, shard_id)
         if not is_stuck and self._spares_leader(inquiry):
@@ -229,7 +230,7 @@ class Promotions:
         if group.leader in inquiry.replicas or group.leader not in self._able:
             return False
         has_stopped = not (inquiry.deposes or group.leader in inquiry.silent)
-        return not (has_stopped and 2 * len(inquiry.replicas) > len(group.replicas))
+        return not (has_stopped and len(inquiry.replicas) >= majority(len(group.replicas)))
 
     # --- leader transfer
 
