@@ -35,6 +35,7 @@ from cluster.bus.credentials import Credentials as Credentials
 from cluster.bus.open_requests import OpenRequests
 from cluster.bus.port_probe import FarEnd, far_end
 from cluster.bus.tcp_counters import TcpCounters
+from cluster.bus.tls import Tunnel
 from cluster.limits import (
     BEAT_MS,
     CONNECTION_BUFFER_BYTES_MAX,
@@ -107,7 +108,9 @@ class Connection(asyncio.Protocol):
         self.lost: Final = asyncio.Event()
         self._secrets: Final = credentials.secrets
         self._session: Final = credentials.session(initiator=initiator)
-        self._tunnel: Final = credentials.tunnel(host, initiator=initiator)
+        self._begin_tunnel: Final = partial(credentials.tunnel, host, initiator=initiator)
+        self._tunnel: Tunnel | None = None
+        """Made once the port has answered. Those of standbys refuse several attempts a second."""
         self._address = ""
         self.far_end: FarEnd | None = None
         """Where the peer is, unless that is on this machine."""
@@ -187,6 +190,7 @@ class Connection(asyncio.Protocol):
         self._transport = cast("asyncio.Transport", transport)
         self._address, *_ = transport.get_extra_info("peername") or ("",)
         self.far_end = far_end(transport)
+        self._tunnel = self._begin_tunnel()
         self._write(self._session.bytes_to_send())
         self._timer = self._loop.call_later(HANDSHAKE_TIMEOUT_MS / 1000, self._handshake_timeout)
 

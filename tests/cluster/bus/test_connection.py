@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
+import uvloop
 from msgspec import defstruct
 
 from cluster.bus import connection as bus
@@ -423,6 +424,20 @@ def test_a_closed_port_is_unavailable() -> None:
             await connect(LOOPBACK, port, credentials(SLAVE), Recorder())
 
     run_steadily(scene())
+
+
+def test_a_refused_attempt_begins_no_handshake(monkeypatch) -> None:
+    begun = []
+    monkeypatch.setattr(Credentials, "tunnel", lambda *given, **_: begun.append(given))
+
+    async def scene() -> None:
+        async with listening(Recorder(), host=ELSEWHERE) as port:
+            pass
+        with pytest.raises(Unavailable, match="can't connect to"):
+            await connect(ELSEWHERE, port, credentials(SLAVE), Recorder())
+
+    uvloop.run(scene())  # unlike asyncio's loop, it makes the protocol before it connects
+    assert begun == []
 
 
 def test_an_impossible_host_name_is_unavailable() -> None:
