@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -43,6 +44,9 @@ KEPT_WRITES_BYTES_MAX: Final = 32 * 2**20
 KEPT_WRITES_MAX: Final = 4_096
 """Writes that a leader keeps for its secondaries. An epoch has two."""
 
+KEPT_WRITES_MS: Final = 60_000
+"""How long it keeps them. Otherwise every shard of a quiet chain would fill that memory, too."""
+
 UNCONFIRMED_BYTES_MAX: Final = 8 * 2**20
 """A secondary that hasn't confirmed this much gets no more. That bounds the leader's buffer for a slow one."""
 
@@ -60,6 +64,7 @@ class ToReplica(NamedTuple):
 class _Kept(NamedTuple):
     messages: tuple[Write, ...] | tuple[SplitWrite]
     size_bytes: int
+    until_ms: int
 
 
 @dataclass(slots=True)
@@ -209,19 +214,20 @@ class WriteStream:
 
     def _keep(self, now_ms: int, messages: tuple[Write, ...] | tuple[SplitWrite]) -> None:
         size_bytes = sum(len(each.packed) for each in messages if isinstance(each, Write))
-        self._kept.append(_Kept(messages, size_bytes))
+        self._kept.append(_Kept(messages, size_bytes, now_ms + KEPT_WRITES_MS))
         self._kept_bytes += size_bytes
-        while len(self._kept) > (
-            1 if self._kept_bytes > KEPT_WRITES_BYTES_MAX else KEPT_WRITES_MAX
+        while len(self._kept) > 1 and (
+            len(self._kept) > KEPT_WRITES_MAX
+            or self._kept_bytes > KEPT_WRITES_BYTES_MAX
+            or self._kept[0].until_ms < now_ms
         ):
             self._kept_bytes -= self._kept.popleft().size_bytes
             self._first += 1
-        for applied_position, number in list(self._applied_positions.items()):
-            if number >= self._first:
-                break
-            del self._applied_positions[applied_position]
+        positions = self._applied_positions
+        for gone in list(takewhile(lambda each: positions[each] < self._first, positions)):
+            del positions[gone]
         # Without a commit since, a replica at this position has missed only the records of rounds that are over.
-        self._applied_positions.setdefault(self._applied_position, self._first)
+        positions.setdefault(self._applied_position, self._first)
         self.forget(frozenset(self.attached(now_ms)))
         for slave, progress in list(self.secondaries.items()):
             self._push(now_ms, slave, progress)

@@ -3,7 +3,12 @@
 from __future__ import annotations
 
 from quarkparsec.replication.applied_position import ZERO_HASH
-from quarkparsec.replication.stream import REPLICA_SILENCE_MS, ToReplica, WriteStream
+from quarkparsec.replication.stream import (
+    KEPT_WRITES_MS,
+    REPLICA_SILENCE_MS,
+    ToReplica,
+    WriteStream,
+)
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.replication import (
     AppliedPosition,
@@ -75,3 +80,11 @@ def test_a_secondary_at_the_leaders_position_attaches_although_writes_are_gone(
     stream.hear(0, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
     assert [(type(it), it.number) for _, it in stream.take()] == [(Attached, 2), (Write, 2)]
     assert (stream.attached(0), stream.attached(REPLICA_SILENCE_MS + 1)) == (("ann",), ())
+
+
+def test_a_leader_keeps_its_writes_for_a_limited_time() -> None:
+    stream = WriteStream(SHARD, STREAM, LEADER)
+    for now_ms in (0, 1, KEPT_WRITES_MS + 1):
+        stream.write(now_ms, {b"row": b"value"}, sync=True)
+    stream.hear(now_ms, "ann", StreamReport(SHARD, Reached(None, 0), LEADER))
+    assert [it.number for _, it in stream.take() if isinstance(it, Write)] == [1, 2]
