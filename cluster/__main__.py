@@ -33,6 +33,7 @@ from cluster.local.sizing.huge_pages import use_huge_pages
 from cluster.migration.directory import migrate
 from cluster.runtime import exit_status
 from cluster.runtime.exit_status import Removed
+from cluster.runtime.freed_memory import collect_regularly
 from cluster.runtime.lifeline import end_with_parent
 from cluster.runtime.logs import LogOptions, start_logging
 from cluster.runtime.stop_signal import stop_signal
@@ -262,11 +263,12 @@ def _end(reason: str, status: int = exit_status.FAILED) -> NoReturn:
 
 
 async def _until_signal(identity: Identity, name: str, work: Work) -> None:
-    merging = asyncio.create_task(use_huge_pages())
+    upkeep = [asyncio.create_task(each) for each in (use_huge_pages(), collect_regularly())]
     try:
         await work(identity, name, stop_signal())
     finally:
-        merging.cancel()
+        for task in upkeep:
+            task.cancel()
 
 
 if __name__ == "__main__":

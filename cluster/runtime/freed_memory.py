@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 import ctypes
 import gc
+import time
 from typing import Final
+
+COLLECTION_PAUSE_S: Final = 30
+COLLECTION_SHARE_MAX: Final = 1 / 500
+"""The share of its time that a process spends on regular collections. A larger one pauses for longer between them."""
 
 _malloc_trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
 """Other C libraries don't have this function, and keep less."""
@@ -20,3 +26,17 @@ def return_small_objects() -> None:
     """Give the system the memory of millions of small objects, which free lists pin until a full collection."""
     gc.collect()
     return_freed_memory()
+
+
+async def collect_regularly() -> None:
+    """Make full collections until the task is cancelled.
+
+    Python begins one only after the number of objects has grown a lot. But a shard that has got another leader, or a
+    master's ended term, leaves a cycle of a few objects that holds all its caches.
+    """
+    took_s = 0.0
+    while True:
+        await asyncio.sleep(max(COLLECTION_PAUSE_S, took_s / COLLECTION_SHARE_MAX))
+        began_s = time.thread_time()
+        return_small_objects()
+        took_s = time.thread_time() - began_s
