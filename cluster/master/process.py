@@ -86,7 +86,8 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
     meter = MasterMeter(identity.folder / name)
     while True:
         try:
-            with closing(LevelDBStore(identity.folder / name)) as database:
+            sharers = identity.config.limits_in_force.cache_sharers(1)
+            with closing(LevelDBStore(identity.folder / name, sharers)) as database:
                 is_new, config = not RootStore(database).is_begun(), identity.config
                 roots = await first_roots(identity, name) if is_new else {}
                 open_root_chain(

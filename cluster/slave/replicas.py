@@ -71,7 +71,7 @@ class Leaders(Protocol):
 
     @property
     def sharers(self) -> int:
-        """How many of them share the caches."""
+        """How many databases share the memory for their buffers. Those of secondaries count, too."""
 
     def bring_up(self, shard_id: ShardId, store: LevelDBStore, group: ShardGroup) -> LeaderShard:
         """Start a leader on its open database. Raises Corrupt."""
@@ -232,7 +232,7 @@ class Replicas:
             self.step(outcome)
 
     async def _open(self, order: OpenReplica, folder: Path) -> None:
-        sharers = self._leaders.sharers if order.leads else 1
+        sharers = self._leaders.sharers
         self._run(order, await open_in_thread(folder, self._genesis, order.shard_id, sharers))
         if order.leads:
             self._leaders.serve()

@@ -139,7 +139,7 @@ class ShardRegistry:
         """Open the shards that this slave leads or follows now. Close all others, and delete what it doesn't hold."""
         self.replicas.step(self._known, may_block=not self.replicated())
         for shard in self.led.values():
-            shard.state.share_memory(self.sharers)
+            self._limit_caches(shard)
         self.serve()
 
     # --- shards
@@ -260,7 +260,12 @@ class ShardRegistry:
 
     @property
     def sharers(self) -> int:
-        return self._limits.cache_sharers(len(self.shards))
+        return self._limits.cache_sharers(len(self._known.held_by(self._name)))
+
+    def _limit_caches(self, shard: LeaderShard) -> None:
+        sharers = self._limits.cache_sharers(len(self.shards))  # secondaries have no such caches
+        shard.state.share_memory(sharers)
+        shard.machine.caches.share_memory(sharers)
 
     def bring_up(self, shard_id: ShardId, store: LevelDBStore, group: ShardGroup) -> LeaderShard:
         shard = self.led[shard_id] = LeaderShard(
@@ -273,7 +278,7 @@ class ShardRegistry:
             self._meter,
             self._limits,
         )
-        shard.state.share_memory(self.sharers)
+        self._limit_caches(shard)
         with contextlib.suppress(Unavailable):  # it has already stopped; `failed` has the reason
             shard.driver.start()
         return shard

@@ -49,6 +49,10 @@ from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shar
 from quarkparsec.wire.queries import Submission
 from quarkparsec.wire.root_queries import Location
 
+ADMITTED_S: Final = 120
+"""A gateway forgets a transaction's shards after one or two such periods in which nobody has asked for it. A search
+then asks more slaves. Otherwise, a gateway with little load would grow for hours, to remember what nobody needs."""
+
 
 class Placement:
     """The keys of contracts that one gateway knows, and its decisions about transactions."""
@@ -69,6 +73,7 @@ class Placement:
             SUBMITTED_CACHE_MAX
         )
         """By transaction: its sender, the key that it names for that account, and the key of its frames."""
+        self._period = 0
 
     # --- decisions
 
@@ -193,6 +198,9 @@ class Placement:
         elif self._filter is not None and block.number > self._filter.epoch:
             self._filter = None
         self._head = block.number
+        if (period := block.header.timestamp // ADMITTED_S) != self._period:
+            self._period = period
+            self._admitted.age()
         rules = rules_in_force(block.next_rules, self._genesis.rules)
         self._everywhere = self._genesis.everywhere | PRECOMPILES[rules.fork]
         if rules.history_since:

@@ -114,7 +114,7 @@ class ShardMachine:
         self._chain: Final = ShardChain(genesis, store, shard_state)
         self.pool: Final = Pool(rules_of(genesis, self.root_head.rules), limits)
         self.shard_state: Final = self._chain.state
-        self.routed: Final = self._chain.caches.routed
+        self.caches: Final = self._chain.caches
         self.blocks: Final = self._chain.blocks
         self._term = 0
         self._round = _NO_ROUND

@@ -111,6 +111,11 @@ class StaleCopies:
         self._codes: Final[Cache[Recipient, bytes]] = Cache(STALE_CODES_MAX)
         self._words: Final[Cache[bytes, bytes]] = Cache(STALE_WORDS_MAX)
 
+    def share_memory(self, sharers: int) -> None:
+        """Keep fewer copies, because `sharers` shards share the process's memory."""
+        self._contracts.share(STALE_CONTRACTS_MAX, sharers)
+        self._words.share(STALE_WORDS_MAX, sharers)
+
     def remember(self, copy: EntryCopy) -> None:
         """Keep what another shard has lent."""
         recipient, account = copy.recipient, account_of(copy)

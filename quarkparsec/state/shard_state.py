@@ -174,14 +174,14 @@ class ShardState:
 
     def _forget(self) -> None:
         """Empty the caches of what can change without an epoch."""
-        self._accounts = Cache(share_of_room(ACCOUNT_CACHE_MAX, self._sharers))
-        self._absent = Cache(ABSENT_CACHE_MAX)
-        self._words = Cache(share_of_room(WORD_CACHE_MAX, self._sharers))
+        self._accounts, self._absent, self._words = Cache(0), Cache(0), Cache(0)
+        self.share_memory(self._sharers)
 
     def share_memory(self, sharers: int) -> None:
         """Limit the caches, because `sharers` shards share the process's memory."""
         self._sharers = sharers
         self._accounts.limit(share_of_room(ACCOUNT_CACHE_MAX, sharers))
+        self._absent.share(ABSENT_CACHE_MAX, sharers)
         self._words.limit(share_of_room(WORD_CACHE_MAX, sharers))
         self._nodes.limit(share_of_room(TRIE_CACHE_NODES_MAX, sharers))
         self._codes.limit(share_of_room(CODE_CACHE_MAX, sharers))

@@ -20,6 +20,9 @@ SHARDS_AT_EASE: Final = 4
 CACHES_BYTES: Final = 1_400_000_000
 """About what those take together."""
 
+SHARED_ENTRIES_MIN: Final = 512
+"""What a small cache keeps however many shards share the memory, so that a transaction finds its own entries."""
+
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -42,6 +45,14 @@ class Cache(Generic[K, V]):
         """Change the size. Surplus values are evicted as new ones are added."""
         self._generation_max = max(entries_max // 2, 1)
 
+    def share(self, entries_max: int, sharers: int) -> None:
+        """Limit a small cache of one shard among `sharers`. A shard on its own may keep `entries_max` values."""
+        self.limit(max(share_of_room(entries_max, sharers), SHARED_ENTRIES_MIN))
+
+    def age(self) -> None:
+        """Drop the values that haven't been used since the last call."""
+        self._old, self._young = self._young, {}
+
     def get(self, key: K) -> V | None:
         """The value, or None. It becomes the most recently used one."""
         found = self._young.get(key)
@@ -54,8 +65,7 @@ class Cache(Generic[K, V]):
         young = self._young
         young[key] = value
         if len(young) >= self._generation_max:
-            self._old = young
-            self._young = {}
+            self.age()
 
     def get_all(self, keys: Iterable[K]) -> dict[K, V]:
         """The values of those keys that have one. They become the most recently used ones."""

@@ -8,13 +8,13 @@ from typing import Final
 import pytest
 
 from quarkparsec.chain.creation import PLACEMENT, create_address
-from quarkparsec.gateway.placement import Placement
+from quarkparsec.gateway.placement import ADMITTED_S, Placement
 from quarkparsec.root.contract_filter import ContractFilter
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.types import Address, Epoch, Recipient, ShardKey, home_key
 from quarkparsec.wire.root_queries import Location
 from tests.calls.cluster_in_memory import genesis_with
-from tests.chain.blocks import root_block, summary
+from tests.chain.blocks import header, root_block, summary
 from tests.simulation.wallet import wallets
 
 CONTRACT: Final = Recipient(b"\x55" * 20)
@@ -95,6 +95,16 @@ def test_an_admitted_creations_location_is_remembered_until_it_is_in_a_block() -
     assert placement.keys_of(creation.hash) == (home_key(ALICE.recipient), KEY)
     placement.take(root_block(1, summary(0, Address(created, KEY)), summary(1)))
     assert key_and_code() == (home_key(created), False)
+
+
+def test_a_transactions_shards_are_forgotten_once_nobody_asks_for_it() -> None:
+    placement, polled, left = placement_at(0), ALICE.sign(0, CONTRACT), ALICE.sign(1, CONTRACT)
+    placement.remember([(polled, KEY), (left, KEY)])
+    for number in (1, 2):
+        later = header(number=number, timestamp=number * ADMITTED_S)
+        placement.take(root_block(number, summary(0), summary(1), header=later))
+        assert placement.keys_of(polled.hash) == (home_key(ALICE.recipient), KEY)
+    assert placement.keys_of(left.hash) == ()
 
 
 def test_a_creation_gets_the_key_that_its_access_list_requests() -> None:

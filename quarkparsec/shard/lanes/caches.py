@@ -31,3 +31,9 @@ class LaneCaches:
         """The latest contracts that other shards have sought here, at their home."""
         self.windows: Final[dict[ShardId, int]] = {}
         """For each shard that has lately had no time for all light calls from here, how many it gets in a round."""
+
+    def share_memory(self, sharers: int) -> None:
+        """Limit the caches, because `sharers` shards share the process's memory."""
+        self.stale.share_memory(sharers)
+        self.predictor.share_memory(sharers)
+        self.routed.share(ROUTED_MAX, sharers)

@@ -108,6 +108,11 @@ class Predictor:
         self._taught: Final[Cache[tuple[ShardId, bytes], bool]] = Cache(GROUPS_MAX)
         """The shards that have had a lesson about a function."""
 
+    def share_memory(self, sharers: int) -> None:
+        """Limit the large caches, because `sharers` shards share the process's memory."""
+        self._places.share(PLACES_MAX, sharers)
+        self._computed.share(COMPUTED_MAX, sharers)
+
     # --- predicting
 
     @property
