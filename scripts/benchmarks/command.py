@@ -31,6 +31,7 @@ COMMANDS: Final = {
     "routers": "scale.aliases:routers",
     "scale": "scale.command:scale",
     "soak": "soak.command:soak",
+    "soak-hosts": "soak.hosts_command:soak_hosts",
     "spread": "scale.aliases:spread",
     "sustained": "sustained:sustained",
 }

@@ -90,6 +90,15 @@ class Network:
         self._kill_all(self._space(host))
 
     @contextmanager
+    def paused(self, host: int) -> Iterator[None]:
+        """Stop every process of a host. Its kernel still accepts connections and packets."""
+        self._signal_all(self._space(host), signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self._signal_all(self._space(host), signal.SIGCONT)
+
+    @contextmanager
     def on(self, host: int) -> Iterator[None]:
         """Sockets that are made inside this context belong to another host."""
         self._enter(host)
@@ -184,11 +193,15 @@ class Network:
         os.close(self._home)
 
     def _kill_all(self, space: str) -> None:
-        while pids := self._ip("netns", "pids", space).split():  # some may just be starting others
-            for pid in pids:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(int(pid), signal.SIGKILL)
+        while self._signal_all(space, signal.SIGKILL):  # some may just be starting others
             time.sleep(_DYING_S)
+
+    def _signal_all(self, space: str, number: signal.Signals) -> bool:
+        """Send a signal to every process of a namespace. Returns whether it has any."""
+        for pid in (pids := self._ip("netns", "pids", space).split()):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(pid), number)
+        return bool(pids)
 
     def _in_router(self, *arguments: str) -> None:
         self._ip("-n", self._space("router"), *arguments)

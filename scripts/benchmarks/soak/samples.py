@@ -2,23 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import asyncio
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from statistics import median
 from typing import Final, NamedTuple
 
 import psutil
 
-from benchmarks.cpu_time import own_memory_kib
+from benchmarks.cpu_time import US_PER_S, own_memory_kib
+from benchmarks.results import Results, console
+from benchmarks.soak.ledger import Ledger
+from benchmarks.soak.visitors import Visitors
 
 PARTS: Final = 8
 """A run is judged by the medians of so many equal parts."""
+SAMPLES: Final = 15 * PARTS
 GROWTH_MAX: Final = 0.02
 """What may be added in the last quarter of a run, beyond a slack for small values."""
+SLACK_MIB, SLACK_FILES = 2, 4
+QUARTERS: Final = ("first quarter", "second", "third", "fourth")
+
+Processes = Collection[tuple[str, int]]
+"""Names and ids. Of several processes with one name, the largest counts."""
 
 
 class Sample(NamedTuple):
-    """A moment of a run. The dictionaries have an entry for each process, and one for its largest sandbox.
+    """A moment of a run. The dictionaries have an entry for each name, and one for a slave's largest sandbox.
 
     Sandboxes start when they are needed, up to four, so their sum may rise at any time.
     """
@@ -26,24 +38,52 @@ class Sample(NamedTuple):
     at_s: float
     committed: int
     cpu_s: float
+    """The busy time of the whole machine, without the visitors'."""
     pids: Mapping[str, int]
     memory_mib: Mapping[str, float]
     open_files: Mapping[str, int]
 
 
-def take_sample(processes: Mapping[str, int], at_s: float, committed: int, cpu_s: float) -> Sample:
+async def sample_for(
+    seconds: int, processes: Callable[[], Processes], ledger: Ledger
+) -> list[Sample]:
+    """Take samples at even intervals, and print each."""
+    began, count, samples = time.monotonic(), min(SAMPLES, seconds), []
+    for number in range(count + 1):
+        await asyncio.sleep(began + seconds * number / count - time.monotonic())
+        samples.append(last := _sample(processes(), time.monotonic() - began, ledger.committed))
+        memory = ", ".join(f"{name} {mib:.0f}" for name, mib in last.memory_mib.items())
+        counts = f"{last.committed:,} committed, {ledger.errors.total():,} errors"
+        console.print(f"{last.at_s:,.0f} s: {counts}; MiB: {memory}", style="dim", soft_wrap=True)
+    return samples
+
+
+def _sample(processes: Processes, at_s: float, committed: int) -> Sample:
     memory_mib: dict[str, float] = {}
     open_files: dict[str, int] = {}
-    for name, pid in sorted(processes.items()):
-        process = psutil.Process(pid)
-        groups = {name: [process], f"{name}'s largest sandbox": process.children(recursive=True)}
-        for group, grouped in groups.items():
-            for each in grouped:
-                with suppress(OSError, psutil.Error):  # a sandbox has just ended
-                    files, mib = each.num_fds(), own_memory_kib(each.pid) / 1_024
-                    open_files[group] = max(open_files.get(group, 0), files)
-                    memory_mib[group] = max(memory_mib.get(group, 0), mib)
-    return Sample(at_s, committed, cpu_s, processes, memory_mib, open_files)
+    for name, pid in sorted(processes):
+        with suppress(OSError, psutil.Error):  # it has just ended
+            process = psutil.Process(pid)
+            sandboxes = process.children(recursive=True) if "slave" in name else []
+            for each in (process, *sandboxes):
+                group = name if each is process else f"{name}'s largest sandbox"
+                files, mib = each.num_fds(), own_memory_kib(each.pid) / 1_024
+                open_files[group] = max(open_files.get(group, 0), files)
+                memory_mib[group] = max(memory_mib.get(group, 0), mib)
+    spent = psutil.cpu_times()
+    cpu_s = spent.user + spent.nice + spent.system - time.process_time()
+    return Sample(at_s, committed, cpu_s, dict(processes), memory_mib, open_files)
+
+
+def show(results: Results, visitors: Visitors, samples: Sequence[Sample]) -> None:
+    """Save a run and its flaws, and judge its samples. A run that was given up has none."""
+    ledger = visitors.ledger
+    counts = {"sent": ledger.sent, "committed": ledger.committed, "reads": visitors.reads}
+    results.saved["soak"] = counts | {"samples": samples}
+    results.flaws.extend(ledger.flaws())
+    if samples:
+        done = f"{ledger.committed:,} transactions and {visitors.reads:,} reads"
+        show_levels(results, f"{done} in {samples[-1].at_s:,.0f} s", samples)
 
 
 def by_quarter(values: Sequence[float]) -> list[float]:
@@ -53,5 +93,26 @@ def by_quarter(values: Sequence[float]) -> list[float]:
 
 
 def is_flat(quarters: Sequence[float], slack: float) -> bool:
-    """Whether the last quarter has added next to nothing. Caches fill before, and again after the split."""
-    return quarters[-1] - quarters[-2] <= slack + GROWTH_MAX * quarters[-2]
+    """Whether the last quarter is hardly above all before it. In those, caches fill, and restarts empty some."""
+    return quarters[-1] <= slack + (1 + GROWTH_MAX) * max(quarters[:-1])
+
+
+def show_levels(results: Results, title: str, samples: Sequence[Sample]) -> None:
+    """Print the levels at the end of each quarter. One that isn't flat is a miss."""
+    steps = [
+        (b.committed - a.committed, b.at_s - a.at_s, b.cpu_s - a.cpu_s)
+        for a, b in pairwise(samples)
+    ]
+    rates = by_quarter([count / seconds for count, seconds, _ in steps])
+    costs = by_quarter([US_PER_S * cpu_s / max(1, count) for count, _, cpu_s in steps])
+    lines = {"committed/s": (rates, rates[-1] >= (1 - GROWTH_MAX) * max(rates[:-1]))}
+    for name in samples[-1].memory_mib:
+        memory = by_quarter([each.memory_mib.get(name, 0) for each in samples[1:]])
+        files = by_quarter([each.open_files.get(name, 0) for each in samples[1:]])
+        lines[f"{name}: memory, MiB"] = memory, is_flat(memory, SLACK_MIB)
+        lines[f"{name}: open files"] = files, is_flat(files, SLACK_FILES)
+    rows = [(name, *levels, "yes" if flat else "no") for name, (levels, flat) in lines.items()]
+    # The machine's speed drifts, so the CPU time isn't judged.
+    rows.insert(1, ("CPU µs for a transaction, with the reads", *costs, ""))
+    results.show(title, ("", *QUARTERS, "flat"), rows)
+    results.misses.extend(f"not flat: {name}" for name, (_, flat) in lines.items() if not flat)

@@ -3,92 +3,112 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
 import time
-from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final
 
 from benchmarks.local_cluster import connect
 from benchmarks.ordinary.keys import sign_orders
 from benchmarks.ordinary.loads import Order, Traffic
-from cluster.access.rpc_client import CALLS_PER_BATCH, Call, RpcClient
+from benchmarks.soak.ledger import Ledger
+from cluster.access.rpc_client import CALLS_PER_BATCH, Call
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import QuarkparsecError
 
 WALLETS: Final = 3
 """The transactions of each second whose senders read as a wallet does."""
+DRAIN_S: Final = 60
+"""The time that the last transactions may take."""
+
+SendBatch = Callable[[Sequence[Call]], Awaitable[list[Any]]]
+"""Returns a result or an error for each call."""
+
+
+async def send_batch(url: str, calls: Sequence[Call]) -> list[Any]:
+    """Send a batch on a new connection, so that whatever connections leave behind adds up. Raises Unavailable."""
+    async with connect(url) as client:
+        return await client.batch(calls)
 
 
 class Visitors:
-    """Each second, they come with a new connection, read the new blocks, and send transactions."""
+    """Each second, they read the new blocks, and send transactions."""
 
-    def __init__(self, url: str, traffic: Traffic, per_s: int) -> None:
-        self.sent = self.committed = self.reads = 0
-        self.errors: Final = Counter[str]()
-        self._url: Final = url
+    def __init__(self, send: SendBatch, ledger: Ledger, traffic: Traffic, per_s: int) -> None:
+        self.reads = 0
+        self.ledger: Final = ledger
+        self._send_batch: Final = send
         self._traffic: Final = traffic
         self._per_s: Final = per_s
         self._next_block = 1
 
     async def run(self, seconds: int) -> None:
-        """Visit for so long. After a delay, the visits follow each other at once until they have caught up."""
+        """Visit for so long, and wait for the last receipts. After a delay, visits follow at once to catch up."""
         began = time.monotonic()
-        for second in range(1, seconds + 1):
-            async with connect(self._url) as client:
-                await self.read_blocks(client)
-                await self._send(client, [self._traffic.next() for _ in range(self._per_s)])
-            if time.monotonic() > began + seconds:
-                return
-            await asyncio.sleep(began + second - time.monotonic())
+        async with asyncio.TaskGroup() as polls:  # their answers wait for the next block
+            for second in range(seconds):
+                await asyncio.sleep(began + second - time.monotonic())
+                orders = [self._traffic.next() for _ in range(self._per_s)]
+                await asyncio.gather(self._read_blocks(), self._read_as_wallets(orders[-WALLETS:]))
+                for at in range(0, len(orders), CALLS_PER_BATCH):
+                    first = await self._send(orders[at : at + CALLS_PER_BATCH], began + second)
+                    polls.create_task(self._read([("eth_getTransactionReceipt", [first])]))
+                if time.monotonic() > began + seconds:
+                    break
+        end = time.monotonic() + DRAIN_S
+        await self._read_blocks()
+        while self.ledger.waiting and time.monotonic() < end:
+            await asyncio.sleep(0.1)
+            await self._read_blocks()
 
-    async def read_blocks(self, client: RpcClient) -> None:
-        """Count the transactions of the new blocks, and read what an indexer would."""
-        for head in await self._read(client, [("eth_blockNumber", [])]):
-            for number in map(hex, range(self._next_block, int(head, 16) + 1)):
-                for receipts in await self._read(client, [("eth_getBlockReceipts", [number])]):
-                    self.committed += len(receipts)
-                    self.errors.update("reverted" for each in receipts if each["status"] != "0x1")
-            self._next_block = int(head, 16) + 1
+    async def _read_blocks(self) -> None:
+        """Take the receipts of the new blocks, and read what else an indexer would."""
+        known = self.ledger.head
+        for head in (await self._read([("eth_blockNumber", [])])).values():
+            self.ledger.check_head(int(head, 16), known)
+            while self._next_block <= int(head, 16):
+                found = await self._read([("eth_getBlockReceipts", [hex(self._next_block)])])
+                self.ledger.take_block(found.get(0, []))
+                self._next_block += 1
             logs = {"fromBlock": head, "toBlock": head}
-            await self._read(
-                client, [("eth_getBlockByNumber", [head, True]), ("eth_getLogs", [logs])]
-            )
+            await self._read([("eth_getBlockByNumber", [head, True]), ("eth_getLogs", [logs])])
 
-    async def _send(self, client: RpcClient, orders: Sequence[Order]) -> None:
-        calls = (self._before_sending(each) for each in orders[-WALLETS:])
-        await self._read(client, list(itertools.chain(*calls)))
-        sends = [("eth_sendRawTransaction", [data(each.raw)]) for each in sign_orders(orders)]
-        for first in range(0, len(sends), CALLS_PER_BATCH):
-            hashes = await self._ask(client, sends[first : first + CALLS_PER_BATCH])
-            self.sent += len(hashes)
-            await self._read(
-                client, [("eth_getTransactionReceipt", [each]) for each in hashes[:1]]
-            )
+    async def _read_as_wallets(self, orders: Sequence[Order]) -> None:
+        senders = [self._sender(each) for each in orders]
+        calls: list[Call] = [("eth_getTransactionCount", [each, "pending"]) for each in senders]
+        for sender, (_, _, unsigned) in zip(senders, orders, strict=True):
+            call = {"from": sender, "to": data(unsigned.to), "data": data(unsigned.data)}
+            calls += [
+                ("eth_getBalance", [sender, "latest"]),
+                ("eth_feeHistory", ["0x4", "latest", [50]]),
+                ("eth_call", [call, "latest"]),
+                ("eth_estimateGas", [call]),
+            ]
+        results = await self._read(calls)
+        for index in results.keys() & range(len(senders)):
+            self.ledger.check_pending_nonce(senders[index], int(results[index], 16))
 
-    def _before_sending(self, order: Order) -> list[Call]:
-        sender, unsigned = data(self._traffic.users[order.user]), order.unsigned
-        call = {"from": sender, "to": data(unsigned.to), "data": data(unsigned.data)}
-        return [
-            ("eth_getBalance", [sender, "latest"]),
-            ("eth_getTransactionCount", [sender, "pending"]),
-            ("eth_feeHistory", ["0x4", "latest", [50]]),
-            ("eth_call", [call, "latest"]),
-            ("eth_estimateGas", [call]),
-        ]
-
-    async def _read(self, client: RpcClient, calls: Sequence[Call]) -> list[Any]:
-        self.reads += len(calls)
-        return await self._ask(client, calls)
-
-    async def _ask(self, client: RpcClient, calls: Sequence[Call]) -> list[Any]:
-        """The results of the calls that succeed. Errors are counted."""
-        results = []
-        for (method, _), outcome in zip(
-            calls, await client.batch(calls) if calls else [], strict=True
+    async def _send(self, orders: Sequence[Order], due_s: float) -> str:
+        """Send transactions. Returns the hash of the first."""
+        signed = sign_orders(orders)
+        for index in await self._ask(
+            [("eth_sendRawTransaction", [data(it.raw)]) for it in signed]
         ):
+            self.ledger.accept(data(signed[index].hash), self._sender(orders[index]), due_s)
+        return data(signed[0].hash)
+
+    def _sender(self, order: Order) -> str:
+        return data(self._traffic.users[order.user])
+
+    async def _read(self, calls: Sequence[Call]) -> dict[int, Any]:
+        self.reads += len(calls)
+        return await self._ask(calls)
+
+    async def _ask(self, calls: Sequence[Call]) -> dict[int, Any]:
+        """The results of the calls that succeed, by their index. Errors are counted."""
+        results = {}
+        for index, outcome in enumerate(await self._send_batch(calls)):
             if isinstance(outcome, QuarkparsecError):
-                self.errors[f"{method}: {outcome}"] += 1
+                self.ledger.errors[f"{calls[index][0]}: {outcome}"] += 1
             else:
-                results.append(outcome)
+                results[index] = outcome
         return results

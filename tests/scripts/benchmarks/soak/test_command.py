@@ -8,8 +8,7 @@ import orjson
 import pytest
 from benchmarks.command import main
 from benchmarks.results import Results
-from benchmarks.soak.command import show
-from benchmarks.soak.samples import Sample
+from benchmarks.soak.samples import Sample, show_levels
 from click.testing import CliRunner
 
 
@@ -19,7 +18,7 @@ def misses_of(memory_mib=lambda _: 300, files=lambda _: 40, committed=lambda at:
         Sample(at, committed(at), at / 10, {}, {"slave": memory_mib(at)}, {"slave": files(at)})
         for at in range(121)
     ]
-    show(results, "a run", samples)
+    show_levels(results, "a run", samples)
     return results.misses
 
 

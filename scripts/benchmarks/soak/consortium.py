@@ -1,0 +1,147 @@
+"""A producer on three hosts, and three members on one host each, set up as the manual says. All of them prune."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+import shutil
+import subprocess
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import Any, Final
+
+import orjson
+
+from benchmarks.distant.command import COMMAND
+from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
+from benchmarks.local_cluster import LOG_LINES, connect
+from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
+from cluster.access.rpc_client import Call
+from cluster.commands.operating.diagnosis import diagnose
+from cluster.following.keys import add_key
+from quarkparsec.codec.quantities import data
+from quarkparsec.errors import Rejected, Unavailable
+
+HOSTS: Final = (*PRODUCERS, *MEMBERS)
+KEPT_S: Final = 600
+"""Older blocks are pruned."""
+CACHE_SIZE: Final = "64MB"
+"""The least, so that a modest load fills the caches within an hour."""
+POLL_S: Final = 0.5
+
+_SETTINGS: Final = f"--genesis ../genesis.json --keep-blocks {KEPT_S}s --cache.size {CACHE_SIZE}"
+
+
+def url_of(host: int) -> str:
+    return f"http://{address(host)}:8545"
+
+
+async def ask(host: int, calls: Sequence[Call]) -> list[Any]:
+    """The results of calls at one host. Raises Rejected, Unavailable."""
+    async with connect(url_of(host)) as client:
+        return await client.all(calls)
+
+
+class Consortium:
+    """The six hosts. Each has a folder with its data directory, and with the output of its commands."""
+
+    def __init__(self, network: Network, folder: Path) -> None:
+        self._network: Final = network
+        self._folder: Final = folder
+        self._launchers: Final[dict[int, subprocess.Popen[bytes]]] = {}
+
+    async def start(self, genesis: dict[str, Any]) -> None:
+        """Start a chain with these fields, and wait until its members sign. Raises Rejected, Unavailable."""
+        for host in HOSTS:
+            self._home(host).mkdir(parents=True)
+        keys = {it: add_key(self._home(it) / "key", secrets.token_bytes(32)) for it in MEMBERS}
+        members = [{"address": data(key), "label": address(host)} for host, key in keys.items()]
+        (self._folder / "genesis.json").write_bytes(orjson.dumps(genesis | {"members": members}))
+        first, addresses = PRODUCERS[0], " ".join(map(address, PRODUCERS))
+        await self.finish(first, f"new-cluster {_SETTINGS} --bundle cluster.tgz {addresses}")
+        for host in PRODUCERS[1:]:
+            shutil.copy(self._home(first) / "cluster.tgz", self._home(host))
+        for hosts in (PRODUCERS, MEMBERS):
+            for host in hosts:
+                self._boot(host)
+            await self.until_well(hosts, finalized=0)
+        for host in MEMBERS:
+            await self.finish(host, "add-key member --yes --file key")
+        await self.until_well(HOSTS, finalized=1)
+
+    async def until_well(self, hosts: Sequence[int], finalized: int) -> None:
+        """Wait until `status` finds no problem on these hosts, and a block is finalized. Raises Unavailable."""
+        end = time.monotonic() + TIMEOUT_S
+        for host in hosts:
+            while trouble := await _trouble(host, finalized):
+                if time.monotonic() > end or self._launchers[host].poll() is not None:
+                    raise Unavailable(self._with_output(host, f"isn't well: {trouble}"))
+                await asyncio.sleep(POLL_S)
+
+    @contextmanager
+    def suffering(self, fault: Fault) -> Iterator[None]:
+        """Let a host fail. A killed one boots afterwards. Wallets still reach one that is cut off."""
+        with ExitStack() as ending:
+            match fault.kind:
+                case Kind.KILLED:
+                    self._network.switch_off(fault.host)
+                    self._launchers[fault.host].wait(TIMEOUT_S)
+                    ending.callback(self._boot, fault.host)
+                case Kind.PAUSED:
+                    ending.enter_context(self._network.paused(fault.host))
+                case Kind.CUT_OFF:
+                    for other in set(HOSTS) - {fault.host}:
+                        ending.enter_context(self._network.cut_both_ways(fault.host, other))
+            yield
+
+    def processes(self, host: int) -> dict[str, int]:
+        """The ids of a host's processes, by names such as `slave-0`."""
+        pids = {"launcher": self._launchers[host].pid}
+        for path in (self._home(host) / "data" / "run").glob("*.pid"):
+            with suppress(OSError, ValueError):  # it is just starting or ending
+                pids[path.stem] = int(path.read_text())
+        return pids
+
+    def logs_with_tracebacks(self) -> list[Path]:
+        """The logs in which a process has met a bug, even if it has got over it."""
+        logs = sorted(self._folder.glob("*/data/logs/*"))
+        return [it.relative_to(self._folder) for it in logs if b"Traceback" in it.read_bytes()]
+
+    async def finish(self, host: int, words: str) -> None:
+        """Run a command to its end. Raises Rejected if it fails."""
+        if await asyncio.to_thread(self._run(host, words).wait):
+            raise Rejected(self._with_output(host, f"has failed in `{words}`"))
+
+    def _boot(self, host: int) -> None:
+        sources = " ".join(f"--follow {url_of(each)}" for each in PRODUCERS)
+        member = f"run {_SETTINGS} --slaves 1 --host {address(host)} {sources}"
+        words = member if host in MEMBERS else "run-host --bundle cluster.tgz"
+        self._launchers[host] = self._run(host, words)
+
+    def _run(self, host: int, words: str) -> subprocess.Popen[bytes]:
+        command, home = (*COMMAND, *words.split()), self._home(host)
+        with (home / "output").open("ab") as log:
+            return self._network.run(host, command, cwd=home, stdout=log, stderr=log)
+
+    def _home(self, host: int) -> Path:
+        return self._folder / address(host)
+
+    def _with_output(self, host: int, words: str) -> str:
+        lines = (self._home(host) / "output").read_text().splitlines()[-LOG_LINES:]
+        return "\n".join([f"{address(host)} {words}", *lines])
+
+
+async def _trouble(host: int, finalized: int) -> str:
+    """What keeps a host from being well; "" if nothing does."""
+    calls: list[Call] = [("qp_getCluster", []), ("eth_getBlockByNumber", ["finalized", False])]
+    try:
+        view, block = await ask(host, calls)
+    except (Rejected, Unavailable) as error:
+        return str(error)
+    if not finalized:  # `status` would miss the members
+        return str(view["trouble"] or "")
+    if problems := diagnose(view, time.time()):
+        return " ".join(problems)
+    return "" if int(block["number"], 16) >= finalized else f"block {finalized} isn't finalized"

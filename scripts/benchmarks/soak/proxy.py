@@ -1,0 +1,78 @@
+"""What a load balancer does for wallets: it checks the gateways' health, and asks another one if one fails."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import time
+from collections.abc import Sequence
+from typing import Any, Final
+
+from benchmarks.soak.ledger import Ledger
+from benchmarks.soak.visitors import send_batch
+from cluster.access.rpc_client import Call
+from quarkparsec.errors import Rejected, Unavailable
+
+ATTEMPT_S: Final = 5
+"""The wait for one gateway. A paused one would never answer."""
+PATIENCE_S: Final = 120
+"""The wait for any gateway."""
+CHECK_S, RETRY_S = 1, 0.2
+
+_ARRIVED_BEFORE: Final = ("already known", "nonce too low")
+"""The refusals of a transaction whose earlier attempt has arrived, though its answer hasn't."""
+
+
+class Proxy:
+    """Gives each batch to the next healthy gateway. Nobody tells it about faults."""
+
+    def __init__(self, urls: Sequence[str], ledger: Ledger) -> None:
+        self.repeated: Final[list[tuple[float, str]]] = []
+        """For each attempt at a batch that has failed, when it began, and why."""
+        self._urls: Final = urls
+        self._ledger: Final = ledger
+        self._failing: Final[set[str]] = set()
+        self._turns: Final = itertools.count()
+
+    async def check_health(self, url: str) -> None:
+        """Keep asking a gateway for the latest block. One that is cut off must not name an outdated one."""
+        while True:
+            known = self._ledger.head
+            (head,) = await self._attempt(url, [("eth_blockNumber", [])])
+            if isinstance(head, str):
+                self._failing.discard(url)
+                self._ledger.check_head(int(head, 16), known)
+            await asyncio.sleep(CHECK_S)
+
+    async def send_batch(self, calls: Sequence[Call]) -> list[Any]:
+        """A result or an error for each call. Raises Unavailable if no gateway answers for too long."""
+        began_s = time.monotonic()
+        end = began_s + PATIENCE_S
+        outcomes = await self._attempt(self._next_url(), calls)
+        while failed := [at for at, each in enumerate(outcomes) if isinstance(each, Unavailable)]:
+            reason = f"{calls[failed[0]][0]}: {outcomes[failed[0]]}"
+            if time.monotonic() > end:
+                raise Unavailable(f"no host has answered for {PATIENCE_S} s; {reason}")
+            self.repeated.append((began_s, reason))
+            await asyncio.sleep(RETRY_S)
+            began_s = time.monotonic()
+            again = await self._attempt(self._next_url(), [calls[at] for at in failed])
+            for at, outcome in zip(failed, again, strict=True):
+                arrived = isinstance(outcome, Rejected) and str(outcome).startswith(
+                    _ARRIVED_BEFORE
+                )
+                outcomes[at] = None if arrived else outcome
+        return outcomes
+
+    def _next_url(self) -> str:
+        urls = [each for each in self._urls if each not in self._failing] or self._urls
+        return urls[next(self._turns) % len(urls)]
+
+    async def _attempt(self, url: str, calls: Sequence[Call]) -> list[Any]:
+        try:
+            outcomes = await asyncio.wait_for(send_batch(url, calls), ATTEMPT_S)
+        except (Unavailable, TimeoutError) as error:
+            outcomes = [Unavailable(str(error) or f"no answer in {ATTEMPT_S} s")] * len(calls)
+        if any(isinstance(each, Unavailable) for each in outcomes):
+            self._failing.add(url)
+        return outcomes
