@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -10,8 +12,9 @@ import click
 
 from benchmarks.charts import GRID, new_chart, save_chart
 from benchmarks.local_cluster import running_cluster
-from benchmarks.options import shards_option, slaves_option
+from benchmarks.options import rounds_option, shards_option, slaves_option
 from benchmarks.results import Results, benchmark, console, percentiles
+from benchmarks.rounds import in_turn, ratio, summary
 from benchmarks.workloads.hot_spots import Duel, OneAccount, OneContract
 from benchmarks.workloads.payouts import Payouts
 from cluster.commands.loadtest.options import (
@@ -76,6 +79,7 @@ PARTS: Final = {
 @timeout_option
 @shards_option(least=2)
 @slaves_option
+@rounds_option
 @click.option(
     "--plots",
     type=click.Path(path_type=Path, file_okay=False),
@@ -83,7 +87,13 @@ PARTS: Final = {
     help="Folder for the charts.",
 )
 def cross_shard(
-    results: Results, only: tuple[str, ...], plots: Path, shards: int, slaves: int, **plan: Any
+    results: Results,
+    only: tuple[str, ...],
+    plots: Path,
+    shards: int,
+    slaves: int,
+    rounds: int,
+    **plan: Any,
 ) -> None:
     """Measure the cost of transactions between shards.
 
@@ -93,37 +103,54 @@ def cross_shard(
     are starved. After Ctrl-C you see the results so far.
     """
     for name in only or PARTS:
-        part, reports = PARTS[name], {}
+        part, measured = PARTS[name], defaultdict[str, list[LoadReport]](list)
         try:
             with running_cluster(shards, slaves) as local:
-                for label, workload in part.loads.items():
-                    console.print(f"{name}: {label}", style="dim")
-                    reports[label] = results.check(
-                        f"{name}, {label}", local.try_load(workload, **plan)
-                    )
+                for label, report in _measure(
+                    results, name, partial(local.try_load, **plan), rounds
+                ):
+                    measured[label].append(report)
         finally:
+            reports = {label: _middle(each) for label, each in measured.items()}
             results.saved[name] = [
                 {"label": label, **each.as_json()} for label, each in reports.items()
             ]
             if reports:
-                show(results, part, reports)
+                show(results, part, measured)
             if reports and part.is_sweep:
                 plot(part, reports, plots / f"{name}.png")
                 console.print(f"The chart is in {plots / name}.png", style="dim")
 
 
-def show(results: Results, part: Part, reports: Reports) -> None:
-    """One row for each load, with its speed relative to the first one."""
-    first = next(iter(reports.values())).committed_per_s
+def _measure(
+    results: Results, name: str, load: Callable[[Workload], LoadReport], rounds: int
+) -> Iterator[tuple[str, LoadReport]]:
+    """The loads of a part that count, each with its label."""
+    for (label, workload), counts in in_turn([*PARTS[name].loads.items()], rounds):
+        console.print(f"{name}: {label}", style="dim")
+        report = results.check(f"{name}, {label}", load(workload))
+        if counts:
+            yield label, report
+
+
+def _middle(rounds: Sequence[LoadReport]) -> LoadReport:
+    return sorted(rounds, key=lambda each: each.committed_per_s)[len(rounds) // 2]
+
+
+def show(results: Results, part: Part, measured: Mapping[str, Sequence[LoadReport]]) -> None:
+    """One row for each load, with its speed relative to the first one in the same rounds."""
+    whole = min(map(len, measured.values()))  # Ctrl-C cuts a round short
+    rates = {label: [it.committed_per_s for it in own[:whole]] for label, own in measured.items()}
+    first = next(iter(rates.values()))
     rows = [
         (
             label,
-            each.committed_per_s,
-            f"{each.committed_per_s / first:.2f}" if first else "",
-            percentiles(each.loaded),
-            each.waits.max_ms if each.waits else "",
+            summary(rates[label]),
+            ratio(rates[label], first) if all(rates[label] + first) else "",
+            percentiles(_middle(own).loaded),
+            max((each.waits.max_ms for each in own if each.waits), default=""),
         )
-        for label, each in reports.items()
+        for label, own in measured.items()
     ]
     headings = (
         part.changing,

@@ -21,6 +21,7 @@ def shards_option(least: int = 1) -> Decorator:
 
 
 slaves_option: Final = count_option("--slaves", 2, "slaves")
+rounds_option: Final = count_option("--rounds", 1, "rounds; several begin with a warm-up")
 pace_option: Final = click.option(
     "--min-epoch-ms",
     type=click.IntRange(0, 10_000),

@@ -1,10 +1,24 @@
-"""Turns the figures of several rounds into one: their median with their range, or the mean of their ratios."""
+"""The order of a benchmark's rounds, and their figures as one: a median with its range, or a mean of ratios."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 from statistics import fmean, median, stdev
+from typing import TypeVar
+
+_Case = TypeVar("_Case")
+
+
+def in_turn(cases: Sequence[_Case], rounds: int) -> Iterator[tuple[_Case, bool]]:
+    """Each case for each round, and whether it counts. Several rounds begin with a warm-up, which doesn't.
+
+    Every second round goes backwards, so that a growing chain or a drifting machine favours no case.
+    """
+    if rounds > 1:
+        yield cases[0], False
+    for number in range(rounds):
+        yield from ((case, True) for case in cases[:: -1 if number % 2 else 1])
 
 
 def summary(values: Iterable[float], digits: int = 0) -> str:
@@ -17,9 +31,9 @@ def summary(values: Iterable[float], digits: int = 0) -> str:
 
 
 def ratio(above: Iterable[float], below: Iterable[float]) -> str:
-    """The geometric mean of the rounds' ratios, with its standard error if there are several: "0.85 ± 0.02"."""
+    """The geometric mean of the rounds' ratios, with its standard error if they differ: "0.85 ± 0.02"."""
     logs = [math.log(one / other) for one, other in zip(above, below, strict=True)]
     mean = math.exp(fmean(logs))
-    if len(logs) == 1:
+    if len(set(logs)) == 1:
         return f"{mean:.2f}"
     return f"{mean:.2f} ± {mean * stdev(logs) / math.sqrt(len(logs)):.2f}"

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import time
+from collections import defaultdict
 from collections.abc import Mapping
 from contextlib import nullcontext, suppress
 from pathlib import Path
@@ -15,8 +16,9 @@ import click
 
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import LOG_LINES, READY_POLL_S, Node, scratch_folder
-from benchmarks.options import count_option
+from benchmarks.options import count_option, rounds_option
 from benchmarks.results import Results, benchmark
+from benchmarks.rounds import in_turn, summary
 from benchmarks.workloads.one_token import OneToken, Payee, issue_spread
 from benchmarks.workloads.uniswap import UniswapV2
 from benchmarks.workloads.uniswap_code import install_uniswap
@@ -66,29 +68,35 @@ class _Gateway(Node):
 )
 @transactions_option(1_000)
 @count_option("--probes", 10, "single transactions whose latency is measured")
+@rounds_option
 def distant(
-    results: Results, round_trips_ms: tuple[int, ...], transactions: int, probes: int
+    results: Results, round_trips_ms: tuple[int, ...], transactions: int, probes: int, rounds: int
 ) -> None:
     """Load a cluster on three hosts, with a delay between them. No transaction may fail.
 
     The hosts are network namespaces of this machine, so this needs root, and also ip, etcd, etcdctl and npm.
     """
     plan = {"senders": max(8, min(SENDERS_MAX, transactions // 10)), "probes": probes}
-    reports: dict[int, dict[str, LoadReport]] = {}
+    reports = defaultdict[tuple[str, int], list[LoadReport]](list)
     install_uniswap()  # npm reaches nothing from within the network
     with scratch_folder() as folder, Network(HOSTS) as network:
         gateway = _start(network, folder)
-        for ms in round_trips_ms:
-            with network.delayed(ms) if ms else nullcontext():
-                reports[ms] = {
-                    name: gateway.load(load, transactions, timeout_s=LOAD_TIMEOUT_S, **plan)
-                    for name, load in LOADS.items()
-                }
-    results.saved["distant"] = reports
+        for name, load in LOADS.items():
+            for ms, counts in in_turn(round_trips_ms, rounds):
+                with network.delayed(ms) if ms else nullcontext():
+                    report = gateway.load(load, transactions, timeout_s=LOAD_TIMEOUT_S, **plan)
+                if counts:
+                    reports[name, ms].append(report)
+    results.saved["distant"] = {
+        ms: {name: reports[name, ms][-1] for name in LOADS} for ms in round_trips_ms
+    }
     rows = [
-        (name, ms, report.idle.p50_ms if report.idle else "", report.committed_per_s)
-        for name in LOADS
-        for ms, report in ((ms, own[name]) for ms, own in reports.items())
+        (
+            *case,
+            summary(each.idle.p50_ms for each in own if each.idle),
+            summary(each.committed_per_s for each in own),
+        )
+        for case, own in reports.items()
     ]
     headings = "load", "round trip, ms", "receipt when idle, p50, ms", "committed/s"
     results.show(f"three hosts, bursts of {transactions:,}", headings, rows)

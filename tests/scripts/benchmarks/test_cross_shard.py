@@ -29,10 +29,20 @@ def test_each_load_is_compared_with_the_first_if_that_has_a_rate(
     first: int, ratios: list[str]
 ) -> None:
     results = Results()
-    show(results, PARTS["shares"], {"0 %": report(first, 1.0), "10 %": report(1_000, 4.0)})
+    show(results, PARTS["shares"], {"0 %": [report(first, 1.0)], "10 %": [report(1_000, 4.0)]})
     assert results.tables[0].rows == [
         ["0 %", f"{first:,}", ratios[0], "50 / 70", "1,234"],
         ["10 %", "250", ratios[1], "50 / 70", "1,234"],
+    ]
+
+
+def test_loads_are_compared_within_whole_rounds() -> None:
+    seconds = {"0 %": (1, 2, 50), "10 %": (2, 4)}
+    measured = {label: [report(1_000, each) for each in own] for label, own in seconds.items()}
+    show(results := Results(), PARTS["shares"], measured)
+    assert [row[1:3] for row in results.tables[0].rows] == [
+        ["750 (500 to 1,000)", "1.00"],
+        ["375 (250 to 500)", "0.50"],
     ]
 
 

@@ -1,6 +1,6 @@
 """The figures of several rounds become one."""
 
-from benchmarks.rounds import ratio, summary
+from benchmarks.rounds import in_turn, ratio, summary
 
 
 def test_a_median_has_its_range_unless_all_rounds_agree():
@@ -11,3 +11,10 @@ def test_a_median_has_its_range_unless_all_rounds_agree():
 
 def test_a_ratio_of_one_round_has_no_error():
     assert (ratio([1], [2]), ratio([1, 4], [2, 2])) == ("0.50", "1.00 ± 0.69")
+
+
+def test_several_rounds_begin_with_a_warm_up_and_change_their_direction():
+    assert list(in_turn("ab", 1)) == [("a", True), ("b", True)]
+    assert (
+        "".join(case.upper() if counts else case for case, counts in in_turn("ab", 3)) == "aABBAAB"
+    )
