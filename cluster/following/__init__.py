@@ -3,6 +3,7 @@
 signing          the leading master signs root blocks for followers, and changes the producer for operators
 attesting        it signs for the cluster's members, and exchanges attestations with its sources
 landmark_signing it does the same for the certificates of landmarks
+member_log       it logs which members don't sign
 keys             the files with the keys that it signs with
 remote_signer    a key that is in another service
 polling          the leading master of a follower asks its sources for blocks, with one task for each

@@ -17,6 +17,7 @@ from cluster.following.attesting import Attesting
 from cluster.following.evidence_files import EvidenceFiles
 from cluster.following.fetching import SourcePeer, explained, fetch
 from cluster.following.landmark_signing import LandmarkSigning
+from cluster.following.member_log import MemberLog
 from cluster.following.proving import Prover, fetch_anchor
 from cluster.following.signing import Signing
 from cluster.following.source_client import SourceClient
@@ -33,7 +34,7 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.root.states import Refuted
 from quarkparsec.types import Hash32
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.members import Certification, MemberQuery, ShareLandmarkSignatures
+from quarkparsec.wire.members import MemberQuery, ShareLandmarkSignatures
 from quarkparsec.wire.network import NetworkStatus, PauseStatus
 
 INLINE_RANGE_BYTES_MAX: Final = 2**14
@@ -78,6 +79,7 @@ class SourcePoller:
         self._name: Final = secrets.token_bytes(NAME_BYTES)
         self._tasks: list[asyncio.Task[None]] = []
         self._changed = asyncio.Event()
+        self._member_log: Final = MemberLog()
         self._with_anchor: Final[set[str]] = set()
         """The sources that have shown the anchor."""
         self._unsaved = ""
@@ -324,7 +326,7 @@ class SourcePoller:
         if status == before:
             return
         self._tell(status)
-        _log_members(before.certification, status.certification)
+        self._member_log.follow(status.certification)
         if status.follows != before.follows:
             log.info(
                 "this cluster %s the chain from now on",
@@ -350,18 +352,3 @@ class SourcePoller:
     def _ended(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled() and (error := task.exception()) is not None:
             self._driver.fail(error)
-
-
-def _log_members(before: Certification | None, now: Certification | None) -> None:
-    if before is None or now is None:
-        return
-    if now.trouble and now.trouble != before.trouble:
-        log.warning(
-            "this cluster's member doesn't sign: %s; see docs/how-to/members.md", now.trouble
-        )
-    was_missing = {each.address for each in before.members if each.is_missing}
-    for member in now.members:
-        if member.is_missing and member.address not in was_missing:
-            log.warning("the member %s doesn't sign; ask its operator to look at it", member.label)
-        elif member.is_missing is False and member.address in was_missing:
-            log.info("the member %s signs again", member.label)
