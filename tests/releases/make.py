@@ -4,7 +4,7 @@ members, with their answers.
     PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
 
 The chain has blocks whose shards interleave, calls with several transactions, routed calls, spread contracts, a
-split, a base fee that follows time, and changes of rules, also one to come.
+factory's children at their homes, a split, a base fee that follows time, and changes of rules, also one to come.
 """
 
 import json
@@ -18,12 +18,14 @@ from pathlib import Path
 from quarkparsec.chain.permissions.roles import MINTER
 from quarkparsec.root.members.certificates import CHECKPOINT_BLOCKS
 from quarkparsec.state.spreading import SENDER_LIST
+from quarkparsec.types import home_key
 from tests.conformance.blocks.load import HISTORY, Load
 from tests.conformance.blocks.shown import Shown
 from tests.patience import wait_for
 from tests.releases.old_answers import script
 from tests.releases.stored import FOLDER, MINT_FOR_PERMIT2
 from tests.system.followers.clusters import devnet_with, head_of, pay_at, succeeds
+from tests.system.followers.factories import Dapp
 from tests.system.followers.members import KEYS, approve, give_key, listed, until_finalized
 from tests.system.processes.json_rpc import JsonRpc
 from tests.system.processes.operator import Operator
@@ -63,7 +65,7 @@ OF_A_TRANSACTION = (
 def write_genesis(path):
     genesis = json.loads((ROOT / "genesis" / "devnet.json").read_text())
     genesis |= {"fork": "prague", "shard_count": 2, "min_epoch_ms": 100, "heartbeat_ms": 0}
-    genesis["confirmations"] = 0
+    genesis |= {"confirmations": 0, "children_at_home": True}
     path.write_text(json.dumps(genesis))
     return str(path)
 
@@ -79,6 +81,10 @@ def live(cluster):
         load.settle()
         operator.wait_until_swept()
     load.interleave_swaps()
+    dapp = Dapp(cluster)
+    for child in dapp.create(4):
+        dapp.call(child)
+        assert dapp.key_of(child) == home_key(child)
     operator.request("admin_changeRules", LISTS)
     for shard in range(4):
         pay(JsonRpc(cluster.url), rich(), somebody("paid under lists", shard).address, 1)
