@@ -15,6 +15,7 @@ from collections.abc import Callable
 from functools import partial
 from itertools import islice
 from typing import Final
+from weakref import WeakKeyDictionary
 
 from cluster.limits import DISK_LOOK_MS
 from cluster.runtime.driver import now_ms
@@ -40,7 +41,7 @@ class Scrubber:
     def __init__(self, shards: Callable[[], list[OpenShard]]) -> None:
         """`shards`: those that are open and have other replicas."""
         self._shards: Final = shards
-        self._read_ms: Final[dict[OpenShard, int]] = {}
+        self._read_ms: Final = WeakKeyDictionary[OpenShard, int]()
         """When each shard was read to its end. A shard that was just opened comes first."""
         self._life: Final = asyncio.get_running_loop().create_task(self._live())
 
@@ -54,15 +55,20 @@ class Scrubber:
 
     async def _live(self) -> None:
         while True:
-            open_now = self._shards()
-            for closed in self._read_ms.keys() - set(open_now):
-                del self._read_ms[closed]
-            for shard in open_now:
-                if not self.has_read(shard) or now_ms() >= self._read_ms[shard] + SCRUB_PAUSE_MS:
-                    with contextlib.suppress(Unavailable):  # it was damaged, or is being closed
-                        await self._read(shard)
-                    self._read_ms[shard] = now_ms()
+            # Reading takes minutes. A list would keep closed shards for so long, with their caches.
+            while shard := min(
+                filter(self._is_due, self._shards()), key=self._due_ms, default=None
+            ):
+                with contextlib.suppress(Unavailable):  # it was damaged, or is being closed
+                    await self._read(shard)
+                self._read_ms[shard] = now_ms()
             await asyncio.sleep(DISK_LOOK_MS / 1000)
+
+    def _is_due(self, shard: OpenShard) -> bool:
+        return now_ms() >= self._due_ms(shard)
+
+    def _due_ms(self, shard: OpenShard) -> int:
+        return self._read_ms[shard] + SCRUB_PAUSE_MS if self.has_read(shard) else 0
 
     async def _read(self, shard: OpenShard) -> None:
         """Read a whole database. Raises Unavailable."""

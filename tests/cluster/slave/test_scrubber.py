@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import gc
+import weakref
 from collections.abc import Callable
 from pathlib import Path
 
@@ -59,6 +61,24 @@ def test_a_damaged_replica_stops_and_a_whole_one_goes_on(tmp_path: Path, is_dama
         scrubber.close()
         for shard in (whole, other):
             shard.close()
+
+    run_steadily(scene())
+
+
+def test_closed_shards_are_freed_while_another_is_read(tmp_path: Path) -> None:
+    async def scene() -> None:
+        shards = [secondary(tmp_path / name) for name in ("read", "endless", "unread")]
+        shards[1].in_thread = lambda _: asyncio.Event().wait()
+        scrubber = Scrubber(shards.copy)
+        await until(lambda: scrubber.has_read(shards[0]))
+        closed = [weakref.ref(each) for each in shards[::2]]
+        shards.pop().close()
+        shards.pop(0).close()
+        await asyncio.sleep(0.01)
+        gc.collect()
+        assert [each() for each in closed] == [None, None]
+        scrubber.close()
+        shards[0].close()
 
     run_steadily(scene())
 
