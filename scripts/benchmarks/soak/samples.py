@@ -98,13 +98,13 @@ def is_flat(quarters: Sequence[float], slack: float) -> bool:
 
 
 def show_levels(results: Results, title: str, samples: Sequence[Sample]) -> None:
-    """Print the levels at the end of each quarter. One that isn't flat is a miss."""
+    """Print each quarter's rate, and the levels at its end. One that isn't flat is a miss."""
     steps = [
         (b.committed - a.committed, b.at_s - a.at_s, b.cpu_s - a.cpu_s)
-        for a, b in pairwise(samples)
+        for a, b in pairwise(samples[(len(samples) - 1) * each // 4] for each in range(5))
     ]
-    rates = by_quarter([count / seconds for count, seconds, _ in steps])
-    costs = by_quarter([US_PER_S * cpu_s / max(1, count) for count, _, cpu_s in steps])
+    rates = [count / seconds for count, seconds, _ in steps]
+    costs = [US_PER_S * cpu_s / max(1, count) for count, _, cpu_s in steps]
     lines = {"committed/s": (rates, rates[-1] >= (1 - GROWTH_MAX) * max(rates[:-1]))}
     for name in samples[-1].memory_mib:
         memory = by_quarter([each.memory_mib.get(name, 0) for each in samples[1:]])
