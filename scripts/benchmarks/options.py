@@ -8,6 +8,8 @@ import click
 
 from cluster.command_line.options import UserPath
 from cluster.commands.loadtest.options import Decorator, number_option
+from quarkparsec.limits import SHARDS_MAX
+from quarkparsec.types import is_shard_count
 
 
 def count_option(
@@ -17,7 +19,14 @@ def count_option(
 
 
 def shards_option(least: int = 1) -> Decorator:
-    return count_option("--shards", 4, "shards", least)
+    counts = [str(each) for each in range(least, SHARDS_MAX + 1) if is_shard_count(each)]
+    return click.option(
+        "--shards",
+        type=click.Choice(counts),
+        default="4",
+        callback=lambda _context, _option, text: int(text),
+        help="Number of shards.",
+    )
 
 
 slaves_option: Final = count_option("--slaves", 2, "slaves")

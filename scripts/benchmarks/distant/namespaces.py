@@ -56,6 +56,8 @@ class Network:
             self._ip("netns", "add", self._space("router"))
         except (OSError, subprocess.CalledProcessError) as error:
             os.close(self._home)
+            if isinstance(error, FileNotFoundError):
+                raise Unavailable("hosts need ip; run `apt-get install iproute2`") from error
             raise Unavailable(f"this machine doesn't allow network namespaces: {error}") from error
         try:
             forwarding = "echo 1 > /proc/sys/net/ipv4/ip_forward"

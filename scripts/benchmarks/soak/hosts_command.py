@@ -29,6 +29,7 @@ from benchmarks.soak.samples import PARTS, Sample, sample_for, show
 from benchmarks.soak.visitors import Visitors
 from cluster.command_line.options import UserPath
 from cluster.commands.loadtest.options import number_option
+from cluster.local.directory.etcd_member import check_installed
 from quarkparsec.errors import InvalidInput, QuarkparsecError
 
 MIN_EPOCH_MS: Final = 1_000
@@ -45,11 +46,13 @@ class Outcome(NamedTuple):
 
 
 @benchmark("soak-hosts")
-@count_option("--seconds", 7_200, "seconds that the load lasts", least=PARTS)
+@count_option("--seconds", 7_200, "seconds that the load lasts: two periods or more", least=PARTS)
 @count_option("--rate", 30, "transactions a second")
 @count_option("--users", 2_000, "users, who take turns", least=100)
 @shards_option()
-@count_option("--period", 60, "seconds from one fault to the next; it lasts up to half", least=2)
+@count_option(
+    "--period", 60, "seconds between two faults. A fault lasts up to half as long", least=2
+)
 @number_option("--seed", 1, "Chooses the faults.", 0, None)
 @click.option("--keep", type=UserPath(), help="A new folder that keeps the hosts' data and logs.")
 def soak_hosts(
@@ -64,13 +67,14 @@ def soak_hosts(
 ) -> None:
     """Send a mixed load with reads to three hosts with three members. Kill, pause and cut off one host at a time.
 
-    It fails if a transaction or a receipt is lost, if a host needs help, or unless the rate, the memory and the open
-    files are flat. The hosts are network namespaces of this machine, so this needs root, and also ip, etcd and npm.
+    It fails if a transaction or a receipt is lost, if a host needs help, if the rate falls, or if memory or open
+    files grow. The hosts are network namespaces of this machine, so this needs root, and also ip, etcd and npm.
     """
     if keep and keep.exists():
         raise InvalidInput(f"{keep} exists already; --keep needs a new folder")
     if seconds < 2 * period:
         raise InvalidInput(f"a fault needs --seconds {2 * period}, or a shorter --period")
+    check_installed()
     faults = islice(plan(seed, period / 2), seconds // period - 1)
     traffic = Traffic(LOADS["mix"], shards, addresses(users))
     genesis = orjson.loads(traffic.genesis(shards)) | {"min_epoch_ms": MIN_EPOCH_MS}
