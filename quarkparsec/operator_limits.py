@@ -274,7 +274,7 @@ class Limits(msgspec.Struct, frozen=True):
             "cache.size",
             SIZE,
             "About how much memory a slave uses to cache the state of the shards that it leads. One shard gets at "
-            "most a quarter of it.",
+            "most a quarter of it. The least is 64MB, and 0 means the default.",
             CACHES_BYTES,
             least=64_000_000,
         ),

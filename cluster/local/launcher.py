@@ -77,7 +77,11 @@ from quarkparsec.errors import Incompatible, InvalidInput, Rejected, Unavailable
 
 @click.command(
     cls=Command,
-    examples=["run", "run --dev", "run --genesis chain.json --data-dir my-chain --port 9545"],
+    examples=[
+        "run",
+        "run --dev --data-dir dev-chain",
+        "run --genesis chain.json --data-dir my-chain --port 9545",
+    ],
     usual="--data-dir --genesis --dev --in-memory --rpc-port --host --shards --replicas --follow --clean",
 )
 @data_dir_option

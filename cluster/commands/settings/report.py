@@ -110,6 +110,8 @@ class Report:
             values.update(self._configured(config) | ({"host": host} if host.value else {}))
             if not config.follow:
                 self._forget_ports()
+            if self._genesis.development:
+                self.notes.append("this is a development chain, so `run` needs --dev again")
         for name, it in SETTINGS.items():
             if it.lasts is Lasts.START and (name in _OF_EVERY_LAUNCHER or not self._is_host):
                 default = it.option.get("default", False if it.option.get("is_flag") else None)

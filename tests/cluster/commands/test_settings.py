@@ -190,3 +190,8 @@ def test_what_commands_have_changed_comes_from_the_chain_also_after_a_stop(tmp_p
         assert (former["follow"], present["follow"]) == (([new.url], "chain"), ([], "chain"))
         assert (former["max-shards"], former["autopilot.on"]) == ((4, "chain"), (False, "chain"))
         assert former["rules.gasLimit"] == present["rules.gasLimit"] == (40_000_000, "chain")
+
+
+def test_a_stopped_development_chain_says_that_it_needs_its_flag(tmp_path):
+    start(tmp_path, "--dev")
+    assert "`run` needs --dev again" in settings(tmp_path)["notes"]
