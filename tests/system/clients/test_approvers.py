@@ -18,6 +18,7 @@ from tests.system.followers.clusters import (
     succeeds,
 )
 from tests.system.followers.members import KEYS, give_key, signatures, until_finalized
+from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import ROOT
 from tests.system.processes.wallet import somebody
 
@@ -48,7 +49,9 @@ def test_only_approvers_change_the_rules_and_appoint(toolbox, tmp_path):
         succeeds(heir, *options, *signatures(summary, "c"))
         wait_for(lambda: head_of(heir) > head, "no block records the appointment")
         wait_for(lambda: heir.rpc("qp_getMemberChanges", "0x1"), "the appointment isn't listed")
-        assert f"approver {KEYS['c'].address.lower()}" in succeeds(heir, "status")
+        # The added members never sign, which `status` finds wrong once they are overdue.
+        wait_for(lambda: Operator(heir).run_script("status")[0], "nobody misses the new members")
+        assert f"approver {KEYS['c'].address.lower()}" in fails(heir, "status")
 
         shutil.copy(ROOT / "docs" / "examples" / "light-client.mjs", toolbox.folder)
         anchor = heir.rpc("eth_getBlockByNumber", "0x1", False)["hash"]
