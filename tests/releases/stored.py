@@ -55,6 +55,10 @@ The archives, each with its data format and its contents:
     0f57244-backup   11   a backup of that chain
     0f57244-dev      11   like `ffb7593-dev`, with revision 5 of the rules
     0f57244-members  11   like `4397567-members`, with all that revision 5 adds, and a certificate of landmarks
+    c927833          11   release 0.10.0: like `0f57244`, with a factory's children at their homes
+    c927833-backup   11   a backup of that chain
+    c927833-dev      11   like `0f57244-dev`
+    c927833-members  11   like `0f57244-members`
 """
 
 import json
