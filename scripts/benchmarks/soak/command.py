@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from typing import Final
 
 import uvloop
 
@@ -14,17 +13,14 @@ from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS, Traffic
 from benchmarks.results import Results, benchmark
 from benchmarks.soak.ledger import Ledger
-from benchmarks.soak.samples import PARTS, Sample, sample_for, show
+from benchmarks.soak.samples import CACHE_SIZE, PARTS, Sample, sample_for, show
 from benchmarks.soak.visitors import Visitors, send_batch
 from cluster.local.directory.admin_port import admin_client
-
-CACHE_SIZE: Final = "100MB"
-"""The default would take hours to fill, and so hide a leak."""
 
 
 @benchmark("soak")
 @count_option("--seconds", 3_600, "seconds that the load lasts", least=PARTS)
-@count_option("--rate", 300, "transactions a second")
+@count_option("--rate", 150, "transactions a second")
 @count_option("--users", 20_000, "users, who take turns", least=100)
 @shards_option()
 @slaves_option
@@ -38,8 +34,10 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
     genesis = traffic.genesis(shards)
     with running_cluster(None, slaves, "--cache.size", CACHE_SIZE, genesis=genesis) as local:
         visitors = Visitors(partial(send_batch, local.url), Ledger(), traffic, rate)
-        started = local.processes
-        show(results, visitors, uvloop.run(_run(local, visitors, seconds, shards)))
+        started, samples = local.processes, list[Sample]()
+        with visitors.ledger.taking_errors():
+            samples = uvloop.run(_run(local, visitors, seconds, shards))
+        show(results, visitors, samples)
         results.saved["soak"]["shards"] = len(local.call("qp_getCluster")["shards"])
         if local.processes != started:
             results.flaws.append("a process was started again")

@@ -18,6 +18,7 @@ from benchmarks.distant.command import COMMAND
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import LOG_LINES, connect
 from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
+from benchmarks.soak.samples import CACHE_SIZE
 from cluster.access.rpc_client import Call
 from cluster.commands.operating.diagnosis import diagnose
 from cluster.following.keys import add_key
@@ -27,8 +28,6 @@ from quarkparsec.errors import Rejected, Unavailable
 HOSTS: Final = (*PRODUCERS, *MEMBERS)
 KEPT_S: Final = 600
 """Older blocks are pruned."""
-CACHE_SIZE: Final = "64MB"
-"""The least, so that a modest load fills the caches within an hour."""
 POLL_S: Final = 0.5
 
 _SETTINGS: Final = f"--genesis ../genesis.json --keep-blocks {KEPT_S}s --cache.size {CACHE_SIZE}"

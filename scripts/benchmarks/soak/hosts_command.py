@@ -30,7 +30,7 @@ from benchmarks.soak.visitors import Visitors
 from cluster.command_line.options import UserPath
 from cluster.commands.loadtest.options import number_option
 from cluster.local.directory.etcd_member import check_installed
-from quarkparsec.errors import InvalidInput, QuarkparsecError
+from quarkparsec.errors import InvalidInput
 
 MIN_EPOCH_MS: Final = 1_000
 """Every block costs each of the six hosts some time, and all must fit on two cores."""
@@ -81,13 +81,10 @@ def soak_hosts(
     with scratch_folder() as scratch, Network(len(HOSTS)) as network:
         hosts = Consortium(network, keep or scratch)
         uvloop.run(hosts.start(genesis))
-        run = _Run(hosts, traffic, rate)
-        try:
+        run, samples = _Run(hosts, traffic, rate), list[Sample]()
+        with run.visitors.ledger.taking_errors():
             samples = uvloop.run(run.load(seconds, faults, period))
             uvloop.run(run.check_the_end(seconds))
-        except* QuarkparsecError as errors:
-            results.flaws.extend(_reasons(errors))
-            samples = []
         results.flaws.extend(f"{each} has a traceback" for each in hosts.logs_with_tracebacks())
     repeated = Counter(why for _, why in run.proxy.repeated)
     results.saved.update(faults=run.outcomes, repeated=repeated)
@@ -168,12 +165,6 @@ class _Run:
             for host in HOSTS
             for name, pid in self._hosts.processes(host).items()
         ]
-
-
-def _reasons(error: BaseException) -> list[str]:
-    if isinstance(error, BaseExceptionGroup):
-        return [reason for each in error.exceptions for reason in _reasons(each)]
-    return [str(error)]
 
 
 def _owner(host: int) -> str:

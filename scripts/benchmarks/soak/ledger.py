@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, Final
+
+from quarkparsec.errors import QuarkparsecError
 
 Receipt = Mapping[str, Any]
 
@@ -71,7 +74,21 @@ class Ledger:
         longest_s, self._longest_wait_s = self._longest_wait_s, 0
         return longest_s
 
+    @contextmanager
+    def taking_errors(self) -> Iterator[None]:
+        """Count the errors that end a run early, so that what it has found until then is still shown."""
+        try:
+            yield
+        except* QuarkparsecError as errors:
+            self.errors.update(_reasons(errors))
+
     def flaws(self) -> list[str]:
         """All that is wrong at the end of a run."""
         lost = [f"{self.committed:,} of {self.sent:,} were committed"] if self.waiting else []
         return [f"{count:,} × {words}" for words, count in self.errors.items()] + lost
+
+
+def _reasons(error: BaseException) -> list[str]:
+    if isinstance(error, BaseExceptionGroup):
+        return [reason for each in error.exceptions for reason in _reasons(each)]
+    return [str(error)]

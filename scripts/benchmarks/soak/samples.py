@@ -23,6 +23,8 @@ SAMPLES: Final = 15 * PARTS
 GROWTH_MAX: Final = 0.02
 """What may be added in the last quarter of a run, beyond a slack for small values."""
 SLACK_MIB, SLACK_FILES = 2, 4
+CACHE_SIZE: Final = "64MB"
+"""The least. The default would take hours to fill, and so hide a leak."""
 QUARTERS: Final = ("first quarter", "second", "third", "fourth")
 
 Processes = Collection[tuple[str, int]]

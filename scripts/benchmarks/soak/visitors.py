@@ -13,12 +13,14 @@ from benchmarks.ordinary.loads import Order, Traffic
 from benchmarks.soak.ledger import Ledger
 from cluster.access.rpc_client import CALLS_PER_BATCH, Call
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.errors import QuarkparsecError, Unavailable
 
 WALLETS: Final = 3
 """The transactions of each second whose senders read as a wallet does."""
 DRAIN_S: Final = 60
 """The time that the last transactions may take."""
+BACKLOG_S_MAX: Final = 120
+"""A run ends once the transactions of so many seconds wait. Its txpools would look like a leak."""
 
 SendBatch = Callable[[Sequence[Call]], Awaitable[list[Any]]]
 """Returns a result or an error for each call."""
@@ -52,6 +54,10 @@ class Visitors:
                 for at in range(0, len(orders), CALLS_PER_BATCH):
                     first = await self._send(orders[at : at + CALLS_PER_BATCH], began + second)
                     polls.create_task(self._read([("eth_getTransactionReceipt", [first])]))
+                if len(self.ledger.waiting) > BACKLOG_S_MAX * self._per_s:
+                    raise Unavailable(
+                        "the chain doesn't keep up; if all cores are busy, lower --rate"
+                    )
                 if time.monotonic() > began + seconds:
                     break
         end = time.monotonic() + DRAIN_S

@@ -41,7 +41,8 @@ class Node:
 
 def visit(send_batch, ledger):
     traffic = Traffic(LOADS["pay"], 1, addresses(2))
-    asyncio.run(visitors.Visitors(send_batch, ledger, traffic, 2).run(1))
+    with ledger.taking_errors():
+        asyncio.run(visitors.Visitors(send_batch, ledger, traffic, 2).run(1))
     return ledger.flaws()
 
 
@@ -63,6 +64,11 @@ LOST = "0 of 2 were committed"
 def test_a_planted_fault_is_named(bug, flaws, monkeypatch):
     monkeypatch.setattr(visitors, "DRAIN_S", 0)
     assert visit(Node(bug).send_batch, Ledger()) == flaws
+
+
+def test_a_run_ends_once_too_much_waits(monkeypatch):
+    monkeypatch.setattr(visitors, "BACKLOG_S_MAX", 0)
+    assert "doesn't keep up" in visit(Node().send_batch, Ledger())[0]
 
 
 def test_a_latest_block_before_one_that_another_gateway_has_named_is_a_flaw():
