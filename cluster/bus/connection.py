@@ -180,7 +180,9 @@ class Connection(asyncio.Protocol):
 
     def close(self) -> None:
         """Close the connection at once. Unsent messages are dropped."""
-        if self._transport is not None:
+        if self._transport is None:
+            self._requests.close()  # it was never made, so it won't be lost
+        else:
             self._flush()
             self._transport.abort()
 
