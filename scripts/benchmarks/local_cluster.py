@@ -127,7 +127,7 @@ class LocalCluster(Node):
 
     @property
     def processes(self) -> dict[str, int]:
-        return {path.stem: int(path.read_text()) for path in (self.data_dir / "run").glob("*.pid")}
+        return processes_in(self.data_dir)
 
     def is_ready(self) -> bool:
         return all(shard["available"] for shard in self.call("qp_getCluster")["shards"])
@@ -140,6 +140,15 @@ class LocalCluster(Node):
             if max(spent_s().values()) < REST_S / 20:
                 return
         raise Unavailable("the cluster stays busy without any load")
+
+
+def processes_in(data_dir: Path) -> dict[str, int]:
+    """The ids of the processes that a launcher has started, by names such as `slave-0`."""
+    pids = {}
+    for path in (data_dir / "run").glob("*.pid"):
+        with suppress(OSError, ValueError):  # it is just starting or ending
+            pids[path.stem] = int(path.read_text())
+    return pids
 
 
 @contextmanager
@@ -220,8 +229,12 @@ def _wait_until(
                 if is_ready():
                     return
             time.sleep(READY_POLL_S)
-    lines = output.read_text().splitlines()[-LOG_LINES:]
-    raise Unavailable("\n".join([f"{name} did not start:", *lines]))
+    raise Unavailable(with_output(f"{name} did not start:", output))
+
+
+def with_output(words: str, output: Path) -> str:
+    """A message, followed by the last lines that a program has written into a file."""
+    return "\n".join([words, *output.read_text().splitlines()[-LOG_LINES:]])
 
 
 def stop(process: subprocess.Popen[bytes]) -> None:

@@ -15,7 +15,7 @@ from typing import Final
 import click
 
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
-from benchmarks.local_cluster import LOG_LINES, READY_POLL_S, Node, scratch_folder
+from benchmarks.local_cluster import READY_POLL_S, Node, scratch_folder, with_output
 from benchmarks.options import count_option, rounds_option
 from benchmarks.results import Results, benchmark
 from benchmarks.rounds import in_turn, summary
@@ -149,5 +149,4 @@ def finish(process: subprocess.Popen[bytes], output: Path) -> None:
 
 
 def _failure(output: Path) -> Unavailable:
-    lines = output.read_text().splitlines()[-LOG_LINES:]
-    return Unavailable("\n".join(["the hosts did not start:", *lines]))
+    return Unavailable(with_output("the hosts did not start:", output))

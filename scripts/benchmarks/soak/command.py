@@ -47,7 +47,7 @@ async def _run(local: LocalCluster, visitors: Visitors, seconds: int, shards: in
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(visitors.run(seconds))
         tasks.create_task(_split(local, seconds / 2, 2 * shards))
-        return await sample_for(seconds, local.processes.items, visitors.ledger)
+        return await sample_for(seconds, local.processes.copy, visitors.ledger)
 
 
 async def _split(local: LocalCluster, after_s: float, shards: int) -> None:

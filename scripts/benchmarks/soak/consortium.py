@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
 import shutil
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any, Final
 
@@ -16,7 +15,7 @@ import orjson
 
 from benchmarks.distant.command import COMMAND
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
-from benchmarks.local_cluster import LOG_LINES, connect
+from benchmarks.local_cluster import connect, processes_in, with_output
 from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
 from benchmarks.soak.samples import CACHE_SIZE
 from cluster.access.rpc_client import Call
@@ -55,7 +54,7 @@ class Consortium:
         """Start a chain with these fields, and wait until its members sign. Raises Rejected, Unavailable."""
         for host in HOSTS:
             self._home(host).mkdir(parents=True)
-        keys = {it: add_key(self._home(it) / "key", secrets.token_bytes(32)) for it in MEMBERS}
+        keys = {it: add_key(self._home(it) / "key") for it in MEMBERS}
         members = [{"address": data(key), "label": address(host)} for host, key in keys.items()]
         (self._folder / "genesis.json").write_bytes(orjson.dumps(genesis | {"members": members}))
         first, addresses = PRODUCERS[0], " ".join(map(address, PRODUCERS))
@@ -97,11 +96,7 @@ class Consortium:
 
     def processes(self, host: int) -> dict[str, int]:
         """The ids of a host's processes, by names such as `slave-0`."""
-        pids = {"launcher": self._launchers[host].pid}
-        for path in (self._home(host) / "data" / "run").glob("*.pid"):
-            with suppress(OSError, ValueError):  # it is just starting or ending
-                pids[path.stem] = int(path.read_text())
-        return pids
+        return {"launcher": self._launchers[host].pid} | processes_in(self._home(host) / "data")
 
     def logs_with_tracebacks(self) -> list[Path]:
         """The logs in which a process has met a bug, even if it has got over it."""
@@ -128,8 +123,7 @@ class Consortium:
         return self._folder / address(host)
 
     def _with_output(self, host: int, words: str) -> str:
-        lines = (self._home(host) / "output").read_text().splitlines()[-LOG_LINES:]
-        return "\n".join([f"{address(host)} {words}", *lines])
+        return with_output(f"{address(host)} {words}", self._home(host) / "output")
 
 
 async def _trouble(host: int, finalized: int) -> str:

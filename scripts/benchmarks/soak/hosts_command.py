@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -25,7 +26,7 @@ from benchmarks.soak.consortium import HOSTS, KEPT_S, Consortium, ask, url_of
 from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind, plan
 from benchmarks.soak.ledger import Ledger
 from benchmarks.soak.proxy import Proxy
-from benchmarks.soak.samples import PARTS, Sample, sample_for, show
+from benchmarks.soak.samples import PARTS, Processes, Sample, sample_for, show
 from benchmarks.soak.visitors import Visitors
 from cluster.command_line.options import UserPath
 from cluster.commands.loadtest.options import number_option
@@ -86,11 +87,11 @@ def soak_hosts(
             samples = uvloop.run(run.load(seconds, faults, period))
             uvloop.run(run.check_the_end(seconds))
         results.flaws.extend(f"{each} has a traceback" for each in hosts.logs_with_tracebacks())
-    repeated = Counter(why for _, why in run.proxy.repeated)
+    repeated = Counter(each.reason for each in run.proxy.repeated)
     results.saved.update(faults=run.outcomes, repeated=repeated)
-    results.misses.extend(f"{n:,} × without a fault: {why}" for why, n in run.unexplained.items())
+    results.misses.extend(run.misses())
     _show_faults(results, run.outcomes)
-    show(results, run.visitors, samples)
+    show(results, run.visitors, samples, had_faults=True)
 
 
 class _Run:
@@ -102,8 +103,16 @@ class _Run:
         self.proxy: Final = Proxy([url_of(each) for each in PRODUCERS], self._ledger)
         self.visitors: Final = Visitors(self.proxy.send_batch, self._ledger, traffic, rate)
         self.outcomes: Final[list[Outcome]] = []
-        self.unexplained: Final = Counter[str]()
-        """Why requests were repeated while all hosts were well."""
+        self._troubled_s: Final[list[tuple[float, float]]] = []
+        """When each fault began, and when all hosts were well again."""
+        self._pids: Final = {host: hosts.processes(host) for host in HOSTS}
+        self._restarts: Final[list[str]] = []
+
+    def misses(self) -> list[str]:
+        """The requests that failed while all hosts were well, and the processes that ended without being killed."""
+        failed = (it.reason for it in self.proxy.repeated if not it.overlaps(self._troubled_s))
+        found = Counter([*(f"without a fault: {why}" for why in failed), *self._restarts])
+        return [f"{count:,} × {words}" for words, count in found.items()]
 
     async def load(self, seconds: int, faults: Iterator[Fault], period_s: int) -> list[Sample]:
         async with asyncio.TaskGroup() as tasks:
@@ -118,6 +127,7 @@ class _Run:
     async def check_the_end(self, seconds: int) -> None:
         """Every host must have all transactions in its state, pass an audit, and have pruned."""
         await self._compare_receipts()
+        self._notice_restarts()
         nonces, errors = self._ledger.nonces, self._ledger.errors
         for host in HOSTS:
             found = await ask(host, [("eth_getTransactionCount", [it, "latest"]) for it in nonces])
@@ -136,19 +146,22 @@ class _Run:
             next_s += period_s
             words = f"{address(fault.host)} is {fault.kind} for {fault.seconds:.1f} s"
             console.print(f"{time.strftime('%T', time.gmtime())} UTC: {words}", style="dim")
+            self._troubled_s.append((began_s := time.monotonic(), math.inf))
             with self._hosts.suffering(fault):
                 await asyncio.sleep(fault.seconds)
             ended_s = time.monotonic()
             await self._hosts.until_well(HOSTS, finalized=self._ledger.head + 1)
             well_s = time.monotonic()
+            self._troubled_s[-1] = began_s, well_s
+            if fault.kind is Kind.KILLED:
+                self._pids[fault.host] = self._hosts.processes(fault.host)
             await self._compare_receipts()
             await asyncio.sleep(next_s - time.monotonic())
-            failed = [why for began_s, why in self.proxy.repeated if began_s > well_s]
-            self.unexplained.update(failed)
+            self._notice_restarts()
             wait_s = self._ledger.pop_longest_wait_s()
             self.outcomes.append(Outcome(fault, well_s - ended_s, wait_s))
             words = f"well after {well_s - ended_s:.0f} s; a receipt took {wait_s:.0f} s"
-            lines = words, *self._ledger.errors, *failed
+            lines = words, *self._ledger.errors, *self.misses()
             console.print("\n".join(lines), style="dim", markup=False, soft_wrap=True)
 
     async def _compare_receipts(self) -> None:
@@ -158,13 +171,21 @@ class _Run:
         for host in HOSTS:
             self._ledger.check_receipts(address(host), given, await ask(host, calls))
 
-    def _processes(self) -> list[tuple[str, int]]:
-        """Leaders change, so the processes of one kind share a name."""
-        return [
-            (f"{_owner(host)}'s {name.partition('-')[0]}", pid)
+    def _notice_restarts(self) -> None:
+        for host, before in self._pids.items():
+            now = self._pids[host] = self._hosts.processes(host)
+            ended = (name for name, pid in before.items() if now.get(name) != pid)
+            self._restarts.extend(
+                f"{name} has ended by itself at {address(host)}" for name in ended
+            )
+
+    def _processes(self) -> Processes:
+        """Leaders change, so the processes of one kind are judged together."""
+        return {
+            f"{_owner(host)}'s {name.partition('-')[0]} ({name} at {address(host)})": pid
             for host in HOSTS
             for name, pid in self._hosts.processes(host).items()
-        ]
+        }
 
 
 def _owner(host: int) -> str:

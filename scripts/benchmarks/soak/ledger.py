@@ -17,7 +17,7 @@ class Ledger:
     """The accepted transactions and their receipts. Whatever contradicts them is counted in `errors`."""
 
     def __init__(self) -> None:
-        self.sent = self.committed = 0
+        self.committed = 0
         self.errors: Final = Counter[str]()
         self.head = 0
         """The highest block that any gateway has named."""
@@ -28,9 +28,12 @@ class Ledger:
         self._longest_wait_s = 0.0
         self._receipts: list[Receipt] = []
 
+    @property
+    def sent(self) -> int:
+        return self.nonces.total()
+
     def accept(self, transaction_hash: str, sender: str, due_s: float) -> None:
         """A gateway has accepted a transaction. Nobody sends it again."""
-        self.sent += 1
         self.waiting[transaction_hash] = due_s
         self.nonces[sender] += 1
 

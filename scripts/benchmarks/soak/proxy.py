@@ -6,7 +6,7 @@ import asyncio
 import itertools
 import time
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from benchmarks.soak.ledger import Ledger
 from benchmarks.soak.visitors import send_batch
@@ -23,12 +23,23 @@ _ARRIVED_BEFORE: Final = ("already known", "nonce too low")
 """The refusals of a transaction whose earlier attempt has arrived, though its answer hasn't."""
 
 
+class Failure(NamedTuple):
+    """An attempt at a batch that had to be repeated."""
+
+    began_s: float
+    ended_s: float
+    reason: str
+
+    def overlaps(self, times_s: Sequence[tuple[float, float]]) -> bool:
+        """Whether it was under way between any of these beginnings and ends."""
+        return any(self.began_s <= end_s and begin_s <= self.ended_s for begin_s, end_s in times_s)
+
+
 class Proxy:
     """Gives each batch to the next healthy gateway. Nobody tells it about faults."""
 
     def __init__(self, urls: Sequence[str], ledger: Ledger) -> None:
-        self.repeated: Final[list[tuple[float, str]]] = []
-        """For each attempt at a batch that has failed, when it began, and why."""
+        self.repeated: Final[list[Failure]] = []
         self._urls: Final = urls
         self._ledger: Final = ledger
         self._failing: Final[set[str]] = set()
@@ -53,7 +64,7 @@ class Proxy:
             reason = f"{calls[failed[0]][0]}: {outcomes[failed[0]]}"
             if time.monotonic() > end:
                 raise Unavailable(f"no host has answered for {PATIENCE_S} s; {reason}")
-            self.repeated.append((began_s, reason))
+            self.repeated.append(Failure(began_s, time.monotonic(), reason))
             await asyncio.sleep(RETRY_S)
             began_s = time.monotonic()
             again = await self._attempt(self._next_url(), [calls[at] for at in failed])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
 from statistics import median
@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 import psutil
 
-from benchmarks.cpu_time import US_PER_S, own_memory_kib
+from benchmarks.cpu_time import US_PER_S, cpu_times_s, own_memory_kib
 from benchmarks.results import Results, console
 from benchmarks.soak.ledger import Ledger
 from benchmarks.soak.visitors import Visitors
@@ -27,12 +27,12 @@ CACHE_SIZE: Final = "64MB"
 """The least. The default would take hours to fill, and so hide a leak."""
 QUARTERS: Final = ("first quarter", "second", "third", "fourth")
 
-Processes = Collection[tuple[str, int]]
-"""Names and ids. Of several processes with one name, the largest counts."""
+Processes = Mapping[str, int]
+"""Ids by name. Names that differ only in a last part in brackets are of one kind, whose largest process counts."""
 
 
 class Sample(NamedTuple):
-    """A moment of a run. The dictionaries have an entry for each name, and one for a slave's largest sandbox.
+    """A moment of a run. The levels have an entry for each kind of process, and one for a slave's largest sandbox.
 
     Sandboxes start when they are needed, up to four, so their sum may rise at any time.
     """
@@ -40,8 +40,8 @@ class Sample(NamedTuple):
     at_s: float
     committed: int
     cpu_s: float
-    """The busy time of the whole machine, without the visitors'."""
-    pids: Mapping[str, int]
+    """The time of all processes since the first sample."""
+    pids: Processes
     memory_mib: Mapping[str, float]
     open_files: Mapping[str, int]
 
@@ -51,33 +51,47 @@ async def sample_for(
 ) -> list[Sample]:
     """Take samples at even intervals, and print each."""
     began, count, samples = time.monotonic(), min(SAMPLES, seconds), []
+    spent_s = _cpu_s_by_pid(processes())
+    before_s = sum(spent_s.values())
     for number in range(count + 1):
         await asyncio.sleep(began + seconds * number / count - time.monotonic())
-        samples.append(last := _sample(processes(), time.monotonic() - began, ledger.committed))
+        spent_s |= _cpu_s_by_pid(pids := processes())
+        at_s, cpu_s = time.monotonic() - began, sum(spent_s.values()) - before_s
+        samples.append(last := Sample(at_s, ledger.committed, cpu_s, pids, *_levels(pids)))
         memory = ", ".join(f"{name} {mib:.0f}" for name, mib in last.memory_mib.items())
         counts = f"{last.committed:,} committed, {ledger.errors.total():,} errors"
         console.print(f"{last.at_s:,.0f} s: {counts}; MiB: {memory}", style="dim", soft_wrap=True)
     return samples
 
 
-def _sample(processes: Processes, at_s: float, committed: int) -> Sample:
+def _cpu_s_by_pid(processes: Processes) -> dict[int, float]:
+    times_s = {}
+    for name, pid in processes.items():
+        if "launcher" not in name:  # its time includes that of the others
+            with suppress(OSError):
+                times_s[pid] = cpu_times_s({name: pid})[name]
+    return times_s
+
+
+def _levels(processes: Processes) -> tuple[dict[str, float], dict[str, int]]:
     memory_mib: dict[str, float] = {}
     open_files: dict[str, int] = {}
-    for name, pid in sorted(processes):
+    for name, pid in sorted(processes.items()):
+        kind = name.partition(" (")[0]
         with suppress(OSError, psutil.Error):  # it has just ended
             process = psutil.Process(pid)
             sandboxes = process.children(recursive=True) if "slave" in name else []
             for each in (process, *sandboxes):
-                group = name if each is process else f"{name}'s largest sandbox"
+                group = kind if each is process else f"{kind}'s largest sandbox"
                 files, mib = each.num_fds(), own_memory_kib(each.pid) / 1_024
                 open_files[group] = max(open_files.get(group, 0), files)
                 memory_mib[group] = max(memory_mib.get(group, 0), mib)
-    spent = psutil.cpu_times()
-    cpu_s = spent.user + spent.nice + spent.system - time.process_time()
-    return Sample(at_s, committed, cpu_s, dict(processes), memory_mib, open_files)
+    return memory_mib, open_files
 
 
-def show(results: Results, visitors: Visitors, samples: Sequence[Sample]) -> None:
+def show(
+    results: Results, visitors: Visitors, samples: Sequence[Sample], *, had_faults: bool = False
+) -> None:
     """Save a run and its flaws, and judge its samples. A run that was given up has none."""
     ledger = visitors.ledger
     counts = {"sent": ledger.sent, "committed": ledger.committed, "reads": visitors.reads}
@@ -85,7 +99,9 @@ def show(results: Results, visitors: Visitors, samples: Sequence[Sample]) -> Non
     results.flaws.extend(ledger.flaws())
     if samples:
         done = f"{ledger.committed:,} transactions and {visitors.reads:,} reads"
-        show_levels(results, f"{done} in {samples[-1].at_s:,.0f} s", samples)
+        show_levels(
+            results, f"{done} in {samples[-1].at_s:,.0f} s", samples, had_faults=had_faults
+        )
 
 
 def by_quarter(values: Sequence[float]) -> list[float]:
@@ -95,12 +111,19 @@ def by_quarter(values: Sequence[float]) -> list[float]:
 
 
 def is_flat(quarters: Sequence[float], slack: float) -> bool:
-    """Whether the last quarter is hardly above all before it. In those, caches fill, and restarts empty some."""
+    """Whether the last quarter is hardly above the highest of the others."""
     return quarters[-1] <= slack + (1 + GROWTH_MAX) * max(quarters[:-1])
 
 
-def show_levels(results: Results, title: str, samples: Sequence[Sample]) -> None:
-    """Print each quarter's rate, and the levels at its end. One that isn't flat is a miss."""
+def show_levels(
+    results: Results, title: str, samples: Sequence[Sample], *, had_faults: bool = False
+) -> None:
+    """Print each quarter's rate, and the levels at its end. One that isn't flat is a miss.
+
+    The last quarter is compared with the third. After faults, it is compared with all others, because levels rise
+    and fall with the number of shards that a host leads.
+    """
+    first = 0 if had_faults else 2
     steps = [
         (b.committed - a.committed, b.at_s - a.at_s, b.cpu_s - a.cpu_s)
         for a, b in pairwise(samples[(len(samples) - 1) * each // 4] for each in range(5))
@@ -108,11 +131,11 @@ def show_levels(results: Results, title: str, samples: Sequence[Sample]) -> None
     rates = [count / seconds for count, seconds, _ in steps]
     costs = [US_PER_S * cpu_s / max(1, count) for count, _, cpu_s in steps]
     lines = {"committed/s": (rates, rates[-1] >= (1 - GROWTH_MAX) * max(rates[:-1]))}
-    for name in samples[-1].memory_mib:
+    for name in sorted({name for each in samples for name in each.memory_mib}):
         memory = by_quarter([each.memory_mib.get(name, 0) for each in samples[1:]])
         files = by_quarter([each.open_files.get(name, 0) for each in samples[1:]])
-        lines[f"{name}: memory, MiB"] = memory, is_flat(memory, SLACK_MIB)
-        lines[f"{name}: open files"] = files, is_flat(files, SLACK_FILES)
+        lines[f"{name}: memory, MiB"] = memory, is_flat(memory[first:], SLACK_MIB)
+        lines[f"{name}: open files"] = files, is_flat(files[first:], SLACK_FILES)
     rows = [(name, *levels, "yes" if flat else "no") for name, (levels, flat) in lines.items()]
     # The machine's speed drifts, so the CPU time isn't judged.
     rows.insert(1, ("CPU µs for a transaction, with the reads", *costs, ""))
