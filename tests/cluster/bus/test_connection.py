@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import weakref
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
@@ -438,6 +439,17 @@ def test_a_refused_attempt_begins_no_handshake(monkeypatch) -> None:
 
     uvloop.run(scene())  # unlike asyncio's loop, it makes the protocol before it connects
     assert begun == []
+
+
+def test_a_connection_that_was_never_made_is_freed_without_a_collection() -> None:
+    async def scene() -> None:
+        connection = bus.Connection(credentials(SLAVE), ELSEWHERE, Recorder(), initiator=True)
+        connection.close()
+        left = weakref.ref(connection)
+        del connection
+        assert left() is None
+
+    run_steadily(scene())
 
 
 def test_an_impossible_host_name_is_unavailable() -> None:

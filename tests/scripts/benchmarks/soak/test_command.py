@@ -12,13 +12,13 @@ from benchmarks.soak.samples import Sample, show_levels
 from click.testing import CliRunner
 
 
-def misses_of(memory_mib=lambda _: 300, files=lambda _: 40, committed=lambda at: 100 * at):
+def misses_of(memory_mib=lambda _: 300, files=lambda _: 40, committed=lambda at: 100 * at, **run):
     results = Results()
     samples = [
         Sample(at, committed(at), at / 10, {}, {"slave": memory_mib(at)}, {"slave": files(at)})
         for at in range(121)
     ]
-    show_levels(results, "a run", samples)
+    show_levels(results, "a run", samples, **run)
     return results.misses
 
 
@@ -33,6 +33,14 @@ def test_what_keeps_growing_or_falling_is_named():
     assert misses_of(committed=lambda at: 100 * at - 10 * max(at - 90, 0)) == [
         "not flat: committed/s"
     ]
+
+
+def test_an_early_peak_excuses_a_later_rise_only_after_faults():
+    def memory_mib(at):
+        return 400 if at <= 30 else 200 + at
+
+    assert misses_of(memory_mib) == ["not flat: slave: memory, MiB"]
+    assert misses_of(memory_mib, had_faults=True) == []
 
 
 @pytest.mark.processes
