@@ -273,8 +273,8 @@ class Limits(msgspec.Struct, frozen=True):
         Limit(
             "cache.size",
             SIZE,
-            "About how much memory a slave uses to cache the state of the shards that it leads. One shard gets at "
-            "most a quarter of it. The least is 64MB, and 0 means the default.",
+            "About how much memory a slave uses for the caches and buffers of its shards. One shard, or a master, "
+            "gets at most a quarter of it. The least is 64MB, and 0 means the default.",
             CACHES_BYTES,
             least=64_000_000,
         ),

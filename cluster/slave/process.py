@@ -313,7 +313,7 @@ class Slave:
         }
 
     def _keep_pointers(self, message: queries.KeepPointers) -> queries.Nothing:
-        self._pointers.keep(message.pointers)
+        self._pointers.keep(now_ms(), message.pointers)
         return queries.Nothing()
 
     async def _make_ready(self, _: MakeReady) -> queries.Nothing:
@@ -361,7 +361,7 @@ class Slave:
         """
         check_room(self.registry.folders.path)
         if message.pointers:
-            self._pointers.keep(message.pointers)
+            self._pointers.keep(now_ms(), message.pointers)
         submissions, by_shard = message.submissions, defaultdict[ShardId, list[int]](list)
         for position, submission in enumerate(submissions):
             by_shard[submission.shard_id].append(position)

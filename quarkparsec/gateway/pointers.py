@@ -20,6 +20,9 @@ from quarkparsec.types import Hash32, ShardKey, shard_of
 POINTERS_MAX: Final = 400_000
 """Pointers that a slave keeps: 50 MB, and at least a minute of its share of a full load."""
 
+POINTERS_MS: Final = 120_000
+"""A pointer goes after one or two such periods in which nobody has asked for it, so a light load keeps few."""
+
 FEW_SLAVES: Final = 4
 """Asking so many slaves at once costs little more than following a pointer, and takes less time."""
 
@@ -52,11 +55,15 @@ class PointerStore:
 
     def __init__(self) -> None:
         self._keys: Final = Cache[bytes, int](POINTERS_MAX)
+        self._period = 0
 
-    def keep(self, pointers: bytes) -> None:
+    def keep(self, now_ms: int, pointers: bytes) -> None:
         """Keep encoded pointers. Raises InvalidInput."""
         if len(pointers) % _STORED.size:
             raise InvalidInput("malformed pointers to transactions")
+        if (period := now_ms // POINTERS_MS) != self._period:
+            self._period = period
+            self._keys.age()
         self._keys.put_all(dict(_STORED.iter_unpack(pointers)))
 
     def keys_of(self, transaction_hash: bytes) -> tuple[ShardKey, ...]:
