@@ -14,7 +14,7 @@ from benchmarks.charts import GRID, new_chart, save_chart
 from benchmarks.local_cluster import running_cluster
 from benchmarks.options import rounds_option, shards_option, slaves_option
 from benchmarks.results import Results, benchmark, console, percentiles
-from benchmarks.rounds import in_turn, ratio, summary
+from benchmarks.rounds import in_turn, middle, ratio, summary
 from benchmarks.workloads.hot_spots import Duel, OneAccount, OneContract
 from benchmarks.workloads.payouts import Payouts
 from cluster.commands.loadtest.options import (
@@ -134,7 +134,7 @@ def _measure(
 
 
 def _middle(rounds: Sequence[LoadReport]) -> LoadReport:
-    return sorted(rounds, key=lambda each: each.committed_per_s)[len(rounds) // 2]
+    return middle(rounds, lambda each: each.committed_per_s)
 
 
 def show(results: Results, part: Part, measured: Mapping[str, Sequence[LoadReport]]) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from statistics import fmean, median, stdev
 from typing import TypeVar
 
@@ -21,13 +21,18 @@ def in_turn(cases: Sequence[_Case], rounds: int) -> Iterator[tuple[_Case, bool]]
         yield from ((case, True) for case in cases[:: -1 if number % 2 else 1])
 
 
+def middle(rounds: Sequence[_Case], key: Callable[[_Case], float]) -> _Case:
+    """The round with the median figure. Of two in the middle, it is the lower one."""
+    return sorted(rounds, key=key)[(len(rounds) - 1) // 2]
+
+
 def summary(values: Iterable[float], digits: int = 0) -> str:
     """A median with its range, such as "1,200 (1,150 to 1,310)". There is no range if all rounds agree."""
     ordered = sorted(values)
-    middle, least, most = (
+    usual, least, most = (
         f"{each:,.{digits}f}" for each in (median(ordered), ordered[0], ordered[-1])
     )
-    return middle if least == most else f"{middle} ({least} to {most})"
+    return usual if least == most else f"{usual} ({least} to {most})"
 
 
 def ratio(above: Iterable[float], below: Iterable[float]) -> str:

@@ -18,7 +18,7 @@ from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import READY_POLL_S, Node, scratch_folder, with_output
 from benchmarks.options import count_option, rounds_option
 from benchmarks.results import Results, benchmark
-from benchmarks.rounds import in_turn, summary
+from benchmarks.rounds import in_turn, middle, summary
 from benchmarks.workloads.one_token import OneToken, Payee, issue_spread
 from benchmarks.workloads.uniswap import UniswapV2
 from benchmarks.workloads.uniswap_code import install_uniswap
@@ -88,7 +88,8 @@ def distant(
                 if counts:
                     reports[name, ms].append(report)
     results.saved["distant"] = {
-        ms: {name: reports[name, ms][-1] for name in LOADS} for ms in round_trips_ms
+        ms: {name: middle(reports[name, ms], lambda each: each.committed_per_s) for name in LOADS}
+        for ms in round_trips_ms
     }
     rows = [
         (

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from benchmarks.local_cluster import running_cluster, scratch_folder
@@ -10,6 +9,7 @@ from benchmarks.options import count_option, shards_option
 from benchmarks.replication.recovery import measure_recovery
 from benchmarks.replication.storage import count_syncs, traced, written_bytes
 from benchmarks.results import Results, benchmark, console, percentiles
+from benchmarks.rounds import middle
 from cluster.commands.loadtest.options import transactions_option
 from cluster.commands.loadtest.payments import Transfers
 from cluster.commands.loadtest.report import LoadReport
@@ -50,7 +50,10 @@ def replication(results: Results, runs: int, losses: int, shards: int, transacti
     costs.sort(key=lambda each: each.replicas)
     results.saved["cost"] = costs
     if runs:
-        _show_costs(results, _middle(costs[:runs]), _middle(costs[runs:]))
+        halves = costs[:runs], costs[runs:]
+        _show_costs(
+            results, *(middle(own, lambda each: each.load.committed_per_s) for own in halves)
+        )
     times = measure_recovery(shards, losses) if losses else {}
     results.saved["recovery"] = times
     if losses:
@@ -80,11 +83,6 @@ def _measure(results: Results, replicas: int, shards: int, transactions: int) ->
         syncs = count_syncs(trace) / epochs if trace.exists() else None
     console.print(f"--replicas {replicas}: {report.committed_per_s:,.0f} committed/s", style="dim")
     return ReplicaCost(replicas, written / epochs, syncs, report)
-
-
-def _middle(costs: Sequence[ReplicaCost]) -> ReplicaCost:
-    """The run with the median rate."""
-    return sorted(costs, key=lambda each: each.load.committed_per_s)[(len(costs) - 1) // 2]
 
 
 def _show_costs(results: Results, one: ReplicaCost, three: ReplicaCost) -> None:

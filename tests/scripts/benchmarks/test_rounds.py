@@ -1,12 +1,16 @@
 """The figures of several rounds become one."""
 
-from benchmarks.rounds import in_turn, ratio, summary
+from benchmarks.rounds import in_turn, middle, ratio, summary
 
 
 def test_a_median_has_its_range_unless_all_rounds_agree():
     assert summary((1_200, 900, 5_000)) == "1,200 (900 to 5,000)"
     assert summary((0.5, 0.7, 0.6), 2) == "0.60 (0.50 to 0.70)"
     assert summary((30.1, 29.9)) == "30"
+
+
+def test_the_middle_round_is_the_lower_of_two():
+    assert (middle(["ccc", "a", "bb"], len), middle(["bb", "a"], len)) == ("bb", "a")
 
 
 def test_a_ratio_of_one_round_has_no_error():
