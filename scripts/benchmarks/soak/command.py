@@ -36,18 +36,20 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
         visitors = Visitors(partial(send_batch, local.url), Ledger(), traffic, rate)
         started, samples = local.processes, list[Sample]()
         with visitors.ledger.taking_errors():
-            samples = uvloop.run(_run(local, visitors, seconds, shards))
+            uvloop.run(_run(local, visitors, seconds, shards, samples))
         show(results, visitors, samples)
         results.saved["soak"]["shards"] = len(local.call("qp_getCluster")["shards"])
         if local.processes != started:
             results.flaws.append("a process was started again")
 
 
-async def _run(local: LocalCluster, visitors: Visitors, seconds: int, shards: int) -> list[Sample]:
+async def _run(
+    local: LocalCluster, visitors: Visitors, seconds: int, shards: int, samples: list[Sample]
+) -> None:
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(visitors.run(seconds))
         tasks.create_task(_split(local, seconds / 2, 2 * shards))
-        return await sample_for(seconds, local.processes.copy, visitors.ledger)
+        await sample_for(seconds, local.processes.copy, visitors.ledger, samples)
 
 
 async def _split(local: LocalCluster, after_s: float, shards: int) -> None:

@@ -82,16 +82,16 @@ def soak_hosts(
     with scratch_folder() as scratch, Network(len(HOSTS)) as network:
         hosts = Consortium(network, keep or scratch)
         uvloop.run(hosts.start(genesis))
-        run, samples = _Run(hosts, traffic, rate), list[Sample]()
+        run = _Run(hosts, traffic, rate)
         with run.visitors.ledger.taking_errors():
-            samples = uvloop.run(run.load(seconds, faults, period))
+            uvloop.run(run.load(seconds, faults, period))
             uvloop.run(run.check_the_end(seconds))
         results.flaws.extend(f"{each} has a traceback" for each in hosts.logs_with_tracebacks())
     repeated = Counter(each.reason for each in run.proxy.repeated)
     results.saved.update(faults=run.outcomes, repeated=repeated)
     results.misses.extend(run.misses())
     _show_faults(results, run.outcomes)
-    show(results, run.visitors, samples, had_faults=True)
+    show(results, run.visitors, run.samples, had_faults=True)
 
 
 class _Run:
@@ -102,6 +102,7 @@ class _Run:
         self._ledger: Final = Ledger()
         self.proxy: Final = Proxy([url_of(each) for each in PRODUCERS], self._ledger)
         self.visitors: Final = Visitors(self.proxy.send_batch, self._ledger, traffic, rate)
+        self.samples: Final[list[Sample]] = []
         self.outcomes: Final[list[Outcome]] = []
         self._troubled_s: Final[list[tuple[float, float]]] = []
         """When each fault began, and when all hosts were well again."""
@@ -114,15 +115,14 @@ class _Run:
         found = Counter([*(f"without a fault: {why}" for why in failed), *self._restarts])
         return [f"{count:,} × {words}" for words, count in found.items()]
 
-    async def load(self, seconds: int, faults: Iterator[Fault], period_s: int) -> list[Sample]:
+    async def load(self, seconds: int, faults: Iterator[Fault], period_s: int) -> None:
         async with asyncio.TaskGroup() as tasks:
             checks = [tasks.create_task(self.proxy.check_health(url_of(it))) for it in PRODUCERS]
             tasks.create_task(self._inflict(faults, period_s))
-            sampling = tasks.create_task(sample_for(seconds, self._processes, self._ledger))
+            tasks.create_task(sample_for(seconds, self._processes, self._ledger, self.samples))
             await self.visitors.run(seconds)
             for check in checks:
                 check.cancel()
-        return sampling.result()
 
     async def check_the_end(self, seconds: int) -> None:
         """Every host must have all transactions in its state, pass an audit, and have pruned."""

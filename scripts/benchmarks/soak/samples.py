@@ -47,10 +47,10 @@ class Sample(NamedTuple):
 
 
 async def sample_for(
-    seconds: int, processes: Callable[[], Processes], ledger: Ledger
-) -> list[Sample]:
-    """Take samples at even intervals, and print each."""
-    began, count, samples = time.monotonic(), min(SAMPLES, seconds), []
+    seconds: int, processes: Callable[[], Processes], ledger: Ledger, samples: list[Sample]
+) -> None:
+    """Add to `samples` at even intervals, and print each. So a run that ends early has those until then."""
+    began, count = time.monotonic(), min(SAMPLES, seconds)
     spent_s = _cpu_s_by_pid(processes())
     before_s = sum(spent_s.values())
     for number in range(count + 1):
@@ -59,9 +59,10 @@ async def sample_for(
         at_s, cpu_s = time.monotonic() - began, sum(spent_s.values()) - before_s
         samples.append(last := Sample(at_s, ledger.committed, cpu_s, pids, *_levels(pids)))
         memory = ", ".join(f"{name} {mib:.0f}" for name, mib in last.memory_mib.items())
-        counts = f"{last.committed:,} committed, {ledger.errors.total():,} errors"
+        counts = (
+            f"{last.committed:,} committed, {ledger.errors.total():,} errors, {cpu_s:,.0f} CPU s"
+        )
         console.print(f"{last.at_s:,.0f} s: {counts}; MiB: {memory}", style="dim", soft_wrap=True)
-    return samples
 
 
 def _cpu_s_by_pid(processes: Processes) -> dict[int, float]:
@@ -92,12 +93,12 @@ def _levels(processes: Processes) -> tuple[dict[str, float], dict[str, int]]:
 def show(
     results: Results, visitors: Visitors, samples: Sequence[Sample], *, had_faults: bool = False
 ) -> None:
-    """Save a run and its flaws, and judge its samples. A run that was given up has none."""
+    """Save a run and its flaws, and judge its samples if there are enough."""
     ledger = visitors.ledger
     counts = {"sent": ledger.sent, "committed": ledger.committed, "reads": visitors.reads}
     results.saved["soak"] = counts | {"samples": samples}
     results.flaws.extend(ledger.flaws())
-    if samples:
+    if len(samples) > PARTS:
         done = f"{ledger.committed:,} transactions and {visitors.reads:,} reads"
         show_levels(
             results, f"{done} in {samples[-1].at_s:,.0f} s", samples, had_faults=had_faults

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
+import os
 import shutil
+from unittest.mock import Mock
 
 import orjson
 import pytest
 from benchmarks.command import main
 from benchmarks.results import Results
-from benchmarks.soak.samples import Sample, show_levels
+from benchmarks.soak.ledger import Ledger
+from benchmarks.soak.samples import Sample, sample_for, show_levels
 from click.testing import CliRunner
 
 
@@ -41,6 +45,14 @@ def test_an_early_peak_excuses_a_later_rise_only_after_faults():
 
     assert misses_of(memory_mib) == ["not flat: slave: memory, MiB"]
     assert misses_of(memory_mib, had_faults=True) == []
+
+
+def test_a_run_that_ends_early_keeps_its_samples_with_one_level_for_each_kind():
+    pids, samples = dict.fromkeys(("master (a)", "master (b)"), os.getpid()), []
+    processes = Mock(side_effect=[pids, pids, InterruptedError])
+    with pytest.raises(InterruptedError):
+        asyncio.run(sample_for(8, processes, Ledger(), samples))
+    assert [(each.pids, [*each.memory_mib]) for each in samples] == [(pids, ["master"])]
 
 
 @pytest.mark.processes
