@@ -9,7 +9,7 @@ from typing import Final
 from cluster.disk.checkpoint import copy_database
 from cluster.disk.durable import rename
 from cluster.disk.free_space import check_room
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.locating import candidates
 from cluster.disk.shard_folders import ShardFolders, shard_folder
 from cluster.disk.splitting import DRAFT_SUFFIX, open_database
@@ -70,7 +70,7 @@ class FolderDisks:
             if not path.exists():
                 self._bring(topology, shard_id, path)
             if shard_id not in self._open:
-                self._open[shard_id] = open_database(path, shard_id, topology.shard_count)
+                self._open[shard_id] = open_database(path, shard_id, Sharers(topology.shard_count))
                 self._open[shard_id].expect_small_writes()
         for path in self._data_dir.iterdir():
             if topology.slave(path.name) or (path / TOPOLOGY_FILE).exists():

@@ -36,7 +36,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from cluster.disk.binding import plyvel
 from cluster.disk.cursor import Cursor
@@ -46,6 +46,7 @@ from cluster.disk.recovery import recover
 from cluster.disk.short_rows import MARK, TABLES, expand, shorten
 from cluster.disk.write_log import WriteLog
 from quarkparsec.errors import Damaged, DiskFull, Incompatible, Unavailable
+from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.structures.cache import share_of_room
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARKS, check_format
 
@@ -87,6 +88,29 @@ _NO_SPACE: Final = os.strerror(errno.ENOSPC)
 _AFTER_EVERY_KEY: Final = b"\xff" * 64
 
 
+class Sharers(NamedTuple):
+    """The databases that share a process's memory."""
+
+    databases: int
+    limits: Limits = DEFAULT_LIMITS
+
+    def share(self, size: int) -> int:
+        """One database's share, if it could use `size` on its own and with the default `--cache.size`."""
+        return share_of_room(size, self.limits.cache_sharers(self.databases))
+
+    @property
+    def buffer_bytes(self) -> int:
+        return max(self.share(STORE_BUFFER_BYTES_MAX), STORE_BUFFER_BYTES_MIN)
+
+    @property
+    def open_tables(self) -> int:
+        """Small caches leave the mapped tables open. Those take no memory, and opening one costs several lookups."""
+        return max(self.share(OPEN_TABLES_MAX), OPEN_TABLES_MAX // self.databases)
+
+
+ALONE: Final = Sharers(1)
+
+
 class LevelDBReader:
     """Reads from a database or from one of its snapshots."""
 
@@ -117,11 +141,8 @@ class LevelDBReader:
 class LevelDBStore(LevelDBReader):
     """One LevelDB database. Only one process can open it at a time."""
 
-    def __init__(self, path: Path, sharers: int = 1, *, is_old: bool = False) -> None:
-        """`sharers` is the number of databases that share this process's memory.
-
-        Raises Incompatible for another format, unless a migration says that it `is_old`.
-        """
+    def __init__(self, path: Path, sharers: Sharers = ALONE, *, is_old: bool = False) -> None:
+        """Raises Incompatible for another format, unless a migration says that it `is_old`."""
         self.path: Final = path
         start_compactor()
         with ExitStack() as held, _explained_opening(path):
@@ -139,7 +160,7 @@ class LevelDBStore(LevelDBReader):
         super().__init__(database, self._cursor.get)
         self._shortens = False
         self._ranges: RangeCache | None = None
-        self._quick_until_bytes: Final = _buffer_bytes(sharers) * QUICK_LOG_SHARE
+        self._quick_until_bytes: Final = sharers.buffer_bytes * QUICK_LOG_SHARE
         try:
             if not is_old and (mark := self.get(FORMAT_ROW)) is not None:
                 self._shortens = mark in TRUE_BLOCKS_MARKS
@@ -251,19 +272,15 @@ class LevelDBStore(LevelDBReader):
                 raise self._failure from error
 
 
-def _buffer_bytes(sharers: int) -> int:
-    return max(share_of_room(STORE_BUFFER_BYTES_MAX, sharers), STORE_BUFFER_BYTES_MIN)
-
-
-def _open(path: Path, sharers: int) -> Any:
+def _open(path: Path, sharers: Sharers) -> Any:
     return plyvel.DB(
         str(path),
         create_if_missing=True,
         paranoid_checks=True,
         bloom_filter_bits=BLOOM_FILTER_BITS,
-        lru_cache_size=share_of_room(STORE_CACHE_BYTES, sharers),
-        max_open_files=share_of_room(OPEN_TABLES_MAX, sharers),
-        write_buffer_size=_buffer_bytes(sharers),
+        lru_cache_size=sharers.share(STORE_CACHE_BYTES),
+        max_open_files=sharers.open_tables,
+        write_buffer_size=sharers.buffer_bytes,
         compression=None,
     )
 

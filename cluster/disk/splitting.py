@@ -13,7 +13,7 @@ from typing import Final
 
 from cluster.disk.checkpoint import copy_database
 from cluster.disk.durable import rename, sync_folder, write_file
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import ALONE, LevelDBStore, Sharers
 from quarkparsec.shard.blocks.splitting import half_batch
 from quarkparsec.state.stored import read_place
 from quarkparsec.types import Epoch, ShardId
@@ -38,7 +38,7 @@ def split_database(database: Path, half: Path, born: Epoch) -> None:
     rename(draft, half)
 
 
-def open_database(path: Path, shard_id: ShardId, sharers: int = 1) -> LevelDBStore:
+def open_database(path: Path, shard_id: ShardId, sharers: Sharers = ALONE) -> LevelDBStore:
     """Open a shard's database. On the first start after a split, store in it which shard it belongs to.
 
     That becomes durable with the next write of the first start, so the file stays until the second start. Raises

@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Final
 
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.open_files import allow_open_files
 from cluster.disk.shard_folders import shard_folder
 from quarkparsec.errors import DiskFull
@@ -35,7 +35,9 @@ def new_databases(
     with ExitStack() as open_ones:
 
         def create(name: str) -> LevelDBStore:
-            return open_ones.enter_context(closing(LevelDBStore(folder / name, shard_count)))
+            return open_ones.enter_context(
+                closing(LevelDBStore(folder / name, Sharers(shard_count)))
+            )
 
         shard_ids = map(ShardId, range(shard_count))
         yield create(ROOT_FOLDER), {each: create(shard_folder(each)) for each in shard_ids}

@@ -16,7 +16,7 @@ from cluster.bus.connection import Listener, listen
 from cluster.bus.identity import Identity
 from cluster.disk.durable import put_aside
 from cluster.disk.free_space import wait_for_room
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.pruning import Pruning
 from cluster.gateway.process import serve
 from cluster.master.copy_stamp import CopyStamp
@@ -86,7 +86,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
     meter = MasterMeter(identity.folder / name)
     while True:
         try:
-            sharers = identity.config.limits_in_force.cache_sharers(1)
+            sharers = Sharers(1, identity.config.limits_in_force)
             with closing(LevelDBStore(identity.folder / name, sharers)) as database:
                 is_new, config = not RootStore(database).is_begun(), identity.config
                 roots = await first_roots(identity, name) if is_new else {}

@@ -16,7 +16,7 @@ from typing import Final
 
 from cluster.bus.identity import Identity
 from cluster.configuration.genesis_file import is_large
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import ALONE, LevelDBStore, Sharers
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.splitting import open_database
 from cluster.runtime.freed_memory import return_small_objects
@@ -40,7 +40,9 @@ def takes_long(path: Path, identity: Identity) -> bool:
     return path in _ahead or (is_new and is_large(identity.folder / identity.config.genesis))
 
 
-def open_filled(path: Path, genesis: Genesis, shard_id: ShardId, sharers: int = 1) -> LevelDBStore:
+def open_filled(
+    path: Path, genesis: Genesis, shard_id: ShardId, sharers: Sharers = ALONE
+) -> LevelDBStore:
     """The database with a state in it. Raises Unavailable, Corrupt."""
     if (is_free := _ahead.get(path)) is not None:
         is_free.wait()
@@ -55,7 +57,7 @@ def open_filled(path: Path, genesis: Genesis, shard_id: ShardId, sharers: int = 
 
 
 async def open_in_thread(
-    path: Path, genesis: Genesis, shard_id: ShardId, sharers: int = 1
+    path: Path, genesis: Genesis, shard_id: ShardId, sharers: Sharers = ALONE
 ) -> LevelDBStore:
     """Like `open_filled`. If it is cancelled, it ends only once the database is closed, and free for the next."""
     opening = asyncio.get_running_loop().run_in_executor(

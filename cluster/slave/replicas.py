@@ -16,7 +16,7 @@ from typing import Final, Protocol
 
 from cluster.bus.identity import Identity
 from cluster.disk.free_space import shortage
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.shard_folders import ShardFolders
 from cluster.limits import DISK_LOOK_MS
 from cluster.runtime.driver import now_ms
@@ -70,7 +70,7 @@ class Leaders(Protocol):
     """The part of a slave that serves the shards which it leads."""
 
     @property
-    def sharers(self) -> int:
+    def sharers(self) -> Sharers:
         """How many databases share the memory for their buffers. Those of secondaries count, too."""
 
     def bring_up(self, shard_id: ShardId, store: LevelDBStore, group: ShardGroup) -> LeaderShard:

@@ -16,7 +16,7 @@ from typing import Final
 
 from cluster.bus.identity import Identity
 from cluster.disk.durable import make_folder
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.shard_folders import ShardFolders
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology, save_topology
 from cluster.metrics.slave_meter import SlaveMeter
@@ -259,8 +259,9 @@ class ShardRegistry:
     # --- leaders come and go
 
     @property
-    def sharers(self) -> int:
-        return self._limits.cache_sharers(len(self._known.held_by(self._name)))
+    def sharers(self) -> Sharers:
+        count = max(len(self._known.held_by(self._name)), 1)
+        return Sharers(count, self._limits)
 
     def _limit_caches(self, shard: LeaderShard) -> None:
         sharers = self._limits.cache_sharers(len(self.shards))  # secondaries have no such caches

@@ -12,7 +12,7 @@ from tempfile import TemporaryDirectory
 from msgspec.structs import replace
 
 from cluster.commands.backups.backup_file import BackupReader, Description, open_backup
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import leave_room, new_databases, put
 from quarkparsec.audit.auditor import Auditor, Databases
@@ -79,7 +79,7 @@ def unpack(
             leave_room(folder)
             path = Path(opened.enter_context(TemporaryDirectory(prefix="replay-", dir=folder)))
             return opened.enter_context(
-                closing(LevelDBStore(path / shard_folder(shard_id), said.shards))
+                closing(LevelDBStore(path / shard_folder(shard_id), Sharers(said.shards)))
             )
 
         put(root, {FORMAT_ROW: FIRST_MARK})

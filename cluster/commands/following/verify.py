@@ -34,7 +34,7 @@ from cluster.commands.following.proofs import (
 )
 from cluster.disk.durable import write_file
 from cluster.disk.json_files import read_json_text
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import interruptible
 from cluster.following.proving import Contradiction, Prover, Unconfirmed, fetch_anchor
@@ -230,7 +230,7 @@ def _judge(evidence: Evidence, data_dir: Path, trusted: Recipient | None) -> Evi
 
         def empty_store(shard_id: ShardId) -> Store:
             return opened.enter_context(
-                closing(LevelDBStore(Path(folder) / shard_folder(shard_id), len(shards)))
+                closing(LevelDBStore(Path(folder) / shard_folder(shard_id), Sharers(len(shards))))
             )
 
         judge = Accusations(identity.genesis, root, shards, empty_store, track)

@@ -20,7 +20,7 @@ from rich.console import Console
 
 from cluster.bus.identity import Identity
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.open_files import allow_open_files
 from cluster.disk.own_files import delete_all, process_paths
 from cluster.disk.shard_folders import shard_folder
@@ -119,7 +119,9 @@ class _Download:
                 shards = []
                 for shard_id in map(ShardId, range(count)):
                     store = opened.enter_context(
-                        closing(LevelDBStore(self._folder / shard_folder(shard_id), count))
+                        closing(
+                            LevelDBStore(self._folder / shard_folder(shard_id), Sharers(count))
+                        )
                     )
                     shards.append(ShardDownload(self._genesis, chain, shard_id, store))
                 await self._fetch_shards(chain.head_number(), shards)

@@ -33,9 +33,9 @@ def test_the_databases_of_secondaries_share_the_memory_with_those_of_leaders(
 ):
     sharers, really_open = {}, leveldb._open
 
-    def open_and_note(path, count):
-        sharers[path.name] = count
-        return really_open(path, count)
+    def open_and_note(path, given):
+        sharers[path.name] = given.databases
+        return really_open(path, given)
 
     async def scene():
         identity = make_identity(tmp_path, slave_count=3, shard_count=8)
