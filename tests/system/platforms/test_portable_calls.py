@@ -5,10 +5,14 @@ from __future__ import annotations
 import mmap
 import os
 import re
+from types import SimpleNamespace
 from typing import Final
+
+import psutil
 
 from cluster import ROOT
 from cluster.gateway.port import shared_port
+from cluster.runtime import core_meter
 from cluster.runtime.cores import usable_cores
 
 ONLY_LINUX: Final = re.compile(
@@ -26,6 +30,7 @@ def test_only_modules_with_another_way_have_a_call_of_linux() -> None:
     }
     assert found == {
         ("lifeline.py", "prctl"),
+        ("core_meter.py", "sched_getaffinity"),
         ("cores.py", "sched_getaffinity"),
         ("cores.py", '"/proc/'),
         ("huge_pages.py", '"/proc/'),
@@ -38,6 +43,12 @@ def test_cores_are_counted_without_affinity_and_cgroups(monkeypatch, tmp_path) -
     monkeypatch.delattr(os, "sched_getaffinity", raising=False)
     monkeypatch.setattr(os, "cpu_count", lambda: 7)
     assert usable_cores(tmp_path / "missing") == 7
+
+
+def test_all_idle_cores_count_without_affinity_and_iowait(monkeypatch) -> None:
+    monkeypatch.delattr(os, "sched_getaffinity", raising=False)
+    monkeypatch.setattr(psutil, "cpu_times", lambda **_: [SimpleNamespace(idle=2)] * 7)
+    assert core_meter._read([]).idle_s == 14
 
 
 def test_gateways_share_memory_without_a_file_that_is_only_in_memory(monkeypatch) -> None:
