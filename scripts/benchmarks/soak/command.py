@@ -28,7 +28,7 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
     """Send a mixed load with reads for a long time, and double the shards in the middle.
 
     It fails unless the rate and each process's memory and open files are flat in the last quarter. The slaves get
-    small caches, so that those are full by then.
+    small caches, so that those are full by then. It needs npm.
     """
     traffic = Traffic(LOADS["mix"], shards, addresses(users))
     genesis = traffic.genesis(shards)

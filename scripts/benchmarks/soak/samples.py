@@ -62,6 +62,7 @@ async def sample_for(
         counts = (
             f"{last.committed:,} committed, {ledger.errors.total():,} errors, {cpu_s:,.0f} CPU s"
         )
+        counts += f" and {time.process_time():,.1f} of the clients"
         console.print(f"{last.at_s:,.0f} s: {counts}; MiB: {memory}", style="dim", soft_wrap=True)
 
 
