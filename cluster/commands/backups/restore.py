@@ -193,6 +193,8 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
     config = load_config(directory.config)
     if config.retention is None:
         yield "a backup doesn't have --keep-blocks, so nothing is pruned until you set it again"
+    if not config.limits:
+        yield "a backup doesn't have limits such as --cache.size, so they are the defaults until you set them again"
     if not (directory.path / FAUCET_FILE).exists():
         yield f"a backup doesn't have a faucet's key; if there was one, copy {FAUCET_FILE} into {directory.path}"
     if not config.authentication:

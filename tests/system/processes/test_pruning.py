@@ -120,6 +120,7 @@ def test_a_pruned_chain_answers_audits_backs_up_and_repairs(tmp_path):
         [*restore, "--rpc-port", str(cluster.port)], text=True, timeout=PATIENCE_S
     )
     assert ("nothing is pruned until" in said, "copy faucet.key" in said) == (True, True)
+    assert "limits such as --cache.size" in said
     with RunningCluster(cluster.data_dir, port=cluster.port) as restored:
         call(restored, contract)
         assert (
