@@ -44,7 +44,7 @@ from quarkparsec.root.contract_filter import ContractFilter
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.state.account import delegate_of, is_portable
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
-from quarkparsec.structures.cache import Cache
+from quarkparsec.structures.cache import Cache, ExpiringCache
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardKey, home_key, shard_of
 from quarkparsec.wire.queries import Submission
 from quarkparsec.wire.root_queries import Location
@@ -69,11 +69,10 @@ class Placement:
         self._expected: Cache[Recipient, Location] = Cache(SUBMITTED_CACHE_MAX)
         """Contracts of admitted transactions that aren't in a block yet."""
         self._is_anchor: Cache[Recipient, bool] = Cache(LOCATION_CACHE_MAX)
-        self._admitted: Final[Cache[Hash32, tuple[Recipient, ShardKey | None, ShardKey]]] = Cache(
+        self._admitted: Final = ExpiringCache[Hash32, tuple[Recipient, ShardKey | None, ShardKey]](
             SUBMITTED_CACHE_MAX
         )
         """By transaction: its sender, the key that it names for that account, and the key of its frames."""
-        self._period = 0
 
     # --- decisions
 
@@ -198,9 +197,7 @@ class Placement:
         elif self._filter is not None and block.number > self._filter.epoch:
             self._filter = None
         self._head = block.number
-        if (period := block.header.timestamp // ADMITTED_S) != self._period:
-            self._period = period
-            self._admitted.age()
+        self._admitted.expire(block.header.timestamp // ADMITTED_S)
         rules = rules_in_force(block.next_rules, self._genesis.rules)
         self._everywhere = self._genesis.everywhere | PRECOMPILES[rules.fork]
         if rules.history_since:

@@ -14,7 +14,7 @@ from typing import Final
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.topology import Topology
-from quarkparsec.structures.cache import Cache
+from quarkparsec.structures.cache import ExpiringCache
 from quarkparsec.types import Hash32, ShardKey, shard_of
 
 POINTERS_MAX: Final = 400_000
@@ -54,16 +54,13 @@ class PointerStore:
     """The pointers that one slave keeps."""
 
     def __init__(self) -> None:
-        self._keys: Final = Cache[bytes, int](POINTERS_MAX)
-        self._period = 0
+        self._keys: Final = ExpiringCache[bytes, int](POINTERS_MAX)
 
     def keep(self, now_ms: int, pointers: bytes) -> None:
         """Keep encoded pointers. Raises InvalidInput."""
         if len(pointers) % _STORED.size:
             raise InvalidInput("malformed pointers to transactions")
-        if (period := now_ms // POINTERS_MS) != self._period:
-            self._period = period
-            self._keys.age()
+        self._keys.expire(now_ms // POINTERS_MS)
         self._keys.put_all(dict(_STORED.iter_unpack(pointers)))
 
     def keys_of(self, transaction_hash: bytes) -> tuple[ShardKey, ...]:

@@ -100,6 +100,22 @@ class Cache(Generic[K, V]):
         return old if young is None else young
 
 
+class ExpiringCache(Cache[K, V]):
+    """A cache that also drops a value after one or two periods in which it isn't used."""
+
+    __slots__ = ("_period",)
+
+    def __init__(self, entries_max: int) -> None:
+        super().__init__(entries_max)
+        self._period = 0
+
+    def expire(self, period: int) -> None:
+        """Take the number of the present period, and drop the unused values if it is a new one."""
+        if period != self._period:
+            self._period = period
+            self.age()
+
+
 def share_of_room(size: int, sharers: int) -> int:
     """The share of one shard among `sharers` in a process, if a shard on its own may use `size`."""
     return size * SHARDS_AT_EASE // max(sharers, SHARDS_AT_EASE)
