@@ -105,7 +105,7 @@ class Sharers(NamedTuple):
     @property
     def open_tables(self) -> int:
         """Small caches leave the mapped tables open. Those take no memory, and opening one costs several lookups."""
-        return max(self.share(OPEN_TABLES_MAX), OPEN_TABLES_MAX // self.databases)
+        return max(self.share(OPEN_TABLES_MAX), OPEN_TABLES_MAX // max(self.databases, 1))
 
 
 ALONE: Final = Sharers(1)

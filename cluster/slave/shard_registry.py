@@ -260,8 +260,7 @@ class ShardRegistry:
 
     @property
     def sharers(self) -> Sharers:
-        count = max(len(self._known.held_by(self._name)), 1)
-        return Sharers(count, self._limits)
+        return Sharers(len(self._known.held_by(self._name)), self._limits)
 
     def _limit_caches(self, shard: LeaderShard) -> None:
         sharers = self._limits.cache_sharers(len(self.shards))  # secondaries have no such caches
