@@ -12,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from benchmarks.local_cluster import LOG_LINES, scratch_folder
+from benchmarks.local_cluster import scratch_folder, with_output
 from benchmarks.results import console
 from benchmarks.scale.model import Modelled, Setting
 from cluster import ROOT
@@ -41,8 +41,9 @@ async def _run(setting: Setting, cores: asyncio.Semaphore, code: Path) -> Modell
             (folder / "setting.json").write_bytes(msgspec.json.encode(setting))
             name = f"{setting.load} on {setting.slaves} slaves"
             if await _status_of_run(folder, code):
-                lines = (folder / "output").read_text().splitlines()[-LOG_LINES:]
-                raise Unavailable("\n".join([f"the model of {name} has failed:", *lines]))
+                raise Unavailable(
+                    with_output(f"the model of {name} has failed:", folder / "output")
+                )
             found = msgspec.json.decode((folder / "modelled.json").read_bytes(), type=Modelled)
     console.print(
         f"{name}: {found.per_s:,.0f} a second, after {found.cpu_s:.0f} s of CPU", style="dim"
