@@ -1,12 +1,12 @@
 """Looks keys up in LevelDB with an iterator, so that reads cause no compactions.
 
 LevelDB's own lookup counts how often it has to ask more than one table. After about a hundred such reads, it merges
-that table into the next level, and no option turns this off. With ten million accounts, these merges cost more than
-executing the transactions. The seeks of an iterator aren't counted.
+that table into the next level, and no option turns this off. So a few reads a second are enough to rewrite the whole
+database for each new table. With ten million accounts, these merges cost more than executing the transactions. The
+seeks of an iterator aren't counted.
 
 LevelDB's own lookup is still used where an iterator would be worse:
 
-- Another thread is using the iterator, or is writing. A reader never waits for it.
 - The iterator has met damage. That may be in a table that doesn't have the key.
 - Seeks have been slow. They pass all deleted rows up to the next key, and they read a block of every level, with all
   large rows in it. Anybody can make such rows.
@@ -34,12 +34,13 @@ SEEK_REST_FACTOR: Final = 20
 
 
 class Cursor:
-    """The lookups in one open database."""
+    """The lookups in one open database, and in its snapshots."""
 
     def __init__(self, database: Any) -> None:
         self._database: Final = database
         self._iterator: Any = None
-        """The iterator for lookups. It shows the database as the last write has left it."""
+        """Shows `_source`. Each write drops it, or that of an old snapshot would keep merged tables on the disk."""
+        self._source: Any = None
         self._lock: Final = threading.Lock()
         self._delay_us = 0.0
         """By how much the latest seeks have taken longer than they may."""
@@ -49,16 +50,15 @@ class Cursor:
         # Left to itself, the garbage collector may free an open database before its iterator, which then crashes.
         self._drop()
 
-    def get(self, key: bytes) -> bytes | None:
-        """The value of `key`, or None. Raises plyvel's errors."""
-        if monotonic() >= self._rests_until_s and self._lock.acquire(blocking=False):
+    def get(self, key: bytes, snapshot: Any = None) -> bytes | None:
+        """The value of `key` in a snapshot or else in the database, or None. Raises plyvel's errors."""
+        source = self._database if snapshot is None else snapshot
+        if monotonic() >= self._rests_until_s:
             try:
-                return self._seek(key)
+                return self._look_up(source, key)
             except plyvel.Error:
-                self._drop()
-            finally:
-                self._lock.release()
-        value: bytes | None = self._database.get(key, verify_checksums=True)
+                pass
+        value: bytes | None = source.get(key, verify_checksums=True)
         return value
 
     @property
@@ -77,10 +77,23 @@ class Cursor:
             self._drop()
             yield
 
-    def _seek(self, key: bytes) -> bytes | None:
-        if self._iterator is None:
-            self._iterator = self._database.raw_iterator(verify_checksums=True)
-        iterator, began_s = self._iterator, perf_counter()
+    def _look_up(self, source: Any, key: bytes) -> bytes | None:
+        if not self._lock.acquire(blocking=False):  # a reader never waits for another thread
+            with source.raw_iterator(verify_checksums=True) as iterator:
+                return self._seek(iterator, key)
+        try:
+            if source is not self._source:
+                self._drop()
+                self._iterator, self._source = source.raw_iterator(verify_checksums=True), source
+            return self._seek(self._iterator, key)
+        except plyvel.Error:
+            self._drop()
+            raise
+        finally:
+            self._lock.release()
+
+    def _seek(self, iterator: Any, key: bytes) -> bytes | None:
+        began_s = perf_counter()
         iterator.seek(key)
         took_us = (perf_counter() - began_s) * 1e6
         if took_us > SEEK_US:
@@ -102,4 +115,4 @@ class Cursor:
     def _drop(self) -> None:
         if self._iterator is not None:
             self._iterator.close()
-            self._iterator = None
+            self._iterator = self._source = None

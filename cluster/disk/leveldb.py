@@ -249,7 +249,7 @@ class LevelDBStore(LevelDBReader):
 
     def snapshot(self) -> LevelDBReader:
         snapshot = self._source.snapshot()
-        return LevelDBReader(snapshot, partial(snapshot.get, verify_checksums=True))
+        return LevelDBReader(snapshot, partial(self._cursor.get, snapshot=snapshot))
 
     def close(self) -> None:
         if not self._source.closed:

@@ -79,10 +79,43 @@ def test_a_thread_that_reads_meanwhile_leaves_no_old_view_behind(store: LevelDBS
         reader.join()
 
 
+def test_a_snapshot_keeps_its_rows_among_lookups_in_others(store: LevelDBStore) -> None:
+    snapshots = {}
+    for value in FEW_KEYS:
+        store.write({b"a": value, value: value}, sync=False)
+        snapshots[value] = store.snapshot()
+    store.write({b"a": None}, sync=False)
+    for value, snapshot in snapshots.items():
+        assert (snapshot.get(b"a"), store.get(b"a")) == (value, None)
+        assert [key for key in FEW_KEYS if snapshot.get(key)][-1] == value
+
+
+def test_a_snapshot_that_was_read_keeps_no_merged_table(store: LevelDBStore) -> None:
+    tables = {_write_table(store, dict.fromkeys(KEYS[start::2], b"x")) for start in (0, 1)}
+    snapshot = store.snapshot()
+    assert snapshot.get(KEYS[0]) == b"x"
+    store.compact_from(b"")
+    assert not tables & set(store.path.glob("*.ldb"))
+    assert snapshot.get(KEYS[1]) == b"x"
+
+
+def _during_a_write(store):
+    def get(key):
+        with store._writing():
+            return store.get(key)
+
+    return get
+
+
 @pytest.mark.parametrize(
     ("lookup", "merges"),
-    [(lambda store: store.get, False), (lambda store: store.snapshot().get, True)],
-    ids=["iterator", "LevelDB's own"],
+    [
+        (lambda store: store.get, False),
+        (lambda store: store.snapshot().get, False),
+        (_during_a_write, False),
+        (lambda store: store._source.get, True),
+    ],
+    ids=["the store", "a snapshot", "during a write", "LevelDB's own"],
 )
 def test_only_the_lookups_of_leveldb_make_it_merge_tables(
     store: LevelDBStore,
