@@ -45,7 +45,9 @@ def test_values_are_read_as_geth_reads_them(name: str, written: Written, limits:
     [
         ("rpc.gas_cap", 1, "there is no limit 'rpc.gas_cap'; there are rpc.gascap, "),
         ("rpc.gascap", -1, "rpc.gascap is -1, but expected a whole number"),
-        ("rpc.gascap", 20_999, "at least 21000"),
+        ("rpc.gascap", 20_999, "at least 21000$"),
+        ("cache.size", "63MB", "at least 64MB$"),
+        ("cache.size", 512, "at least 64MB; a number without a unit means bytes$"),
         ("rpc.evmtimeout", 5, "a time with its unit"),
         ("rpc.txfeecap", "nan", "an amount of ether"),
         ("rpc.tracesizecap", "31MB", "at most 30MB"),
