@@ -42,7 +42,10 @@ def main(data_dir: Path, as_json: bool) -> None:
         whole = {"running": report.is_running, "settings": rows, "notes": report.notes}
         click.echo(json.dumps(whole, indent=2))
         return
-    state = "runs with" if report.is_running else "is stopped. A start without flags has"
+    state = "runs with"
+    if not report.is_running:
+        flags = "with only --dev" if values["dev"].value else "without flags"
+        state = f"is stopped. A start {flags} has"
     click.echo("\n".join((f"{directory.path} {state} these settings.", *lines(values))))
     for note in report.notes:
         click.echo(f"\nNote: {note}")

@@ -195,3 +195,4 @@ def test_what_commands_have_changed_comes_from_the_chain_also_after_a_stop(tmp_p
 def test_a_stopped_development_chain_says_that_it_needs_its_flag(tmp_path):
     start(tmp_path, "--dev")
     assert "`run` needs --dev again" in settings(tmp_path)["notes"]
+    assert "A start with only --dev has these settings" in said(tmp_path, "settings")
