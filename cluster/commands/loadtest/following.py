@@ -13,7 +13,7 @@ import time
 from typing import Any
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.loadtest.progress import Tally
+from cluster.commands.loadtest.progress import Tally, error_kind
 from cluster.commands.sending.asking import wait_for_receipt
 from quarkparsec.errors import Rejected, Unavailable
 
@@ -33,8 +33,12 @@ async def follow(client: RpcClient, first_block: int, tally: Tally, blocks: list
         if not new:
             await asyncio.sleep(POLL_S)
     if last is not None:
-        await wait_for_receipt(client, bytes.fromhex(last[2:]), POLL_S, RECEIPT_TIMEOUT_S)
-        tally.last_committed = time.perf_counter()
+        try:
+            await wait_for_receipt(client, bytes.fromhex(last[2:]), POLL_S, RECEIPT_TIMEOUT_S)
+        except (Rejected, Unavailable) as error:
+            tally.errors[f"the last receipt: {error_kind(str(error))}"] += 1
+        else:
+            tally.last_committed = time.perf_counter()
 
 
 async def _blocks_from(client: RpcClient, number: int) -> list[dict[str, Any]]:

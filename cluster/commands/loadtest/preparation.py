@@ -123,7 +123,10 @@ class Load(NamedTuple):
 
 async def ask_chain(client: RpcClient, funded: Sequence[Wallet]) -> ChainInfo:
     """Ask the node about its chain, and which of the given accounts can pay. Raises Rejected if none can."""
-    version = str(await client.call("web3_clientVersion"))
+    try:
+        version = str(await client.call("web3_clientVersion"))
+    except Rejected:  # the node doesn't serve that namespace
+        version = "unknown client"
     chain_id = int(await client.call("eth_chainId"), 16)
     shard_count = await placement.ask_shard_count(client)
     balances = await client.all(

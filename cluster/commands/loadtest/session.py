@@ -47,16 +47,28 @@ async def run_load_test(
     async with aiohttp.ClientSession(connector=connector, timeout=timeout) as session:
         client = RpcClient(session, plan.url)
         found = await ask_chain(client, funded)
-        load = await prepare(client, plan, found, progress)
+        try:
+            load = await prepare(client, plan, found, progress)
+        except Unavailable as error:
+            raise Unavailable(
+                f"no load was sent, because its preparation failed: {error}"
+            ) from error
         return await send_load(client, plan, found, load, progress)
 
 
 async def send_load(
     client: RpcClient, plan: LoadPlan, found: ChainInfo, load: Load, progress: Progress
 ) -> LoadReport:
-    """Send a prepared load, and check its receipts and nonces."""
+    """Send a prepared load, and check its receipts and nonces. Raises Unavailable if the node is away for that."""
     measured = await _measure(client, plan, load, progress)
-    return await _report(client, plan, found, load, measured)
+    try:
+        return await _report(client, plan, found, load, measured)
+    except Unavailable as error:
+        tally = measured.tally
+        raise Unavailable(
+            f"{len(tally.committed):,} of {tally.total:,} transactions were seen in blocks, "
+            f"but their receipts and nonces can't be checked: {error}"
+        ) from error
 
 
 async def _measure(

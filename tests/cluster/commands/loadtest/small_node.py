@@ -17,7 +17,8 @@ from cluster.commands.loadtest.placement import home_shard
 from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.codec.quantities import data, parse_data, quantity
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.jsonrpc.rpc_error import UNAVAILABLE
 from quarkparsec.types import Recipient, ShardId
 
 BASE_FEE: Final = 10**9
@@ -64,6 +65,8 @@ class SmallNode:
             return answer | {"result": method(*call["params"])}
         except Rejected as refusal:
             return answer | {"error": {"code": -32000, "message": str(refusal)}}
+        except Unavailable as error:
+            return answer | {"error": {"code": UNAVAILABLE, "message": str(error)}}
 
     # --- methods
 

@@ -16,7 +16,7 @@ from cluster.commands.loadtest.session import run_load_test
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Workload
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.types import Recipient
 from tests.cluster.commands.loadtest.small_node import SmallNode
 from tests.cluster.steady_loop import run_steadily
@@ -169,3 +169,29 @@ def test_failed_receipts_are_found_after_the_measurement() -> None:
 def test_a_load_test_needs_funded_accounts() -> None:
     with pytest.raises(Rejected, match="has money"):
         _load(SmallNode({}, 1), FUNDED)
+
+
+def test_a_node_need_not_tell_its_version():
+    node = _node(1)
+    node.web3_clientVersion = None
+    report = _load(node, FUNDED)
+    assert (report.is_flawless, report.client) == (True, "unknown client")
+
+
+@pytest.mark.parametrize(
+    ("is_funded", "words"),
+    [
+        (False, "no load was sent, because"),
+        (True, "120 of 120 transactions were seen in blocks, but"),
+    ],
+)
+def test_a_node_that_is_away_ends_the_test_with_how_far_it_got(is_funded, words):
+    def receipt(transaction_hash):
+        if not is_funded or node.sent.total() > 120:
+            raise Unavailable("slave-1 can't be reached")
+        return answer(transaction_hash)
+
+    node = _node(1)
+    answer, node.eth_getTransactionReceipt = node.eth_getTransactionReceipt, receipt
+    with pytest.raises(Unavailable, match=f"{words} .*: slave-1 can't be reached"):
+        _load(node, FUNDED, probes=0)
