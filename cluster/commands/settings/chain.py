@@ -6,7 +6,7 @@ import os
 from contextlib import closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from cluster.commands.auditing.opening import FOLDER_PREFIX
 from cluster.configuration.cluster_file import ClusterConfig
@@ -24,6 +24,8 @@ from quarkparsec.jsonrpc.views.rules import rules_view, values_view
 from quarkparsec.root.following.role import NetworkSettings, StoredRole
 from quarkparsec.root.store import RootStore
 from quarkparsec.wire.autopilot import AutopilotSettings
+
+AUTOPILOT: Final = ("max-shards", "autopilot.on", "autopilot.replace-after")
 
 
 class ChainSettings(NamedTuple):
@@ -89,11 +91,8 @@ def _read(store: Reader, config: ClusterConfig, genesis: Genesis) -> ChainSettin
 
 
 def _autopilot(settings: AutopilotSettings) -> dict[str, Any]:
-    return {
-        "max-shards": settings.max_shards,
-        "autopilot.on": settings.is_on,
-        "autopilot.replace-after": duration_text(settings.replace_after_ms),
-    }
+    values = settings.max_shards, settings.is_on, duration_text(settings.replace_after_ms)
+    return dict(zip(AUTOPILOT, values, strict=True))
 
 
 def _rules(view: dict[str, Any]) -> dict[str, Any]:

@@ -162,8 +162,10 @@ class Report:
             found, source = first, Source.FILE
         else:
             source = Source.CHAIN
+        # The chain stores the autopilot's settings together, once one of them is changed.
+        is_untouched = all(found.get(it, first[it]) == first[it] for it in chain.AUTOPILOT)
         for name, value in found.items():
-            if name.startswith("autopilot.") and value == first[name]:
+            if name.startswith("autopilot.") and is_untouched:
                 values[name] = Value(value, Source.FILE if value is True else Source.DEFAULT)
             elif name not in values or (source is Source.CHAIN and values[name].value != value):
                 values[name] = Value(value, source)

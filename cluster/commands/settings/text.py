@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.local.options.table import SETTINGS
-from cluster.local.settings.values import Source, Values
+from cluster.local.settings.values import Source, Value, Values
+from quarkparsec.operator_limits import TABLE
 
 _OTHERS: Final = "This machine"
 _HEADINGS: Final = {"genesis": "The genesis file", "autopilot": "The autopilot", "rules": "Rules"}
@@ -14,6 +15,7 @@ _HEADINGS: Final = {"genesis": "The genesis file", "autopilot": "The autopilot",
 
 def lines(values: Values) -> Iterator[str]:
     """A line for each setting, under the headings of `run --help`. The value is last, because it may be long."""
+    yield "Each line has a name, a source and a value."
     headings = *(it.heading for it in SETTINGS.values()), _OTHERS, *_HEADINGS.values()
     for heading in dict.fromkeys(headings):
         if not (names := [name for name in values if _heading_of(name) == heading]):
@@ -22,11 +24,19 @@ def lines(values: Values) -> Iterator[str]:
         width = max(map(len, names))
         for name in names:
             it = values[name]
-            is_open = name in ("rules.senders", "rules.deployers") and not it.value
-            text = (
-                "" if it.source is Source.UNKNOWN else "everybody" if is_open else shown(it.value)
-            )
-            yield f"  {name:{width}}  {it.source:11}  {text}".rstrip()
+            yield f"  {name:{width}}  {it.source:11}  {_text_of(name, it)}".rstrip()
+
+
+def _text_of(name: str, it: Value) -> str:
+    if it.source is Source.UNKNOWN:
+        return ""
+    if name in ("rules.senders", "rules.deployers") and not it.value:
+        return "everybody"
+    if name in TABLE:
+        _, limit = TABLE[name]
+        if limit.can_be_lifted and it.value == limit.unit.write(limit.most):
+            return f"{shown(it.value)}, the most, for which 0 stands"
+    return shown(it.value)
 
 
 def _heading_of(name: str) -> str:

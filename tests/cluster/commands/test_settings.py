@@ -189,6 +189,7 @@ def test_what_commands_have_changed_comes_from_the_chain_also_after_a_stop(tmp_p
     for former, present in (while_running, (settings(first), settings(second))):
         assert (former["follow"], present["follow"]) == (([new.url], "chain"), ([], "chain"))
         assert (former["max-shards"], former["autopilot.on"]) == ((4, "chain"), (False, "chain"))
+        assert former["autopilot.replace-after"] == ("5m", "chain")
         assert former["rules.gasLimit"] == present["rules.gasLimit"] == (40_000_000, "chain")
 
 
@@ -196,3 +197,15 @@ def test_a_stopped_development_chain_says_that_it_needs_its_flag(tmp_path):
     start(tmp_path, "--dev")
     assert "`run` needs --dev again" in settings(tmp_path)["notes"]
     assert "A start with only --dev has these settings" in said(tmp_path, "settings")
+
+
+def test_a_limit_that_was_lifted_says_why_it_is_not_0(tmp_path):
+    start(tmp_path, "--rpc.gascap 0")
+    (line,) = (
+        it for it in said(tmp_path, "settings").splitlines() if "the most" in it and "gas" in it
+    )
+    assert line.split(maxsplit=2) == [
+        "rpc.gascap",
+        "remembered",
+        "1000000000000, the most, for which 0 stands",
+    ]
