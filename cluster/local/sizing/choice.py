@@ -55,8 +55,8 @@ def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
     slaves = counted(len(config.slaves), "slave")
     gateways = counted(len(config.gateway_names), "gateway")
     yield (
-        f"A new cluster for {counted(cores, 'core')}: {slaves} and {gateways}. "
-        f"--slaves and --gateways choose others."
+        f"A new cluster: {slaves} and {gateways}, on {counted(cores, 'core')}. "
+        f"--slaves and --gateways set their numbers."
     )
     enough = shards_for(cores)
     if cores > SMALL_MACHINE_CORES and shards < enough:

@@ -268,7 +268,7 @@ def test_a_new_cluster_is_made_for_its_cores_and_keeps_its_layout(tmp_path, monk
     layout = ["gateway-0", "gateway-0-1", "master-0", "slave-0", "slave-1"]
     with cluster:
         wait_for(lambda: "2 processes behind that port" in console.read_text(), "no banner")
-        assert "A new cluster for 16 cores: 2 slaves and 2 gateways" in console.read_text()
+        assert "A new cluster: 2 slaves and 2 gateways, on 16 cores" in console.read_text()
         assert "start a new chain with --shards 8" in console.read_text()
         assert cluster.names() == layout
     with pytest.raises(ConnectionRefusedError):

@@ -115,5 +115,6 @@ def test_one_more_line_advises_more_shards_only_if_they_are_the_limit(
 ):
     config = DataDirectory(tmp_path).prepare(ORDINARY._replace(cores=cores, shards=shards))
     choice, *more = describe(config, cores, shards)
-    assert f"for {cores} cores: {len(config.slaves)} slave" in choice
+    assert f"cluster: {len(config.slaves)} slave" in choice
+    assert f"on {cores} cores" in choice
     assert [f"--shards {advice}," in line for line in more] == ([True] if advice else [])
