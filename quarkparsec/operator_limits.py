@@ -344,7 +344,8 @@ def read_limit(name: str, written: Written) -> float:
     if value > limit.most:
         raise InvalidInput(f"it can be at most {limit.unit.write(limit.most)}")
     if 0 < value < limit.least:
-        lacks_unit = limit.unit is SIZE and str(written).isdigit()  # geth's --cache is in megabytes
+        # geth's --cache is in megabytes
+        lacks_unit = limit.unit is SIZE and str(written).isdigit()
         hint = "; a number without a unit means bytes" if lacks_unit else ""
         raise InvalidInput(f"it must be at least {limit.unit.write(limit.least)}{hint}")
     return value or getattr(DEFAULT_LIMITS, field)
