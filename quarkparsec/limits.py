@@ -276,12 +276,6 @@ READING_SHARE_PERCENT: Final = 10
 """The share of its time that a slave's event loop may spend on reading for one sandbox: a few thousand rows a
 second."""
 
-READING_SAVED_MS_MAX: Final = 50
-"""Time that a sandbox can save up when it reads little: a few thousand rows."""
-
-READING_REST_MS_MIN: Final = 5
-"""Shorter pauses would cost as much as they save."""
-
 ASKING_MS: Final = 0.1
 """What a call's query to another shard costs the slaves. It counts like reading, so a call can ask a thousand a
 second."""

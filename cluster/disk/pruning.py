@@ -14,6 +14,7 @@ from typing import Final, Protocol
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import DISK_LOOK_MS
 from quarkparsec.interfaces.store import WriteBatch
+from quarkparsec.structures.duty_cycle import rest_s
 
 REST_FACTOR: Final = 2
 """After each piece, the pruner rests this many times as long: blocks need the same interpreter."""
@@ -56,7 +57,7 @@ class Pruning:
         """Do one piece, and rest. Returns whether there was any. Raises Corrupt, DiskFull."""
         began_s = time.monotonic()
         has_worked = await in_thread(self._step)
-        await asyncio.sleep(REST_FACTOR * (time.monotonic() - began_s) if has_worked else 0)
+        await asyncio.sleep(rest_s(time.monotonic() - began_s, REST_FACTOR) if has_worked else 0)
         return has_worked
 
     async def run(self) -> None:

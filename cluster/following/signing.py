@@ -27,6 +27,7 @@ from quarkparsec.following.urls import check_url
 from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
 from quarkparsec.root.machine import RootMachine
+from quarkparsec.structures.duty_cycle import rest_s
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire import network as wire
 from quarkparsec.wire.envelope import Message
@@ -234,7 +235,8 @@ class Signing:
                         self._thread, read, chain
                     )
                 finally:
-                    self._rested_s = 3 * time.monotonic() - 2 * began_s
+                    now_s = time.monotonic()
+                    self._rested_s = now_s + rest_s(now_s - began_s, 2)
         finally:
             self._waiting -= 1
 

@@ -28,6 +28,7 @@ from quarkparsec.queries.table import decode_query, encode_response
 from quarkparsec.replication.applied_position import read_replica
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
+from quarkparsec.structures.duty_cycle import rest_s
 from quarkparsec.types import ShardId
 from quarkparsec.wire.queries import QueryRequest, Response
 from quarkparsec.wire.replication import ReplicaState
@@ -169,7 +170,8 @@ class OpenShard(ABC):
                 try:
                     return await self.in_thread(work)
                 finally:
-                    self._rested_s = 2 * time.monotonic() - began_s
+                    now_s = time.monotonic()
+                    self._rested_s = now_s + rest_s(now_s - began_s)
         finally:
             self._heavy_count -= 1
 

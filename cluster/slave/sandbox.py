@@ -60,10 +60,10 @@ from quarkparsec.calls.messages import (
     Scanned,
     Value,
 )
-from quarkparsec.calls.remote_reader import DutyCycle, asking_ms
+from quarkparsec.calls.remote_reader import asking_ms
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.interfaces.store import Reader
-from quarkparsec.limits import FRAME_BYTES_MAX, SCANNED_ROWS_MIN
+from quarkparsec.limits import FRAME_BYTES_MAX, READING_SHARE_PERCENT, SCANNED_ROWS_MIN
 from quarkparsec.state.tables import (
     EPOCH_BYTES,
     HEAD_KEY,
@@ -73,6 +73,7 @@ from quarkparsec.state.tables import (
     PLACE_KEY,
     decode_epoch,
 )
+from quarkparsec.structures.duty_cycle import DutyCycle
 from quarkparsec.wire.envelope import Message, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 from quarkparsec.wire.queries import QueryRequest
@@ -137,7 +138,7 @@ class Sandbox(asyncio.Protocol):
         self._frames: Final = FrameBuffer(FRAME_BYTES_MAX)
         self._said: asyncio.Future[FromSandbox] = asyncio.get_running_loop().create_future()
         """The next message."""
-        self._duty: Final = DutyCycle(_now_ms())
+        self._duty: Final = DutyCycle(_now_ms(), READING_SHARE_PERCENT)
 
     async def handle(
         self,

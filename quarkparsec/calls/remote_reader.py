@@ -30,9 +30,6 @@ from quarkparsec.limits import (
     ANSWERED_BYTES_PER_MS,
     ASKED_BYTES_PER_MS,
     ASKING_MS,
-    READING_REST_MS_MIN,
-    READING_SAVED_MS_MAX,
-    READING_SHARE_PERCENT,
     SCANNED_ROWS_MAX,
     SCANNED_ROWS_MIN,
 )
@@ -121,20 +118,3 @@ def asking_ms(query: PassedOn, answer: object) -> float:
     return max(
         ASKING_MS, asked_bytes / ASKED_BYTES_PER_MS + answered_bytes / ANSWERED_BYTES_PER_MS
     )
-
-
-class DutyCycle:
-    """The share of a slave's time that some work may use: by default, reading for one sandbox."""
-
-    def __init__(self, now_ms: float, share_percent: int = READING_SHARE_PERCENT) -> None:
-        self._share: Final = share_percent / 100
-        self._saved_ms = 0.0
-        self._since_ms = now_ms
-
-    def rest_ms(self, worked_ms: float, now_ms: float) -> float:
-        """How long to pause now, after `worked_ms` of work since the last call."""
-        earned_ms = (now_ms - self._since_ms) * self._share
-        self._saved_ms = min(self._saved_ms + earned_ms, READING_SAVED_MS_MAX) - worked_ms
-        self._since_ms = now_ms
-        rest_ms = -self._saved_ms / self._share
-        return rest_ms if rest_ms >= READING_REST_MS_MIN else 0

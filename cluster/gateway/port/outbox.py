@@ -34,6 +34,7 @@ from quarkparsec.jsonrpc.pubsub.kinds import Namespace
 from quarkparsec.jsonrpc.pubsub.subscriptions import Subscription
 from quarkparsec.jsonrpc.quotas import MemoryBudget
 from quarkparsec.jsonrpc.streams import Reply, Stream
+from quarkparsec.structures.duty_cycle import rest_s
 
 
 class Outbox:
@@ -184,5 +185,5 @@ class NotificationPace:
         self._written_bytes += len(frames)
         self._worked_s += time.monotonic() - began_s
         if self._written_bytes > NOTIFICATION_BYTES_AT_ONCE:
-            rest_s, self._written_bytes, self._worked_s = self._worked_s, 0, 0.0
-            await asyncio.sleep(rest_s)
+            worked_s, self._written_bytes, self._worked_s = self._worked_s, 0, 0.0
+            await asyncio.sleep(rest_s(worked_s))

@@ -22,6 +22,7 @@ from cluster.runtime.driver import now_ms
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.errors import Unavailable
 from quarkparsec.interfaces.store import Reader
+from quarkparsec.structures.duty_cycle import rest_s
 
 SCRUB_PAUSE_MS: Final = 24 * 3_600_000
 """The pause between two scrubs. Each replica reads its whole database after it was opened, and once a day."""
@@ -76,7 +77,7 @@ class Scrubber:
         while position is not None and not shard.driver.failed.done():
             began_s = time.monotonic()
             position = await shard.in_thread(partial(read_on, shard.store, position))
-            await asyncio.sleep((time.monotonic() - began_s) * SCRUB_REST_FACTOR)
+            await asyncio.sleep(rest_s(time.monotonic() - began_s, SCRUB_REST_FACTOR))
 
 
 def read_on(reader: Reader, position: bytes) -> bytes | None:

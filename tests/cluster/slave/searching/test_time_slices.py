@@ -5,6 +5,7 @@ from itertools import count
 
 import pytest
 
+from cluster.limits import REQUEST_TIMEOUT_MS
 from cluster.slave.searching import time_slices
 from cluster.slave.searching.time_slices import TimeSlices
 from tests.cluster.steady_loop import run_steadily
@@ -50,3 +51,23 @@ def test_work_that_is_cancelled_is_closed_and_lets_other_work_go_on():
     done = []
     run_steadily(cancel())
     assert done == ["a", "a", "closed", "b"]
+
+
+def test_a_search_does_not_time_out_because_the_process_was_paused_in_a_slice(monkeypatch):
+    def paused():
+        clock_s[0] += 7
+        yield
+
+    async def sleep(seconds):
+        clock_s[0] += max(0, seconds)
+
+    async def wait_s():
+        slices = TimeSlices()
+        await slices.run(paused())
+        await slices.run(work("search", 3, []))
+        return clock_s[0] - 7
+
+    clock_s = [0]
+    monkeypatch.setattr(time_slices, "monotonic", lambda: clock_s[0])
+    monkeypatch.setattr(time_slices.asyncio, "sleep", sleep)
+    assert 0 < run_steadily(wait_s()) < REQUEST_TIMEOUT_MS / 1_000 / 2
