@@ -97,7 +97,8 @@ def main(
     The main result is committed/s, measured from the first transaction sent to the last receipt. Afterwards all
     receipts and nonces are verified.
 
-    Exits with status 1 if a transaction is not committed or fails.
+    Exits with status 1 if a transaction is not committed or fails, and with 2 if the node is unavailable before or
+    after the load.
     """
     keys = [parse_key(os.fsencode(each), "--private-key", password) for each in private_keys]
     keys += [read_key(each, password) for each in key_files]

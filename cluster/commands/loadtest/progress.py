@@ -25,6 +25,8 @@ class Tally:
         self.waits_ms: Final[list[float]] = []
         """The time from sending each transaction to seeing it in a block."""
         self.committed: Final[set[str]] = set()
+        self.doubtful: Final[set[str]] = set()
+        """Transactions that the node may have taken without saying so, and that are in no block yet."""
         self.sending_done = False
         self.last_sent = self.last_committed = 0.0
         """Seconds of time.perf_counter."""
@@ -50,8 +52,20 @@ class Tally:
         self.waiting.pop(transaction_hash, None)
         self.errors[error_kind(reason)] += 1
 
+    def unanswered(self, transaction_hash: str, reason: str) -> None:
+        """The node was unavailable for a transaction. Nobody waits for it, but it counts if it is in a block."""
+        self.refused(transaction_hash, reason)
+        if transaction_hash in self.committed:
+            self.accepted += 1
+        else:
+            self.doubtful.add(transaction_hash)
+
     async def saw_block(self, hashes: list[str], now: float) -> None:
         """A new block holds these transactions, ours or not."""
+        if taken := self.doubtful and self.doubtful.intersection(hashes):
+            self.doubtful.difference_update(taken)
+            self.committed.update(taken)
+            self.accepted += len(taken)
         ours = self.waiting.keys() & hashes
         if ours:
             self.waits_ms.extend((now - self.waiting.pop(each)) * 1_000 for each in ours)

@@ -101,7 +101,7 @@ def render(report: LoadReport) -> RenderableType:
     shards = ", ".join(map(str, report.shards))
     table.add_row("node", f"{report.client} at {report.url}, chain id {report.chain_id}")
     table.add_row(
-        "load", f"{report.transactions:,} × {report.kind} {how}, {report.senders} senders"
+        "load", f"{report.transactions:,} × {report.kind}, {how}, {report.senders} senders"
     )
     table.add_row("shards", shards)
     table.add_row("accepted", f"{report.accepted:,} in {report.send_s:.2f} s")
@@ -129,9 +129,10 @@ def _verdict(report: LoadReport) -> str:
     if report.is_flawless:
         return "[green]all transactions succeeded, all nonces are correct[/green]"
     lost = report.accepted - report.committed
+    refused = report.transactions - report.accepted - report.skipped
     return (
         f"[red]{lost} accepted but not committed, {report.failed} failed, "
-        f"{report.wrong_nonces} wrong nonces, {report.skipped} not sent[/red]"
+        f"{report.wrong_nonces} wrong nonces, {refused} not accepted, {report.skipped} not sent[/red]"
     )
 
 

@@ -65,7 +65,8 @@ async def _send_lane(
         now = time.perf_counter()
         for (unsent, transaction), outcome in zip(taken, outcomes, strict=True):
             if isinstance(outcome, Exception):
-                tally.refused(data(transaction.hash), str(outcome))
+                note = tally.unanswered if isinstance(outcome, Unavailable) else tally.refused
+                note(data(transaction.hash), str(outcome))
                 tally.skipped += unsent.give_up()
             else:
                 tally.took(now)

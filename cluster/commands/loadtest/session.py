@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, Final, NamedTuple
 
 import aiohttp
@@ -47,12 +48,8 @@ async def run_load_test(
     async with aiohttp.ClientSession(connector=connector, timeout=timeout) as session:
         client = RpcClient(session, plan.url)
         found = await ask_chain(client, funded)
-        try:
+        with _explained("no load was sent, because its preparation failed"):
             load = await prepare(client, plan, found, progress)
-        except Unavailable as error:
-            raise Unavailable(
-                f"no load was sent, because its preparation failed: {error}"
-            ) from error
         return await send_load(client, plan, found, load, progress)
 
 
@@ -61,14 +58,18 @@ async def send_load(
 ) -> LoadReport:
     """Send a prepared load, and check its receipts and nonces. Raises Unavailable if the node is away for that."""
     measured = await _measure(client, plan, load, progress)
-    try:
+    seen = f"{len(measured.tally.committed):,} of {measured.tally.total:,} transactions were seen in blocks"
+    with _explained(f"{seen}, but their receipts and nonces can't be checked"):
         return await _report(client, plan, found, load, measured)
+
+
+@contextmanager
+def _explained(how_far: str) -> Iterator[None]:
+    """If the node is unavailable, say how far the test has got."""
+    try:
+        yield
     except Unavailable as error:
-        tally = measured.tally
-        raise Unavailable(
-            f"{len(tally.committed):,} of {tally.total:,} transactions were seen in blocks, "
-            f"but their receipts and nonces can't be checked: {error}"
-        ) from error
+        raise Unavailable(f"{how_far}: {error}") from error
 
 
 async def _measure(
@@ -76,13 +77,14 @@ async def _measure(
 ) -> Observations:
     """Send the first probes alone, then the load together with the others."""
     task = progress.add_task("latency, idle", total=None)
-    idle_ms = await probe(client, load.idle_probes, plan.poll_s)
+    with _explained("no load was sent, because the measurement before it failed"):
+        idle_ms = await probe(client, load.idle_probes, plan.poll_s)
+        first_block = int(await client.call("eth_blockNumber"), 16) + 1
     progress.remove_task(task)
     total = sum(len(stream.transactions) for stream in load.streams)
     tally = Tally(total, plan.backlog)
     blocks: list[int] = []
     loaded_ms: list[float] = []
-    first_block = int(await client.call("eth_blockNumber"), 16) + 1
     cpu_before = plan.cpu_times_s()
     started = time.perf_counter()
     try:
@@ -133,7 +135,7 @@ async def _report(
     if plan.sampled_receipts is not None:
         checked, blocks = set(sorted(checked)[: plan.sampled_receipts]), []
     failed = await failed_transactions(client, checked, blocks)
-    wrong_nonces = await _count_wrong_nonces(client, load.streams, tally.committed)
+    wrong_nonces = await _count_wrong_nonces(client, load.streams, tally)
     return LoadReport(
         url=shown_url(plan.url),
         client=found.client_version,
@@ -181,19 +183,20 @@ async def failed_transactions(
     return unproven - _succeeded(receipts)
 
 
-async def _count_wrong_nonces(
-    client: RpcClient, streams: Sequence[Stream], committed: set[str]
-) -> int:
-    """The number of senders whose nonce differs from the number of their committed transactions."""
+async def _count_wrong_nonces(client: RpcClient, streams: Sequence[Stream], tally: Tally) -> int:
+    """The number of senders whose nonce differs from the number of their committed transactions.
+
+    The doubtful ones may have been committed since.
+    """
     counts = await client.all(
         ("eth_getTransactionCount", [data(stream.sender), "latest"]) for stream in streams
     )
-    expected = [
-        stream.first_nonce
-        + sum(data(transaction.hash) in committed for transaction in stream.transactions)
-        for stream in streams
-    ]
-    return sum(int(count, 16) != wanted for count, wanted in zip(counts, expected, strict=True))
+    wrong = 0
+    for count, stream in zip(counts, streams, strict=True):
+        hashes = {data(transaction.hash) for transaction in stream.transactions}
+        least = stream.first_nonce + len(hashes & tally.committed)
+        wrong += not least <= int(count, 16) <= least + len(hashes & tally.doubtful)
+    return wrong
 
 
 def _succeeded(receipts: Iterable[dict[str, Any] | None]) -> set[str]:

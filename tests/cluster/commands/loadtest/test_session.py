@@ -15,6 +15,8 @@ from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.session import run_load_test
 from cluster.commands.loadtest.signing import Wallet
 from cluster.commands.loadtest.workload import Workload
+from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.codec.quantities import parse_data
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.types import Recipient
@@ -195,3 +197,34 @@ def test_a_node_that_is_away_ends_the_test_with_how_far_it_got(is_funded, words)
     answer, node.eth_getTransactionReceipt = node.eth_getTransactionReceipt, receipt
     with pytest.raises(Unavailable, match=f"{words} .*: slave-1 can't be reached"):
         _load(node, FUNDED, probes=0)
+
+
+def test_a_node_that_is_away_for_a_probe_says_that_no_load_was_sent():
+    def send(raw):
+        if node.sent.total() > funding:
+            raise Unavailable("slave-1 can't be reached")
+        return answer(raw)
+
+    _load(node := _node(1), FUNDED, probes=8)
+    funding = sum(node.sent[each.recipient] for each in FUNDED)
+    node = _node(1)
+    answer, node.eth_sendRawTransaction = node.eth_sendRawTransaction, send
+    with pytest.raises(Unavailable, match="no load was sent, because the measurement before it"):
+        _load(node, FUNDED, probes=8)
+
+
+@pytest.mark.parametrize("is_taken", [False, True])
+def test_a_transaction_whose_answer_was_lost_counts_if_it_is_committed(is_taken):
+    def send(raw):
+        transaction = decode_transaction(parse_data(raw))
+        if lost or transaction.nonce != 2 or transaction.sender == FUNDED[0].recipient:
+            return answer(raw)
+        lost.append(is_taken and answer(raw))
+        raise Unavailable("the connection was lost")
+
+    node, lost = _node(1), []
+    answer, node.eth_sendRawTransaction = node.eth_sendRawTransaction, send
+    report = _load(node, FUNDED[:1], probes=0)
+    assert report.errors == {"the connection was lost": 1}
+    assert (report.skipped, report.wrong_nonces) == (7, 0)
+    assert report.committed == report.accepted == 112 + is_taken
