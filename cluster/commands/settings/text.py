@@ -35,7 +35,7 @@ def _text_of(name: str, it: Value) -> str:
     if name in TABLE:
         _, limit = TABLE[name]
         if limit.can_be_lifted and it.value == limit.unit.write(limit.most):
-            return f"{shown(it.value)}, the most, for which 0 stands"
+            return f"{shown(it.value)}, which is as good as no limit"
     return shown(it.value)
 
 

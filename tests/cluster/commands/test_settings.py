@@ -202,10 +202,10 @@ def test_a_stopped_development_chain_says_that_it_needs_its_flag(tmp_path):
 def test_a_limit_that_was_lifted_says_why_it_is_not_0(tmp_path):
     start(tmp_path, "--rpc.gascap 0")
     (line,) = (
-        it for it in said(tmp_path, "settings").splitlines() if "the most" in it and "gas" in it
+        it for it in said(tmp_path, "settings").splitlines() if "no limit" in it and "gas" in it
     )
     assert line.split(maxsplit=2) == [
         "rpc.gascap",
         "remembered",
-        "1000000000000, the most, for which 0 stands",
+        "1000000000000, which is as good as no limit",
     ]
