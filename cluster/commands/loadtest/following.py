@@ -13,7 +13,7 @@ import time
 from typing import Any
 
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.loadtest.progress import Tally, error_kind
+from cluster.commands.loadtest.progress import Tally
 from cluster.commands.sending.asking import wait_for_receipt
 from quarkparsec.errors import Rejected, Unavailable
 
@@ -36,7 +36,7 @@ async def follow(client: RpcClient, first_block: int, tally: Tally, blocks: list
         try:
             await wait_for_receipt(client, bytes.fromhex(last[2:]), POLL_S, RECEIPT_TIMEOUT_S)
         except (Rejected, Unavailable) as error:
-            tally.errors[f"the last receipt: {error_kind(str(error))}"] += 1
+            tally.failed("the last receipt", error)
         else:
             tally.last_committed = time.perf_counter()
 

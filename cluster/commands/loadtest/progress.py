@@ -17,8 +17,8 @@ class Tally:
     def __init__(self, total: int, backlog_max: int) -> None:
         self.total: Final = total
         self.accepted = 0
-        self.skipped = 0
-        """Transactions that weren't sent, because an earlier one of the same sender was refused."""
+        self.unsent = total
+        """In the end, those that follow a refused one of the same sender, or for which the time was up."""
         self.errors: Final[Counter[str]] = Counter()
         self.waiting: Final[dict[str, float]] = {}
         """When each transaction was sent that is in no block yet, by hash."""
@@ -40,6 +40,7 @@ class Tally:
 
     def sent(self, transaction_hash: str, now: float) -> None:
         """A transaction is about to be sent."""
+        self.unsent -= 1
         self.waiting[transaction_hash] = now
 
     def took(self, now: float) -> None:
@@ -59,6 +60,10 @@ class Tally:
             self.accepted += 1
         else:
             self.doubtful.add(transaction_hash)
+
+    def failed(self, step: str, error: Exception) -> None:
+        """A step other than sending the load has failed."""
+        self.errors[f"{step}: {error_kind(str(error))}"] += 1
 
     async def saw_block(self, hashes: list[str], now: float) -> None:
         """A new block holds these transactions, ours or not."""

@@ -34,11 +34,9 @@ class Unsent:
     def take(self) -> Signed:
         return self._remaining.popleft()
 
-    def give_up(self) -> int:
-        """Drop the rest. Returns how many transactions that were."""
-        count = len(self._remaining)
+    def give_up(self) -> None:
+        """Drop the rest."""
         self._remaining.clear()
-        return count
 
 
 async def send_streams(
@@ -67,7 +65,7 @@ async def _send_lane(
             if isinstance(outcome, Exception):
                 note = tally.unanswered if isinstance(outcome, Unavailable) else tally.refused
                 note(data(transaction.hash), str(outcome))
-                tally.skipped += unsent.give_up()
+                unsent.give_up()
             else:
                 tally.took(now)
 

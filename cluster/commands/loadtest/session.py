@@ -15,7 +15,7 @@ from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.following import follow
 from cluster.commands.loadtest.plan import LoadPlan
 from cluster.commands.loadtest.preparation import ChainInfo, Load, ask_chain, prepare
-from cluster.commands.loadtest.progress import Tally, error_kind
+from cluster.commands.loadtest.progress import Tally
 from cluster.commands.loadtest.report import LoadReport, measure_latency
 from cluster.commands.loadtest.sending import probe, send_streams
 from cluster.commands.loadtest.signing import Wallet
@@ -112,7 +112,7 @@ async def _probe_under_load(
     try:
         elapsed_ms += await probe(client, stream.transactions, poll_s, lambda: not tally.is_done)
     except (Rejected, Unavailable) as error:
-        tally.errors[f"probe: {error_kind(str(error))}"] += 1
+        tally.failed("probe", error)
 
 
 async def _display(tally: Tally, progress: Progress) -> None:
@@ -150,7 +150,7 @@ async def _report(
         accepted=tally.accepted,
         committed=len(tally.committed),
         failed=len(failed),
-        skipped=tally.skipped,
+        skipped=tally.unsent,
         wrong_nonces=wrong_nonces,
         errors=dict(tally.errors),
         blocks=len(measured.blocks),
@@ -186,16 +186,16 @@ async def failed_transactions(
 async def _count_wrong_nonces(client: RpcClient, streams: Sequence[Stream], tally: Tally) -> int:
     """The number of senders whose nonce differs from the number of their committed transactions.
 
-    The doubtful ones may have been committed since.
+    The doubtful ones, and those that waited when the time was up, may have been committed since.
     """
     counts = await client.all(
         ("eth_getTransactionCount", [data(stream.sender), "latest"]) for stream in streams
     )
-    wrong = 0
+    wrong, undecided = 0, tally.doubtful.union(tally.waiting)
     for count, stream in zip(counts, streams, strict=True):
         hashes = {data(transaction.hash) for transaction in stream.transactions}
         least = stream.first_nonce + len(hashes & tally.committed)
-        wrong += not least <= int(count, 16) <= least + len(hashes & tally.doubtful)
+        wrong += not least <= int(count, 16) <= least + len(hashes & undecided)
     return wrong
 
 

@@ -39,7 +39,8 @@ def test_taking_turns_returns_everything_once_in_nonce_order(
 def test_transactions_that_were_given_up_are_not_sent() -> None:
     turn = deque([Unsent(_stream(0, 5)), Unsent(_stream(1, 1))])
     (cursor, _), _ = take_in_turn(turn, 2)
-    assert cursor.give_up() == 4
+    assert len(cursor) == 4
+    cursor.give_up()
     assert take_in_turn(turn, 10) == []
 
 

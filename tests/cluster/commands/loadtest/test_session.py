@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest.mock import AsyncMock
+
 import pytest
 from aiohttp.test_utils import TestServer
 from aiohttp.web import Application
@@ -11,6 +13,7 @@ from rich.progress import Progress
 
 from cluster.commands.loadtest.payments import TokenTransfers, Transfers
 from cluster.commands.loadtest.plan import LoadPlan
+from cluster.commands.loadtest.progress import Tally
 from cluster.commands.loadtest.report import LoadReport
 from cluster.commands.loadtest.session import run_load_test
 from cluster.commands.loadtest.signing import Wallet
@@ -39,6 +42,7 @@ def _load(
     batch: int = 1,
     workload: Workload = TRANSFERS,
     probes: int = 8,
+    timeout_s: float = 20,
 ) -> LoadReport:
     async def run() -> LoadReport:
         application = Application()
@@ -54,7 +58,7 @@ def _load(
                 probes=probes,
                 poll_s=0.001,
                 backlog=50,
-                timeout_s=20,
+                timeout_s=timeout_s,
                 seed=b"seed",
             )
             return await run_load_test(plan, funded, Progress(disable=True))
@@ -228,3 +232,13 @@ def test_a_transaction_whose_answer_was_lost_counts_if_it_is_committed(is_taken)
     assert report.errors == {"the connection was lost": 1}
     assert (report.skipped, report.wrong_nonces) == (7, 0)
     assert report.committed == report.accepted == 112 + is_taken
+
+
+def test_after_a_timeout_unsent_transactions_are_not_refused_and_late_ones_are_no_wrong_nonces(
+    monkeypatch,
+):
+    monkeypatch.setattr(Tally, "saw_block", AsyncMock())  # so the backlog stays full
+    report = _load(_node(1), FUNDED, probes=0, timeout_s=0.2)
+    assert report.errors == {"timed out after 0.2 s": 1}
+    assert (report.accepted, report.skipped, report.wrong_nonces) == (50, 70, 0)
+    assert not report.is_flawless
