@@ -14,6 +14,7 @@ from cluster.bus.identity import Identity
 from cluster.following.keys import KEY_FILE, KeyFile
 from cluster.following.remote_signer import NotSignedYet
 from cluster.runtime.driver import Driver, now_ms
+from cluster.runtime.throttle import Throttle
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.chain.signed import BlockSignature, SignedBlock
@@ -27,7 +28,6 @@ from quarkparsec.following.urls import check_url
 from quarkparsec.interfaces.store import Store
 from quarkparsec.limits import SUCCESSIONS_AT_ONCE
 from quarkparsec.root.machine import RootMachine
-from quarkparsec.structures.duty_cycle import rest_s
 from quarkparsec.types import Epoch, Hash32, Recipient
 from quarkparsec.wire import network as wire
 from quarkparsec.wire.envelope import Message
@@ -73,12 +73,10 @@ class Signing:
         self._store: Final = store
         self._rule_orders: Final = rule_orders
         self._thread: Final = ThreadPoolExecutor(1, "signing")
-        self._lock: Final = asyncio.Lock()
+        self._throttle: Final = Throttle(HEAVY_READS_MAX, 2, "too many followers are catching up")
         self._retiring: asyncio.Task[None] | None = None
         self._retired: object = None
         """The tenure and the keys for which that task has begun."""
-        self._waiting = 0
-        self._rested_s = 0.0
         self._followers_heard_s: Final = time.monotonic() + (PAUSE_MS_MAX + PROBE_MS) / 1000
         """The time by which every follower of this cluster has shown its last signature."""
 
@@ -219,26 +217,11 @@ class Signing:
         raise Unavailable("the remote signer has been asked too often for one answer; try again")
 
     async def _read_once(self, read: Callable[[SignedChain], Result], *, is_light: bool) -> Result:
-        """Blocks need the same interpreter, so the thread rests for twice as long as it has worked."""
         if is_light:
             return read(SignedChain(self._genesis, self._store, self._machine.role))
-        if self._waiting >= HEAVY_READS_MAX:
-            raise Unavailable("too many followers are catching up, try again in a moment")
-        self._waiting += 1
-        try:
-            async with self._lock:
-                await asyncio.sleep(self._rested_s - time.monotonic())
-                chain = SignedChain(self._genesis, self._store.snapshot(), self._machine.role)
-                began_s = time.monotonic()
-                try:
-                    return await asyncio.get_running_loop().run_in_executor(
-                        self._thread, read, chain
-                    )
-                finally:
-                    now_s = time.monotonic()
-                    self._rested_s = now_s + rest_s(now_s - began_s, 2)
-        finally:
-            self._waiting -= 1
+        async with self._throttle.turn():
+            chain = SignedChain(self._genesis, self._store.snapshot(), self._machine.role)
+            return await asyncio.get_running_loop().run_in_executor(self._thread, read, chain)
 
 
 def _quorum_in(encoded: bytes) -> Quorum:

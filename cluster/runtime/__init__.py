@@ -1,6 +1,7 @@
 """What every process needs of its operating system, and the loop that drives its state machines.
 
 driver          feeds a state machine events, and carries out its effects
+throttle        limits the time that heavy requests take from blocks
 engine          chooses the interpreter for contracts, and caches its machine code
 cores           how many cores a process may use; core_meter, how many of them are idle
 logs            the form of log lines

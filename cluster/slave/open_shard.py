@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -20,6 +19,7 @@ from cluster.disk.shard_folders import shard_folder
 from cluster.disk.splitting import split_database
 from cluster.limits import HEAVY_QUERIES_MAX
 from cluster.runtime.driver import Driver
+from cluster.runtime.throttle import Throttle
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, Elsewhere, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
@@ -28,7 +28,6 @@ from quarkparsec.queries.table import decode_query, encode_response
 from quarkparsec.replication.applied_position import read_replica
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.events import DatabaseSplit, SplitDatabase
-from quarkparsec.structures.duty_cycle import rest_s
 from quarkparsec.types import ShardId
 from quarkparsec.wire.queries import QueryRequest, Response
 from quarkparsec.wire.replication import ReplicaState
@@ -55,13 +54,10 @@ class OpenShard(ABC):
         """The number of requests that are using the database."""
         self._user_left: Final = asyncio.Event()
         self._waiting: list[tuple[Callable[[], bool], asyncio.Future[None]]] = []
-        self._heavy_lock: Final = asyncio.Lock()
-        self._heavy_count = 0
-        """The heavy queries that have the lock, or wait for it."""
+        self._throttle: Final = Throttle(HEAVY_QUERIES_MAX, 1, f"shard {shard_id} is busy")
+        """Gives heavy queries at most half of the time."""
         self._kept: Shard | None = None
         """The data of the last answer, with its snapshot, until the machine's next step."""
-        self._rested_s = 0.0
-        """When the next one may begin."""
 
     @property
     @abstractmethod
@@ -93,7 +89,8 @@ class OpenShard(ABC):
         await self.reached(query.since)
         shard = self.shard(asked.shard_count)
         if query.is_heavy(shard):
-            return Response(await self._under_heavy_lock(partial(encode_response, query, shard)))
+            async with self._throttle.turn():
+                return Response(await self.in_thread(partial(encode_response, query, shard)))
         return Response(encode_response(query, shard))
 
     async def reached(self, epoch: int) -> None:
@@ -157,23 +154,6 @@ class OpenShard(ABC):
     def blocks(self) -> BlockStore:
         """A snapshot of the committed blocks."""
         return BlockStore(self.store.snapshot())
-
-    async def _under_heavy_lock(self, work: Callable[[], Result]) -> Result:
-        """Work in a thread, for at most half of the time: blocks need the same interpreter. Raises Unavailable."""
-        if self._heavy_count >= HEAVY_QUERIES_MAX:
-            raise Unavailable(f"shard {self.shard_id} is busy, try again in a moment")
-        self._heavy_count += 1
-        try:
-            async with self._heavy_lock:
-                await asyncio.sleep(self._rested_s - time.monotonic())
-                began_s = time.monotonic()
-                try:
-                    return await self.in_thread(work)
-                finally:
-                    now_s = time.monotonic()
-                    self._rested_s = now_s + rest_s(now_s - began_s)
-        finally:
-            self._heavy_count -= 1
 
     def _make_half(self, effect: SplitDatabase, created: Callable[[ShardId], None]) -> None:
         """Make the database of a new half in the machine's thread. Then call `created`, and tell the machine."""

@@ -11,13 +11,13 @@ REST_MS_MIN: Final = 5
 """Shorter pauses would cost as much as they save."""
 
 REST_MS_MAX: Final = 2_000
-"""The longest pause after a piece of work. A piece that would need a longer one has stood still with its process or
-its disk, and requests that wait behind the pause must not time out."""
+"""The longest pause after a piece of work that may have stood still with its process or its disk. Requests that wait
+behind the pause must not time out."""
 
 
-def rest_s(worked_s: float, factor: float = 1) -> float:
-    """The pause after a piece of work: `factor` times as long, up to a limit."""
-    return min(factor * worked_s, REST_MS_MAX / 1000)
+def rest_s(worked_s: float, factor: float = 1, cpu_s: float = 0) -> float:
+    """The pause after a piece of work: `factor` times as long. Beyond a limit, only the process's CPU time counts."""
+    return min(factor * worked_s, max(REST_MS_MAX / 1000, factor * cpu_s))
 
 
 class DutyCycle:
