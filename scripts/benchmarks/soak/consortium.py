@@ -16,11 +16,14 @@ import orjson
 from benchmarks.distant.command import COMMAND
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import connect, processes_in, with_output
+from benchmarks.soak.etcd_warm_up import warm_up
 from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
 from benchmarks.soak.samples import CACHE_SIZE
 from cluster.access.rpc_client import Call
 from cluster.commands.operating.diagnosis import diagnose
+from cluster.configuration.cluster_file import load_config
 from cluster.following.keys import add_key
+from cluster.master.etcd import load_access
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 
@@ -61,10 +64,11 @@ class Consortium:
         await self.finish(first, f"new-cluster {_SETTINGS} --bundle cluster.tgz {addresses}")
         for host in PRODUCERS[1:]:
             shutil.copy(self._home(first) / "cluster.tgz", self._home(host))
-        for hosts in (PRODUCERS, MEMBERS):
-            for host in hosts:
-                self._boot(host)
-            await self.until_well(hosts, finalized=0)
+        await self._boot_all(PRODUCERS)
+        data_dir = self._home(first) / "data"
+        if etcd := load_config(data_dir / "cluster.json").etcd:
+            await asyncio.to_thread(warm_up, load_access(data_dir, etcd))
+        await self._boot_all(MEMBERS)
         for host in MEMBERS:
             await self.finish(host, "add-key member --yes --file key")
         await self.until_well(HOSTS, finalized=1)
@@ -107,6 +111,11 @@ class Consortium:
         """Run a command to its end. Raises Rejected if it fails."""
         if await asyncio.to_thread(self._run(host, words).wait):
             raise Rejected(self._with_output(host, f"has failed in `{words}`"))
+
+    async def _boot_all(self, hosts: Sequence[int]) -> None:
+        for host in hosts:
+            self._boot(host)
+        await self.until_well(hosts, finalized=0)
 
     def _boot(self, host: int) -> None:
         sources = " ".join(f"--follow {url_of(each)}" for each in PRODUCERS)

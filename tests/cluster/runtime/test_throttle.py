@@ -16,7 +16,9 @@ from tests.cluster.steady_loop import run_steadily
     [(0.25, 0.1, 0.5), (5, 5, 10), (5, 8, 10), (60, 0.1, 2)],
     ids=["short work", "long work", "other threads worked too", "the process stood still"],
 )
-def test_the_next_request_waits_for_a_multiple_of_the_real_work(monkeypatch, wall_s, cpu_s, rest_s):
+def test_the_next_request_waits_for_a_multiple_of_the_real_work(
+    monkeypatch, wall_s, cpu_s, rest_s
+):
     async def sleep(seconds):
         clock.wall_s += max(0, seconds)
 
