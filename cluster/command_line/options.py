@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import re
 from collections.abc import Callable
@@ -44,6 +45,15 @@ class GenesisPath(UserPath):
         names = sorted(path.stem for path in GENESIS_FILES.glob("*.json"))
         found = [CompletionItem(name) for name in names if name.startswith(incomplete)]
         return found + super().shell_complete(ctx, param, incomplete)
+
+
+class NumberRange(click.FloatRange):
+    """A number within bounds. click's own range lets `nan` pass, which is neither too small nor too large."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        if math.isnan(number := super().convert(value, param, ctx)):
+            self.fail(f"{value} is not a number", param, ctx)
+        return number
 
 
 data_dir_option: Final = click.option(

@@ -16,7 +16,7 @@ from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 
 from cluster.command_line.command import Command
-from cluster.command_line.options import UserPath
+from cluster.command_line.options import NumberRange, UserPath
 from cluster.command_line.private_keys import Password, parse_key, password_option, read_key
 from cluster.commands.loadtest.options import (
     backlog_option,
@@ -57,7 +57,7 @@ MNEMONIC_ACCOUNTS: Final = 10
 @probes_option
 @click.option(
     "--poll-ms",
-    type=click.FloatRange(1, 1_000),
+    type=NumberRange(1, 1_000),
     default=3,
     help="Time between two requests for the receipt of such a transaction.",
 )

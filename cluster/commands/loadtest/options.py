@@ -8,6 +8,7 @@ from typing import Any, Final
 import click
 
 from cluster.access.rpc_client import CALLS_PER_BATCH
+from cluster.command_line.options import NumberRange
 
 Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 
@@ -61,7 +62,7 @@ kind_option: Final = click.option(
 )
 timeout_option: Final = click.option(
     "--timeout-s",
-    type=click.FloatRange(1, 3_600),
+    type=NumberRange(1, 3_600),
     default=120,
     help="Stop a load after this time.",
 )

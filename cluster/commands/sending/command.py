@@ -17,7 +17,7 @@ from rich.table import Table
 
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command, NotTried
-from cluster.command_line.options import UserPath
+from cluster.command_line.options import NumberRange, UserPath
 from cluster.command_line.private_keys import (
     PROMPT,
     Password,
@@ -87,7 +87,7 @@ VARIABLE: Final = "QUARKPARSEC_PRIVATE_KEY"
 )
 @click.option(
     "--timeout-s",
-    type=click.FloatRange(0.1, 3_600),
+    type=NumberRange(0.1, 3_600),
     default=60,
     help="Seconds to wait for the receipt.",
 )

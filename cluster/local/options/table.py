@@ -16,7 +16,15 @@ import click
 from msgspec import UNSET
 
 from cluster.command_line.command import Option, Switch
-from cluster.command_line.options import Account, BlockHash, GenesisPath, Names, Url, UserPath
+from cluster.command_line.options import (
+    Account,
+    BlockHash,
+    GenesisPath,
+    Names,
+    NumberRange,
+    Url,
+    UserPath,
+)
 from cluster.configuration.cluster_file import GATEWAY_PROCESSES_MAX, Algorithm, ClusterConfig
 from cluster.limits import START_TIMEOUT_MS
 from cluster.local.directory.shape import ADMIN_PORT, LOOPBACK
@@ -161,7 +169,7 @@ _TABLE: Final = {
         _row(
             "--start-timeout-s",
             "Seconds to wait for a start that makes no progress.",
-            type=click.FloatRange(1),
+            type=NumberRange(1),
             default=START_TIMEOUT_MS / 1000,
         ),
     ],

@@ -12,6 +12,7 @@ from benchmarks.local_cluster import running_cluster
 from benchmarks.options import count_option, shards_option, slaves_option
 from benchmarks.reshard.measuring import Doubling, ReshardPlan, measure
 from benchmarks.results import Results, benchmark
+from cluster.command_line.options import NumberRange
 from cluster.commands.loadtest.options import (
     backlog_option,
     cross_shard_option,
@@ -31,16 +32,16 @@ RATIO_MAX: Final = 3.0
 @cross_shard_option(20)
 @backlog_option(1_000)
 @click.option(
-    "--normal-s", type=click.FloatRange(1), default=10, help="Time to measure before each split."
+    "--normal-s", type=NumberRange(1), default=10, help="Time to measure before each split."
 )
 @click.option(
     "--settle-s",
-    type=click.FloatRange(0),
+    type=NumberRange(0),
     default=10,
     help="Time to wait after each sweep before measuring the databases.",
 )
 @click.option(
-    "--timeout-s", type=click.FloatRange(1), default=1_800, help="Stop if a sweep takes longer."
+    "--timeout-s", type=NumberRange(1), default=1_800, help="Stop if a sweep takes longer."
 )
 def reshard(
     results: Results, accounts: int, shards: int, slaves: int, times: int, **plan: Any

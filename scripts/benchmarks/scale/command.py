@@ -20,7 +20,7 @@ from benchmarks.scale.check import CASES, Checked, check
 from benchmarks.scale.model import Modelled, Setting
 from benchmarks.scale.running import run_all
 from cluster import ROOT
-from cluster.command_line.options import UserPath
+from cluster.command_line.options import NumberRange, UserPath
 from quarkparsec.limits import SHARDS_MAX
 
 SIZES: Final = [2**power for power in range(SHARDS_MAX.bit_length())]
@@ -77,7 +77,7 @@ class Sizing(NamedTuple):
 @count_option("--epochs", 8, "epochs that count")
 @click.option(
     "--round-trip-ms",
-    type=click.FloatRange(0, 500),
+    type=NumberRange(0, 500),
     default=ROUND_TRIP_MS,
     help="Between any two processes.",
 )
