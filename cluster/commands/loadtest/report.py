@@ -113,7 +113,7 @@ def render(report: LoadReport) -> RenderableType:
     table.add_row("latency, idle", _latency(report.idle))
     table.add_row("latency, under load", _latency(report.loaded))
     if report.waits:
-        table.add_row("longest wait for a block", f"{report.waits.max_ms:,.0f} ms")
+        table.add_row("longest wait of a transaction", f"{report.waits.max_ms:,.0f} ms")
     table.add_row("result", _verdict(report))
     return Group(table, *_remarks(report))
 
@@ -128,12 +128,14 @@ def _latency(latency: Latency | None) -> str:
 def _verdict(report: LoadReport) -> str:
     if report.is_flawless:
         return "[green]all transactions succeeded, all nonces are correct[/green]"
-    lost = report.accepted - report.committed
-    refused = report.transactions - report.accepted - report.skipped
-    return (
-        f"[red]{lost} accepted but not committed, {report.failed} failed, "
-        f"{report.wrong_nonces} wrong nonces, {refused} not accepted, {report.skipped} not sent[/red]"
-    )
+    counts = {
+        "accepted but not seen in a block": report.accepted - report.committed,
+        "failed": report.failed,
+        "wrong nonces": report.wrong_nonces,
+        "refused or unanswered": report.transactions - report.accepted - report.skipped,
+        "not sent": report.skipped,
+    }
+    return f"[red]{', '.join(f'{count:,} {what}' for what, count in counts.items())}[/red]"
 
 
 def _remarks(report: LoadReport) -> list[str]:

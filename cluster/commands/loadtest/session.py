@@ -58,8 +58,11 @@ async def send_load(
 ) -> LoadReport:
     """Send a prepared load, and check its receipts and nonces. Raises Unavailable if the node is away for that."""
     measured = await _measure(client, plan, load, progress)
-    seen = f"{len(measured.tally.committed):,} of {measured.tally.total:,} transactions were seen in blocks"
-    with _explained(f"{seen}, but their receipts and nonces can't be checked"):
+    tally = measured.tally
+    sent = f"{tally.total - tally.unsent:,} were sent"
+    seen = f"{len(tally.committed):,} of {tally.total:,} transactions were seen in blocks"
+    details = "; ".join((sent, *tally.errors))
+    with _explained(f"{seen}, but their receipts and nonces can't be checked ({details})"):
         return await _report(client, plan, found, load, measured)
 
 
