@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import time
 from pathlib import Path
 from typing import Any, Final
@@ -30,12 +31,13 @@ def main(resume: bool, data_dir: Path) -> None:
     """
     done = set_paused(data_dir, not resume)
     if resume:
-        click.echo("This cluster isn't paused any more.")
+        click.echo(f"The cluster in {data_dir} isn't paused now.")
         return
     click.echo(f"Paused at {_block(done['head'])}")
     for each in done["signed"]:
         click.echo(f"{each['address']} has last signed {_block(each)}")
-    click.echo("Nothing more is imported or signed until `quarkparsec pause --resume`.")
+    command = f"quarkparsec pause --resume --data-dir {shlex.quote(str(data_dir))}"
+    click.echo(f"Nothing more is imported or signed until `{command}`.")
 
 
 def set_paused(data_dir: Path, is_paused: bool) -> Any:

@@ -175,7 +175,7 @@ def test_what_commands_have_changed_comes_from_the_chain_also_after_a_stop(tmp_p
     ):
         assert settings(first)["max-shards"] == (2, "flag")
         for line in ("pause", "pause --resume"):
-            said(second, line)
+            assert str(second) in said(second, line)
             assert settings(second)["follow"] == ([old.url], "flag")
         for line in (
             "autopilot pause --max-shards 4",
