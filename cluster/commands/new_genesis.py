@@ -207,7 +207,7 @@ def main(base: Path, output: Path, shards: int | None, faucet: bool, **options: 
     add_role_contracts(fields, options, recipient_of(key) if faucet else None)
     if faucet and fields.get("senders"):
         fields["senders"] = edited(fields["senders"], [[data(recipient_of(key))]])
-    of_coinbase = _choose_coinbase(fields, options["coinbase"], gifts)
+    of_coinbase = _choose_coinbase(fields, options["coinbase"], gifts, has_faucet=faucet)
     text = encode_file(fields)
     genesis = parse_genesis(text)
     check_timestamp(genesis, "choose another with --timestamp")
@@ -359,7 +359,9 @@ def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:
         fields["base_fee"] = "0x0"
 
 
-def _choose_coinbase(fields: dict[str, Any], wanted: Recipient | None, gifts: list[Gift]) -> str:
+def _choose_coinbase(
+    fields: dict[str, Any], wanted: Recipient | None, gifts: list[Gift], *, has_faucet: bool
+) -> str:
     """Tips that go to a placeholder are lost. So without a real coinbase, an account with ether gets them.
 
     Returns a remark for an account that the user hasn't named.
@@ -376,8 +378,9 @@ def _choose_coinbase(fields: dict[str, Any], wanted: Recipient | None, gifts: li
         )
         found = (read_long_address(name).recipient for name in users)
         senders = map(read_checked_address, map(str.lower, fields.get("senders") or ()))
+        first_gift = "the faucet" if has_faucet else "the first account that was funded"
         for first, text in (
-            (gifts[0][0] if gifts else None, "the first account that was funded"),
+            (gifts[0][0] if gifts else None, first_gift),
             (next(found, None), "the first account with ether that the base file lists"),
             (next(senders, None), "one of the allowed senders"),
         ):

@@ -116,6 +116,7 @@ def test_a_faucet_has_money_a_private_key_and_the_permission_to_send(tmp_path):
     path = tmp_path / "mine.faucet.key"
     payer = recipient_of(bytes.fromhex(path.read_text()[2:]))
     assert genesis.alloc.entries[payer].balance == 10**27
+    assert f"tips go to 0x{payer.hex()}, the faucet;" in said.lower()
     assert (len(genesis.permissions.senders), payer in genesis.permissions.senders) == (3, True)
     assert (path.stat().st_mode & 0o077, path.read_text().strip() in said) == (0, False)
 
