@@ -33,7 +33,7 @@ SOURCES: Final = {
     ),
     "growth": Source("--load swaps --jobs 1", {"growth": PagePart()}),
     "against-anvil": Source(
-        "--rounds 3 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
+        "--rounds 5 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
         {
             "throughput": PagePart(
                 ("CPU", "rates"), ("anvil", "longest wait, ms", "eth_getBalance", "eth_call")
@@ -42,18 +42,18 @@ SOURCES: Final = {
     ),
     "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),
     "gas": Source("--slowest 8", {"gas": PagePart(without=("", "ns/gas", "error"))}),
-    "distant": Source("--transactions 300", {"distant": PagePart()}),
-    "handover": Source("", {"handover": PagePart()}),
+    "distant": Source("--rounds 3 --transactions 300 --probes 5", {"distant": PagePart()}),
+    "handover": Source("--payments 50", {"handover": PagePart()}),
     "cross-shard": Source(
-        "--probes 0 --only shares --only hot-spots",
+        "--rounds 5 --probes 0 --only shares --only hot-spots",
         {
             "shares": PagePart(("payments",), ("committed/s", "p50 / p99, ms")),
             "hot-spots": PagePart(("hot",), ("of the first rate", "p50 / p99, ms")),
         },
     ),
     "replication": Source(
-        "--runs 1 --losses 2 --transactions 5000",
-        {"replication": PagePart(without=("committed/s", "p50, ms"))},  # two losses have no median
+        "--runs 3 --losses 3 --transactions 5000",
+        {"replication": PagePart(without=("committed/s",))},
     ),
     "reshard": Source(
         "--accounts 20000 --transactions 120000 --normal-s 3 --settle-s 0",
@@ -70,7 +70,7 @@ SOURCES: Final = {
     "development": Source("--rounds 3 --steps 50", {"development": PagePart()}),
     "disk": Source("--shards 4", {"disk": PagePart()}),
     "network": Source(
-        "--rounds 1 --transactions 5000 --blocks 60",
+        "--rounds 3 --transactions 5000 --blocks 60",
         {
             "network": PagePart(
                 without=("CPU of the producer for a payment, µs", "CPU of the follower, µs", "µs")
