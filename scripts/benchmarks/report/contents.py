@@ -92,7 +92,7 @@ SOURCES: Final = {
 """In the order in which they run."""
 
 SLOW: Final = ("growth", "index", "aged")
-"""What the report runs only if it is asked to. Together they take longer than all others."""
+"""What the report runs only if it is asked to."""
 
 PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)
 
