@@ -113,7 +113,7 @@ def render(report: LoadReport) -> RenderableType:
     table.add_row("latency, idle", _latency(report.idle))
     table.add_row("latency, under load", _latency(report.loaded))
     if report.waits:
-        table.add_row("longest wait of a transaction", f"{report.waits.max_ms:,.0f} ms")
+        table.add_row("longest wait for a block", f"{report.waits.max_ms:,.0f} ms")
     table.add_row("result", _verdict(report))
     return Group(table, *_remarks(report))
 
