@@ -31,8 +31,9 @@ RESULT_BYTES_MAX: Final = 30_000_000
 """The logs or traces of one request. They fit in a frame between processes and, together with the answer that is made
 of them, in one client's half of a gateway's memory for large answers."""
 
-WAIT_MS_MIN: Final = 8_000
-"""How long a call or a trace may take in all, however little it may compute: the cores may be busy."""
+WAIT_MS_MIN: Final = 24_000
+"""How long a call or a trace may take in all, however little it may compute: the cores may be busy. It leaves time to
+answer within the 30 s that an HTTP request has, as in geth."""
 
 _COUNT_MAX: Final = 10**9
 _BYTES: Final = {
@@ -292,14 +293,14 @@ class Limits(msgspec.Struct, frozen=True):
     def call_wait_ms(self) -> int:
         """How long a call may take in all, with waiting for a core and for the state of other shards.
 
-        A sandbox that shares a core with a busy process gets a quarter of it.
+        A sandbox that shares a core with three or four busy processes gets about a twelfth of it.
         """
-        return max(WAIT_MS_MIN, 4 * self.call_time_ms)
+        return max(WAIT_MS_MIN, 12 * self.call_time_ms)
 
     @property
     def trace_wait_ms(self) -> int:
         """How long a trace may take in all."""
-        return max(WAIT_MS_MIN, self.trace_time_ms * 8 // 5)
+        return max(WAIT_MS_MIN, self.trace_time_ms * 24 // 5)
 
     @property
     def extra_wait_ms(self) -> int:

@@ -64,12 +64,17 @@ def test_every_field_has_a_name_and_its_default_reads_back() -> None:
     assert read_limits({name: DEFAULT_LIMITS.written(name) for name in TABLE}) == DEFAULT_LIMITS
 
 
+def test_a_call_that_gets_a_twelfth_of_a_core_can_use_all_its_computing_time() -> None:
+    for limits in (DEFAULT_LIMITS, Limits(call_time_ms=30_000)):
+        assert limits.call_wait_ms / 12 >= limits.call_time_ms
+
+
 def test_the_waits_grow_with_the_timeouts_and_never_shrink() -> None:
     assert (
         DEFAULT_LIMITS.extra_wait_ms == Limits(call_time_ms=1, trace_time_ms=1).extra_wait_ms == 0
     )
-    assert Limits(call_time_ms=30_000).extra_wait_ms == 112_000
-    assert Limits(trace_time_ms=60_000).extra_wait_ms == 88_000
+    assert Limits(call_time_ms=30_000).extra_wait_ms == 336_000
+    assert Limits(trace_time_ms=60_000).extra_wait_ms == 264_000
 
 
 @pytest.mark.parametrize("shards", [1, 4, 5, 64])

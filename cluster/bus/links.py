@@ -12,7 +12,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Final, NamedTuple
 
 from cluster.bus.connection import Connection, Credentials, stay_connected
-from cluster.limits import REQUEST_TIMEOUT_MS
+from cluster.limits import CALL_TIMEOUT_MS, REQUEST_TIMEOUT_MS
 from cluster.runtime.driver import now_ms
 from quarkparsec.calls.messages import SandboxQuery
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -32,8 +32,9 @@ def _usual_timeout_ms(_: Message) -> int:
 
 def timeout_ms_of(limits: Limits, message: Message) -> int:
     """How long a slave may take for its answer. The operator may allow calls and traces more than usual."""
-    is_long = limits.extra_wait_ms and isinstance(message, SandboxQuery)
-    return REQUEST_TIMEOUT_MS + (limits.extra_wait_ms if is_long else 0)
+    if isinstance(message, SandboxQuery):
+        return CALL_TIMEOUT_MS + limits.extra_wait_ms
+    return REQUEST_TIMEOUT_MS
 
 
 class PeerLink:

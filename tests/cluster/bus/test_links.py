@@ -8,12 +8,15 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from cluster.bus.connection import connect
-from cluster.bus.links import PeerLink
+from cluster.bus.links import PeerLink, timeout_ms_of
+from cluster.limits import CALL_GRACE_MS, HTTP_RESPONSE_TIMEOUT_MS, REQUEST_TIMEOUT_MS
 from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.operator_limits import Limits
 from quarkparsec.wire.queries import Nothing
 from quarkparsec.wire.root_queries import Follow
 from quarkparsec.wire.session import Peer, Role
 from tests.cluster.bus.peers import LOOPBACK, Recorder, credentials, listening
+from tests.cluster.sandboxed import SEVEN, creation
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
 
@@ -66,3 +69,12 @@ def test_another_process_at_the_slaves_address_is_disconnected(other: Peer) -> N
             await link.request(Nothing())
 
     between(other, scene)
+
+
+@pytest.mark.parametrize("limits", [{}, {"call_time_ms": 30_000}, {"trace_time_ms": 60_000}])
+def test_a_late_call_is_ended_by_its_slave_before_the_link_or_http_give_up(limits) -> None:
+    limits = Limits(**limits)
+    slave_ms = max(limits.call_wait_ms, limits.trace_wait_ms) + CALL_GRACE_MS
+    http_ms = HTTP_RESPONSE_TIMEOUT_MS + limits.extra_wait_ms
+    assert slave_ms + CALL_GRACE_MS < timeout_ms_of(limits, creation(SEVEN)) < http_ms
+    assert timeout_ms_of(limits, Follow()) == REQUEST_TIMEOUT_MS

@@ -212,7 +212,7 @@ def test_the_limits_reach_the_slaves_and_the_gateway_waits_for_them(
         async with running(identity) as (router, admission):
             _, refused = await admission.submit([typed(key=ALICE, nonce=each) for each in (5, 6)])
             assert str(refused) == "txpool is full; the node's --txpool.globalqueue is 1"
-            monkeypatch.setattr("cluster.bus.links.REQUEST_TIMEOUT_MS", 0)
+            monkeypatch.setattr("cluster.bus.links.CALL_TIMEOUT_MS", 0)
             node, endless = (
                 ClusterNode(identity, router, admission, "test"),
                 CallMessage(WHO, PLACED, Gas(0)),

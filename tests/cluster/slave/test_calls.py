@@ -98,7 +98,7 @@ def without_time_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     """Calls for a silent shard never end, and no speed of the machine makes another call a long one."""
     monkeypatch.setattr(sandbox_module, "ASKING_TIMEOUT_MS", HOUR_MS)
     monkeypatch.setattr(sandbox_module, "LONG_COMPUTING_MS", HOUR_MS)
-    monkeypatch.setattr(links, "REQUEST_TIMEOUT_MS", HOUR_MS)
+    monkeypatch.setattr(links, "CALL_TIMEOUT_MS", HOUR_MS)
     monkeypatch.setattr(sandbox_module.DutyCycle, "rest_ms", lambda *_: 0)
     monkeypatch.setattr(calls_module, "wait_ms_of", lambda *_: HOUR_MS)
 
@@ -132,7 +132,7 @@ def test_a_call_that_gets_no_turn_in_time_is_told_why(monkeypatch: pytest.Monkey
         ]
         await asyncio.sleep(0)
         with monkeypatch.context() as patch:
-            patch.setattr(links, "REQUEST_TIMEOUT_MS", CALL_GRACE_MS + 50)
+            patch.setattr(links, "CALL_TIMEOUT_MS", CALL_GRACE_MS + 50)
             with pytest.raises(Unavailable, match="the cores are busy"):
                 await calls.handle(shard, creation(READS_FAR, "greedy"))
         assert not any(task.done() for task in stuck)
