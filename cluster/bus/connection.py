@@ -167,7 +167,7 @@ class Connection(asyncio.Protocol):
     async def request(self, message: Message, timeout_ms: int = REQUEST_TIMEOUT_MS) -> Message:
         """Send a request and wait for its answer. Raises the peer's error, or Unavailable."""
         if self._transport is None or self.lost.is_set():
-            raise Unavailable("the connection is closed")
+            raise Unavailable(f"the connection to {self._peer_name} is closed")
         request_id, answer = self._requests.add(timeout_ms)
         waiting = self._requests.waiting
         try:
@@ -181,7 +181,7 @@ class Connection(asyncio.Protocol):
     def close(self) -> None:
         """Close the connection at once. Unsent messages are dropped."""
         if self._transport is None:
-            self._requests.close()  # it was never made, so it won't be lost
+            self._requests.close(self._peer_name)  # it was never made, so it won't be lost
         else:
             self._flush()
             self._transport.abort()
@@ -221,7 +221,7 @@ class Connection(asyncio.Protocol):
         self._cancel_timer()
         for task in self._answers.values():
             task.cancel()
-        self._requests.close()
+        self._requests.close(self._peer_name)
         if self.is_open:
             self._handler.closed(self)
         elif not self.ready.done():
@@ -229,6 +229,10 @@ class Connection(asyncio.Protocol):
             self.ready.exception()  # otherwise asyncio complains if nothing awaits it
 
     # --- within
+
+    @property
+    def _peer_name(self) -> str:
+        return self.peer.name if self.is_open else "a peer"
 
     def _give_up(self, request_id: int, timeout_ms: int) -> None:
         """Fail a request that wasn't answered in time, and withdraw it."""

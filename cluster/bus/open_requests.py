@@ -49,13 +49,13 @@ class OpenRequests:
         if found is not None and not found[0].done():
             found[0].set_result(message)
 
-    def close(self) -> None:
-        """Fail all requests: the connection was lost."""
+    def close(self, peer: str) -> None:
+        """Fail all requests: the connection to `peer` was lost."""
         self._wake_at(math.inf)
         self._give_up = None  # or a cycle keeps the connection and its buffers
         for answer, _, _ in self.waiting.values():
             if not answer.done():
-                answer.set_exception(Unavailable("the connection was lost"))
+                answer.set_exception(Unavailable(f"the connection to {peer} was lost"))
 
     def _wake_at(self, time_s: float) -> None:
         if self._timer is not None:

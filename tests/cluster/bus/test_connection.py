@@ -226,9 +226,9 @@ def test_requests_fail_when_the_connection_is_lost() -> None:
             waiting = asyncio.create_task(connection.request(Follow()))
             await service.met()
             service.connections[0].close()
-            with pytest.raises(Unavailable, match="lost"):
+            with pytest.raises(Unavailable, match="the connection to master was lost"):
                 await waiting
-            with pytest.raises(Unavailable, match="closed"):
+            with pytest.raises(Unavailable, match="the connection to master is closed"):
                 await connection.request(Follow())
             connection.notify(Nothing())  # dropped
             assert service.gone == service.connections
