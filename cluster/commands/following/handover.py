@@ -15,7 +15,7 @@ from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, Url, UserPath, data_dir_option
 from cluster.command_line.private_keys import password_option, read_key
-from cluster.commands.following.pause import set_paused
+from cluster.commands.following.pause import resume_command, set_paused
 from cluster.commands.members.approving import expires_option, read_signature, write_proposal
 from cluster.commands.members.consequences import next_rules
 from cluster.commands.members.options import edited_members, member_edits
@@ -38,7 +38,7 @@ _POLL_S: Final = 0.1
 
 _PAUSED: Final = (
     "This cluster is paused until then, so the message stays the same. Each member must run `quarkparsec pause`, "
-    "too, and sign only if it has signed no later block. To give up, run `quarkparsec pause --resume`."
+    "too, and sign only if it has signed no later block. To give up, run `{resume}`."
 )
 
 
@@ -236,7 +236,9 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
         who = (
             counted(int(rules["threshold"], 16), "member") if rules.get("members") else "The owner"
         )
-        state = _PAUSED if status["network"].get("paused") else "Nothing was changed."
+        state = "Nothing was changed."
+        if status["network"].get("paused"):
+            state = _PAUSED.format(resume=resume_command(data_dir))
         click.echo(
             f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
             f"Then run this command again, with the same options and --signature. {state}"

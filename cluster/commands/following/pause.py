@@ -36,8 +36,12 @@ def main(resume: bool, data_dir: Path) -> None:
     click.echo(f"Paused at {_block(done['head'])}")
     for each in done["signed"]:
         click.echo(f"{each['address']} has last signed {_block(each)}")
-    command = f"quarkparsec pause --resume --data-dir {shlex.quote(str(data_dir))}"
-    click.echo(f"Nothing more is imported or signed until `{command}`.")
+    click.echo(f"Nothing more is imported or signed until `{resume_command(data_dir)}`.")
+
+
+def resume_command(data_dir: Path) -> str:
+    """What to type to let this cluster go on."""
+    return f"quarkparsec pause --resume --data-dir {shlex.quote(str(data_dir))}"
 
 
 def set_paused(data_dir: Path, is_paused: bool) -> Any:

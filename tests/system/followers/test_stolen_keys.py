@@ -85,6 +85,7 @@ def test_members_replace_a_key_and_then_a_producer_that_goes_on(tmp_path):
             head = catch_up(member, producer)
             give_key(member, "a")
             _, said = Operator(member).run_script("handover", "--appoint", "--force")
+            assert f"pause --resume --data-dir {member.data_dir}`" in said
             pay_at(producer, 2)
             signed = signatures(re.search("QuarkParsec chain.*", said)[0], "a")
             assert f"from block {head + 1} on" in succeeds(member, "handover", "--force", *signed)
