@@ -21,7 +21,7 @@ from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
 from benchmarks.soak.samples import CACHE_SIZE
 from cluster.access.rpc_client import Call
 from cluster.commands.operating.diagnosis import diagnose
-from cluster.configuration.cluster_file import load_config
+from cluster.configuration.cluster_file import CONFIG_FILE, load_config
 from cluster.following.keys import add_key
 from cluster.master.etcd import load_access
 from quarkparsec.codec.quantities import data
@@ -66,7 +66,7 @@ class Consortium:
             shutil.copy(self._home(first) / "cluster.tgz", self._home(host))
         await self._boot_all(PRODUCERS)
         data_dir = self._home(first) / "data"
-        if etcd := load_config(data_dir / "cluster.json").etcd:
+        if etcd := load_config(data_dir / CONFIG_FILE).etcd:
             await asyncio.to_thread(warm_up, load_access(data_dir, etcd))
         await self._boot_all(MEMBERS)
         for host in MEMBERS:
