@@ -40,7 +40,7 @@ REQUEST_TIMEOUT_MS: Final = 10_000
 """A process that doesn't answer a request within this time is considered lost."""
 
 CALL_TIMEOUT_MS: Final = 26_000
-"""The same for a call or a trace, whose slave gives up first and says why. A slave that hangs is found by its silence."""
+"""The same for a call or a trace. Its slave gives up first, and says why; one that hangs is found by its silence."""
 
 RECONNECT_DELAY_MS: Final = 200
 """Between two attempts to reach a process that is down. A restart takes about a second."""
