@@ -101,9 +101,8 @@ def show(
     results.flaws.extend(ledger.flaws())
     if len(samples) > PARTS:
         done = f"{ledger.committed:,} transactions and {visitors.reads:,} reads"
-        show_levels(
-            results, f"{done} in {samples[-1].at_s:,.0f} s", samples, had_faults=had_faults
-        )
+        title = f"{done} in {samples[-1].at_s:,.0f} s"
+        show_levels(results, title, samples, visitors.per_s, had_faults=had_faults)
 
 
 def by_quarter(values: Sequence[float]) -> list[float]:
@@ -118,12 +117,18 @@ def is_flat(quarters: Sequence[float], slack: float) -> bool:
 
 
 def show_levels(
-    results: Results, title: str, samples: Sequence[Sample], *, had_faults: bool = False
+    results: Results,
+    title: str,
+    samples: Sequence[Sample],
+    sent_per_s: int,
+    *,
+    had_faults: bool = False,
 ) -> None:
     """Print each quarter's rate, and the levels at its end. One that isn't flat is a miss.
 
     The last quarter is compared with the third. After faults, it is compared with all others, because levels rise
-    and fall with the number of shards that a host leads.
+    and fall with the number of shards that a host leads. Its rate is compared with the load's, because a quarter that
+    catches up after a delay has more than any other can.
     """
     first = 0 if had_faults else 2
     steps = [
@@ -132,7 +137,7 @@ def show_levels(
     ]
     rates = [count / seconds for count, seconds, _ in steps]
     costs = [US_PER_S * cpu_s / max(1, count) for count, _, cpu_s in steps]
-    lines = {"committed/s": (rates, rates[-1] >= (1 - GROWTH_MAX) * max(rates[:-1]))}
+    lines = {"committed/s": (rates, rates[-1] >= (1 - GROWTH_MAX) * sent_per_s)}
     for name in sorted({name for each in samples for name in each.memory_mib}):
         memory = by_quarter([each.memory_mib.get(name, 0) for each in samples[1:]])
         files = by_quarter([each.open_files.get(name, 0) for each in samples[1:]])

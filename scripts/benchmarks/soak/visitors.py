@@ -38,9 +38,9 @@ class Visitors:
     def __init__(self, send: SendBatch, ledger: Ledger, traffic: Traffic, per_s: int) -> None:
         self.reads = 0
         self.ledger: Final = ledger
+        self.per_s: Final = per_s
         self._send_batch: Final = send
         self._traffic: Final = traffic
-        self._per_s: Final = per_s
         self._next_block = 1
 
     async def run(self, seconds: int) -> None:
@@ -49,12 +49,12 @@ class Visitors:
         async with asyncio.TaskGroup() as polls:  # their answers wait for the next block
             for second in range(seconds):
                 await asyncio.sleep(began + second - time.monotonic())
-                orders = [self._traffic.next() for _ in range(self._per_s)]
+                orders = [self._traffic.next() for _ in range(self.per_s)]
                 await asyncio.gather(self._read_blocks(), self._read_as_wallets(orders[-WALLETS:]))
                 for at in range(0, len(orders), CALLS_PER_BATCH):
                     first = await self._send(orders[at : at + CALLS_PER_BATCH], began + second)
                     polls.create_task(self._read([("eth_getTransactionReceipt", [first])]))
-                if len(self.ledger.waiting) > BACKLOG_S_MAX * self._per_s:
+                if len(self.ledger.waiting) > BACKLOG_S_MAX * self.per_s:
                     raise Unavailable(
                         "the chain doesn't keep up; if all cores are busy, lower --rate"
                     )

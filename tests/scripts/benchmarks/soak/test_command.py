@@ -22,7 +22,7 @@ def misses_of(memory_mib=lambda _: 300, files=lambda _: 40, committed=lambda at:
         Sample(at, committed(at), at / 10, {}, {"slave": memory_mib(at)}, {"slave": files(at)})
         for at in range(121)
     ]
-    show_levels(results, "a run", samples, **run)
+    show_levels(results, "a run", samples, 100, **run)
     return results.misses
 
 
@@ -37,6 +37,11 @@ def test_what_keeps_growing_or_falling_is_named():
     assert misses_of(committed=lambda at: 100 * at - 10 * max(at - 90, 0)) == [
         "not flat: committed/s"
     ]
+
+
+def test_the_rate_must_be_that_of_the_load_whatever_earlier_quarters_had():
+    assert misses_of(committed=lambda at: 100 * at - 1_000 * (20 < at < 40)) == []
+    assert misses_of(committed=lambda at: 90 * at) == ["not flat: committed/s"]
 
 
 def test_an_early_peak_excuses_a_later_rise_only_after_faults():
