@@ -39,7 +39,7 @@ HANDSHAKES_MAX: Final = 128
 REQUEST_TIMEOUT_MS: Final = 10_000
 """A process that doesn't answer a request within this time is considered lost."""
 
-CALL_TIMEOUT_MS: Final = 26_000
+CALL_TIMEOUT_MS: Final = 28_000
 """The same for a call or a trace. Its slave gives up first, and says why; one that hangs is found by its silence."""
 
 RECONNECT_DELAY_MS: Final = 200

@@ -18,7 +18,7 @@ from time import monotonic, process_time
 from typing import TYPE_CHECKING, Final
 
 from cluster.bus.links import timeout_ms_of
-from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, SANDBOXES_MAX
+from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, SANDBOXES_MAX, SILENCE_MS
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_on
 from quarkparsec.calls.fair_queue import FairQueue
@@ -118,8 +118,8 @@ class Calls:
         """Answer from the state of the requested epoch. Raises the sandbox's errors, and Unavailable."""
         limits = self._chain.limits
         time_ms = wait_ms_of(query, limits) + CALL_GRACE_MS
-        # Just before the gateway gives up, which would blame the slave.
-        last_ms = _now_ms() + timeout_ms_of(limits, query) - CALL_GRACE_MS
+        # Before the gateway gives up, which would blame the slave. On busy cores, messages take seconds.
+        last_ms = _now_ms() + timeout_ms_of(limits, query) - SILENCE_MS
         await shard.reached(query.environment.epoch)
         if isinstance(query, ReadOnlyCall) and (
             small := await self._on_loop.answer(shard.store, query)

@@ -9,7 +9,7 @@ import pytest
 
 from cluster.bus.connection import connect
 from cluster.bus.links import PeerLink, timeout_ms_of
-from cluster.limits import CALL_GRACE_MS, HTTP_RESPONSE_TIMEOUT_MS, REQUEST_TIMEOUT_MS
+from cluster.limits import CALL_GRACE_MS, HTTP_RESPONSE_TIMEOUT_MS, REQUEST_TIMEOUT_MS, SILENCE_MS
 from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.operator_limits import Limits
 from quarkparsec.wire.queries import Nothing
@@ -76,5 +76,5 @@ def test_a_late_call_is_ended_by_its_slave_before_the_link_or_http_give_up(limit
     limits = Limits(**limits)
     slave_ms = max(limits.call_wait_ms, limits.trace_wait_ms) + CALL_GRACE_MS
     http_ms = HTTP_RESPONSE_TIMEOUT_MS + limits.extra_wait_ms
-    assert slave_ms + CALL_GRACE_MS < timeout_ms_of(limits, creation(SEVEN)) < http_ms
+    assert slave_ms + SILENCE_MS < timeout_ms_of(limits, creation(SEVEN)) < http_ms
     assert timeout_ms_of(limits, Follow()) == REQUEST_TIMEOUT_MS

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from cluster.bus import links
-from cluster.limits import CALL_GRACE_MS, SANDBOXES_MAX
+from cluster.limits import SANDBOXES_MAX, SILENCE_MS
 from cluster.slave import calls as calls_module
 from cluster.slave import sandbox as sandbox_module
 from cluster.slave.calls import Calls
@@ -132,7 +132,7 @@ def test_a_call_that_gets_no_turn_in_time_is_told_why(monkeypatch: pytest.Monkey
         ]
         await asyncio.sleep(0)
         with monkeypatch.context() as patch:
-            patch.setattr(links, "CALL_TIMEOUT_MS", CALL_GRACE_MS + 50)
+            patch.setattr(links, "CALL_TIMEOUT_MS", SILENCE_MS + 50)
             with pytest.raises(Unavailable, match="the cores are busy"):
                 await calls.handle(shard, creation(READS_FAR, "greedy"))
         assert not any(task.done() for task in stuck)
