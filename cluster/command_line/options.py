@@ -56,10 +56,12 @@ class NumberRange(click.FloatRange):
         return number
 
 
+DATA_DIR: Final = Path("data")
+
 data_dir_option: Final = click.option(
     "--data-dir",
     type=UserPath(),
-    default=Path("data"),
+    default=DATA_DIR,
     help="Data directory of the cluster.",
 )
 

@@ -44,9 +44,7 @@ from quarkparsec.wire.network import NetworkStatus, TenureStatus
 DOUBT_MS: Final = 3 * PAUSE_MS_MAX
 """How long an appointment waits for a proof at most. Each source is asked in that time."""
 
-PAUSED: Final = (
-    "its operator has paused it; `quarkparsec pause --resume` with its --data-dir lets it go on"
-)
+PAUSED: Final = "its operator has paused it; `quarkparsec pause --resume` lets it go on"
 BEFORE_ANCHOR: Final = "this cluster shows no blocks until it has the one of its --anchor"
 OTHER_HISTORY: Final = (
     "this cluster has another history than its --anchor; "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import shlex
 import sys
 import time
 from collections.abc import Mapping, Sequence
@@ -19,7 +20,7 @@ from rich.live import Live
 
 from cluster.access.rpc_client import RpcClient
 from cluster.command_line.command import Command
-from cluster.command_line.options import Url, data_dir_option
+from cluster.command_line.options import DATA_DIR, Url, data_dir_option
 from cluster.commands.operating.diagnosis import diagnose, warnings, weigh
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
@@ -87,6 +88,9 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
         click.echo(orjson.dumps(view | found, option=orjson.OPT_INDENT_2))
     else:
         Console(highlight=False).print(overview(view, problems, time.time()))
+        if not url and data_dir != DATA_DIR and any("quarkparsec " in it for it in problems):
+            # Typed as shown, their commands would go to another cluster.
+            click.echo(f"Commands for this cluster need --data-dir {shlex.quote(str(data_dir))}")
     if problems:
         sys.exit(exit_status.FAILED)
 

@@ -51,3 +51,28 @@ def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
     assert (shown.exit_code, as_json.exit_code) == (0, 0)
     assert ("More slaves wouldn't help" in shown.output) == (error is None)
     assert json.loads(as_json.output)["load"] == (None if error else load)
+
+
+@pytest.mark.parametrize(
+    ("folder", "problem", "is_named"),
+    [
+        ("my chain", "Run `quarkparsec rewind`.", True),
+        ("my chain", "A disk is full.", False),
+        ("data", "Run `quarkparsec rewind`.", False),
+    ],
+)
+def test_advice_to_run_a_command_names_an_unusual_data_directory(
+    folder, problem, is_named, monkeypatch
+):
+    view = Door(MemoryCluster()).request("qp_getCluster")
+
+    async def answer(_, method):
+        return view if method == "qp_getCluster" else None
+
+    monkeypatch.setattr(RpcClient, "call", answer)
+    monkeypatch.setattr(status, "_gateways", lambda _: ["http://127.0.0.1:1"])
+    monkeypatch.setattr(status, "diagnose", lambda *_: [problem])
+    result = CliRunner().invoke(status.main, ["--data-dir", folder])
+    assert (result.exit_code, problem in result.output) == (1, True)
+    assert ("need --data-dir" in result.output) == is_named
+    assert result.output.endswith("--data-dir 'my chain'\n") == is_named
