@@ -36,10 +36,7 @@ TAKEOVER_WAIT_S: Final = 30.0
 
 _POLL_S: Final = 0.1
 
-_PAUSED: Final = (
-    "This cluster is paused until then, so the message stays the same. Each member must run `quarkparsec pause`, "
-    "too, and sign only if it has signed no later block. To give up, run `{resume}`."
-)
+_MEMBERS_PAUSE: Final = "Each member must run `quarkparsec pause`, too, and sign only if it has signed no later block. "
 
 
 @click.command(
@@ -238,7 +235,9 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
         )
         state = "Nothing was changed."
         if status["network"].get("paused"):
-            state = _PAUSED.format(resume=resume_command(data_dir))
+            state = "This cluster is paused until then, so the message stays the same. "
+            state += _MEMBERS_PAUSE if rules.get("members") else ""
+            state += f"To give up, run `{resume_command(data_dir)}`."
         click.echo(
             f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
             f"Then run this command again, with the same options and --signature. {state}"
