@@ -36,8 +36,6 @@ TAKEOVER_WAIT_S: Final = 30.0
 
 _POLL_S: Final = 0.1
 
-_MEMBERS_PAUSE: Final = "Each member must run `quarkparsec pause`, too, and sign only if it has signed no later block. "
-
 
 @click.command(
     cls=Command,
@@ -236,7 +234,9 @@ def _appoint_at_head(data_dir: Path, options: Mapping[str, Any], *, yes: bool) -
         state = "Nothing was changed."
         if status["network"].get("paused"):
             state = "This cluster is paused until then, so the message stays the same. "
-            state += _MEMBERS_PAUSE if rules.get("members") else ""
+            if rules.get("members"):
+                state += "Each member must run `quarkparsec pause`, too, "
+                state += "and sign only if it has signed no later block. "
             state += f"To give up, run `{resume_command(data_dir)}`."
         click.echo(
             f"{who} must sign this message, for example with `cast wallet sign`:\n\n{text}\n\n"
