@@ -44,13 +44,19 @@ class Visitors:
         self._next_block = 1
 
     async def run(self, seconds: int) -> None:
-        """Visit for so long, and wait for the last receipts. After a delay, visits follow at once to catch up."""
-        began = time.monotonic()
+        """Visit for so long, and wait for the last receipts.
+
+        Visits that are over a second late only send, until they have caught up. Otherwise slow reads would lower the
+        rate, though the chain keeps up.
+        """
+        began, is_late = time.monotonic(), False
         async with asyncio.TaskGroup() as polls:  # their answers wait for the next block
             for second in range(seconds):
                 await asyncio.sleep(began + second - time.monotonic())
                 orders = [self._traffic.next() for _ in range(self.per_s)]
-                await asyncio.gather(self._read_blocks(), self._read_as_wallets(orders[-WALLETS:]))
+                if not is_late:
+                    wallets = self._read_as_wallets(orders[-WALLETS:])
+                    await asyncio.gather(self._read_blocks(), wallets)
                 for at in range(0, len(orders), CALLS_PER_BATCH):
                     first = await self._send(orders[at : at + CALLS_PER_BATCH], began + second)
                     polls.create_task(self._read([("eth_getTransactionReceipt", [first])]))
@@ -60,6 +66,7 @@ class Visitors:
                     )
                 if time.monotonic() > began + seconds:
                     break
+                is_late = time.monotonic() > began + second + 2
         end = time.monotonic() + DRAIN_S
         await self._read_blocks()
         while self.ledger.waiting and time.monotonic() < end:

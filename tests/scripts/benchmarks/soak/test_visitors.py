@@ -1,6 +1,7 @@
 """The visitors of a soak run find each planted fault of a node, and name it."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 from benchmarks.ordinary.keys import addresses
@@ -69,6 +70,22 @@ def test_a_planted_fault_is_named(bug, flaws, monkeypatch):
 def test_a_run_ends_once_too_much_waits(monkeypatch):
     monkeypatch.setattr(visitors, "BACKLOG_S_MAX", 0)
     assert "doesn't keep up" in visit(Node().send_batch, Ledger())[0]
+
+
+def test_slow_reads_do_not_lower_the_rate_of_transactions(monkeypatch):
+    node, ledger, asked = Node(), Ledger(), []
+    costs_s = {"eth_getTransactionCount": 3, "eth_sendRawTransaction": 0.5}
+
+    async def send_batch(calls):
+        asked.append(calls[0][0])
+        return await node.send_batch(calls)
+
+    clock = Mock(monotonic=lambda: sum(costs_s.get(method, 0) for method in asked))
+    monkeypatch.setattr(visitors, "time", clock)
+    traffic = Traffic(LOADS["pay"], 1, addresses(10))
+    asyncio.run(visitors.Visitors(send_batch, ledger, traffic, 2).run(5))
+    assert (ledger.committed, ledger.flaws()) == (10, [])
+    assert asked.count("eth_getTransactionCount") == 2
 
 
 def test_a_latest_block_before_one_that_another_gateway_has_named_is_a_flaw():
