@@ -40,7 +40,8 @@ REQUEST_TIMEOUT_MS: Final = 10_000
 """A process that doesn't answer a request within this time is considered lost."""
 
 CALL_TIMEOUT_MS: Final = 28_000
-"""The same for a call or a trace. Its slave gives up first, and says why; one that hangs is found by its silence."""
+"""How long a gateway waits for a call or a trace. The slave gives up first, and one that hangs is found by its
+silence."""
 
 RECONNECT_DELAY_MS: Final = 200
 """Between two attempts to reach a process that is down. A restart takes about a second."""
