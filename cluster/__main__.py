@@ -22,10 +22,12 @@ import click
 import uvloop
 
 from cluster.bus.identity import Identity, load_identity
+from cluster.bus.upkeep import report_disk_fault
 from cluster.command_line.command import Command, Group
 from cluster.command_line.progress import progress_to_launcher
 from cluster.configuration.cluster_file import load_config
 from cluster.disk.data_lock import LOCK_FILE, DataLock, slave_lock
+from cluster.disk.monitor import disk_monitor
 from cluster.disk.open_files import allow_open_files
 from cluster.limits import THREAD_STACK_BYTES
 from cluster.local.options.flags import log_options
@@ -233,6 +235,8 @@ def _run(
         if lock is not None:
             held.enter_context(DataLock(config.parent, lock)).share()
         identity = load_identity(config, progress_to_launcher())
+        if lock is not None and not identity.genesis.development:
+            disk_monitor.start(identity.folder / name, partial(report_disk_fault, identity, name))
         uvloop.run(_until_signal(identity, name, work))
 
 

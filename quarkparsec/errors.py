@@ -10,7 +10,8 @@
     │   └── TooManyResults   a search found more than one answer may hold
     ├── Unavailable          not now: a shard is away, a queue is full, a deadline has passed; a retry may help
     │   ├── PrunedHistory    a state so old is no longer kept, and won't come back
-    │   ├── DiskFull         the disk has no room; work resumes when it has
+    │   ├── DiskFault        the disk takes no writes; work resumes when it does
+    │   │   └── DiskFull     the disk has no room
     │   ├── ExecutionFault   this node has failed to run a transaction; that says nothing about the transaction
     │   └── Elsewhere        the shard has been split or moved: ask again where it is now
     └── Corrupt              the disk or a peer contradicts itself: the shard stops and serves nothing
@@ -80,7 +81,11 @@ class PrunedHistory(Unavailable):
     """The state of such an old epoch is no longer kept."""
 
 
-class DiskFull(Unavailable):
+class DiskFault(Unavailable):
+    """A disk refuses writes, or hangs. What it has stored isn't damaged."""
+
+
+class DiskFull(DiskFault):
     """A disk has no room left, or too little for new work."""
 
 

@@ -190,6 +190,9 @@ DORMANT_BLOCKS_MAX: Final = 256
 """A dormant shard gets a Commit for one in this many root blocks. So it never lacks more hashes than it can store in
 about a millisecond."""
 
+STALL_MS: Final = 10_000
+"""A disk or a process that has work, and gets no further for this long, has stalled. A failover then fits in 30 s."""
+
 RESEND_MS: Final = 1_000
 """A message without an answer is repeated after this time. Messages are lost only when a connection breaks, so there
 is no hurry."""

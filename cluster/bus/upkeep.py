@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from pathlib import Path
 from typing import Final
 
-from cluster.bus.connection import Connection
-from cluster.disk.free_space import free_bytes
+from cluster.bus.connection import Connection, stay_connected
+from cluster.bus.identity import Identity
+from cluster.disk.free_space import DISK_RESERVE_BYTES, free_bytes
 from cluster.disk.last_backup import last_backup_s
+from cluster.disk.monitor import disk_monitor
+from cluster.limits import REPORT_MS
+from cluster.runtime.log_writer import log_writer
+from quarkparsec.errors import InvalidInput
+from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.health import Upkeep
+from quarkparsec.wire.session import Role
 
 UPKEEP_PROTOCOL: Final = 12
 """The oldest protocol of a master that knows the message. An older one would complain of it."""
@@ -23,13 +31,51 @@ def read_upkeep(
     producers: tuple[bytes, ...] | None = None,
 ) -> Upkeep:
     """`name`: the folder of a process with databases, which may be on another disk."""
-    free = None
+    free, is_full = None, False
     with contextlib.suppress(OSError):  # the folder is gone, which its process reports
-        free = min(map(free_bytes, {data_dir, data_dir / name}))
-    return Upkeep(free, last_backup_s(data_dir), certificate_until_s, producers)
+        own = free_bytes(data_dir / name)
+        free, is_full = min(own, free_bytes(data_dir)), bool(name) and own < DISK_RESERVE_BYTES
+    faults = disk_monitor.state.fault if name else "", log_writer.fault
+    return Upkeep(free, last_backup_s(data_dir), certificate_until_s, producers, is_full, *faults)
 
 
 def tell_upkeep(master: Connection | None, upkeep: Upkeep) -> None:
     """Send the notice, unless the master is away."""
     if master is not None and master.versions.protocol >= UPKEEP_PROTOCOL:
         master.notify(upkeep)
+
+
+def report_disk_fault(identity: Identity, name: str) -> None:
+    """Tell the leading master of the faulty disk of the process `name`, and return when the fault is over.
+
+    This has an event loop and connections of its own. The usual ones may hang on the disk, or be closed, and the
+    master would only see a process that is away.
+    """
+    asyncio.run(_FaultReporter().run(identity, name))
+
+
+class _FaultReporter:
+    """A `PeerHandler` of the bus that only sends."""
+
+    async def run(self, identity: Identity, name: str) -> None:
+        credentials = identity.credentials(Role.GATEWAY, name)  # so it takes part in nothing
+        links = [
+            asyncio.create_task(stay_connected(master.host, master.port, credentials, self))
+            for master in identity.masters(without=name)
+        ]
+        while links and disk_monitor.state.fault:
+            await asyncio.wait(links, timeout=REPORT_MS / 1000)
+
+    async def opened(self, connection: Connection) -> None:
+        while fault := disk_monitor.state.fault:
+            tell_upkeep(connection, Upkeep(disk_fault=fault))
+            await asyncio.sleep(REPORT_MS / 1000)
+
+    async def handle(self, connection: Connection, message: Message) -> Message:
+        raise InvalidInput(f"{type(message).__name__} isn't answered on this connection")
+
+    def notice(self, connection: Connection, message: Message) -> None:
+        """The master's term doesn't matter here."""
+
+    def closed(self, connection: Connection) -> None:
+        """The bus cancels `opened`, and connects again."""

@@ -14,9 +14,9 @@ from cluster.development.service import ChainService
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.gateway.process import serve
 from cluster.limits import REPORT_MS
-from cluster.master.process import until_one_ends
 from cluster.runtime.engine import start_engine, warn_of_fallbacks
 from cluster.runtime.exit_status import Removed
+from cluster.runtime.tasks import until_one_ends
 from quarkparsec.errors import InvalidInput
 
 log = logging.getLogger("master")

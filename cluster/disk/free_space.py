@@ -7,12 +7,10 @@ database has to be reopened, which also needs room.
 
 from __future__ import annotations
 
-import asyncio
 import shutil
 from pathlib import Path
 from typing import Final
 
-from cluster.limits import DISK_LOOK_MS
 from quarkparsec.errors import DiskFull
 
 DISK_RESERVE_BYTES: Final = 128 * 2**20
@@ -32,8 +30,13 @@ def shortage(folder: Path) -> str:
 
     Clients see this message, too, so it has no paths.
     """
-    if free_bytes(folder) >= DISK_RESERVE_BYTES:
-        return ""
+    try:
+        if free_bytes(folder) >= DISK_RESERVE_BYTES:
+            return ""
+    except FileNotFoundError:  # it may be about to be made
+        return shortage(folder.parent)
+    except OSError as error:
+        return f"the folder of {folder.name} can't be used: {error.strerror}"
     needed = DISK_RESERVE_BYTES // _MEGABYTE
     return f"the disk of {folder.name} is nearly full: new work needs {needed} MB of free space"
 
@@ -43,9 +46,3 @@ def check_room(folder: Path) -> None:
     reason = shortage(folder)
     if reason:
         raise DiskFull(reason)
-
-
-async def wait_for_room(folder: Path) -> None:
-    """Wait until there is room for new work."""
-    while shortage(folder):  # noqa: ASYNC110 - a disk sends no events
-        await asyncio.sleep(DISK_LOOK_MS / 1000)

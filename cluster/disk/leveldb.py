@@ -2,8 +2,9 @@
 
 With LevelDB's defaults, one flipped bit can look like a missing key. Paranoid checks at open, and checksums on every
 read, turn that into an error, which is raised as `Damaged`. The process then stops using the database until it is
-repaired. A full disk isn't corruption. But after a write has failed for any reason, all writes are refused until the
-database is reopened: LevelDB would append them after the incomplete one, where it can't read them.
+repaired. A disk that is full or refuses writes isn't corruption. But after a write has failed for any reason, all
+writes are refused until the database is reopened: LevelDB would append them after the incomplete one, where it can't
+read them.
 
 LevelDB alone doesn't survive every power cut: see `write_log.py` and `recovery.py`. Opening or closing a database
 makes all its writes durable.
@@ -41,11 +42,14 @@ from typing import Any, Final, NamedTuple
 from cluster.disk.binding import plyvel
 from cluster.disk.cursor import Cursor
 from cluster.disk.durable import make_folder, sync_folder
+from cluster.disk.faults import disk_fault, probe
+from cluster.disk.monitor import disk_monitor
 from cluster.disk.range_cache import RangeCache
 from cluster.disk.recovery import recover
 from cluster.disk.short_rows import MARK, TABLES, expand, shorten
 from cluster.disk.write_log import WriteLog
-from quarkparsec.errors import Damaged, DiskFull, Incompatible, Unavailable
+from cluster.runtime.driver import now_ms
+from quarkparsec.errors import Damaged, DiskFault, Incompatible, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.structures.cache import share_of_room
 from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_MARKS, check_format
@@ -82,8 +86,8 @@ NICENESS: Final = 10
 """While all cores are busy, compactions get a tenth of one. If that isn't enough, writers have to wait for them,
 which frees the cores."""
 
-_NO_SPACE: Final = os.strerror(errno.ENOSPC)
-"""LevelDB's message when the disk is full. Nothing else distinguishes this error."""
+_BAD_TABLE: Final = f".ldb: {os.strerror(errno.EIO)}"
+"""LevelDB's message when a compaction couldn't read a table, and also when it couldn't write one."""
 
 _AFTER_EVERY_KEY: Final = b"\xff" * 64
 
@@ -155,7 +159,7 @@ class LevelDBStore(LevelDBReader):
             self._log: Final = WriteLog(database, path)
             held.callback(self._log.close)
             self._held: Final = held.pop_all()
-        self._failure: DiskFull | Damaged | None = None
+        self._failure: DiskFault | Damaged | None = None
         self._cursor: Final = Cursor(database)
         super().__init__(database, self._cursor.get)
         self._shortens = False
@@ -181,7 +185,11 @@ class LevelDBStore(LevelDBReader):
             else:
                 writer.put(key, shorten(value) if key.startswith(tables) else value)
         with self._writing():
-            self._log.append(writer, sync=sync)
+            disk_monitor.writes_began_ms[self] = now_ms()
+            try:
+                self._log.append(writer, sync=sync)
+            finally:
+                del disk_monitor.writes_began_ms[self]
         if self._ranges is not None:
             self._ranges.follow(batch)
 
@@ -253,14 +261,14 @@ class LevelDBStore(LevelDBReader):
 
     def close(self) -> None:
         if not self._source.closed:
-            with suppress(DiskFull, Damaged), self._writing():
+            with suppress(DiskFault, Damaged), self._writing():
                 self._log.sync()  # the next start needn't look for a torn tail then
         with self._cursor.put_away():
             self._held.close()
 
     @contextmanager
     def _writing(self) -> Iterator[None]:
-        """Keep other writers out. Raises DiskFull or Damaged if this write fails, or an earlier one has."""
+        """Keep other writers out. Raises DiskFault or Damaged if this write fails, or an earlier one has."""
         with self._cursor.put_away():
             if self._failure is not None:
                 raise type(self._failure)(*self._failure.args)
@@ -268,7 +276,7 @@ class LevelDBStore(LevelDBReader):
                 yield
             except (plyvel.Error, OSError) as error:
                 damaged = Damaged(f"LevelDB cannot write: {_message(error)}")
-                self._failure = _disk_full(self.path, error) or damaged
+                self._failure = _disk_fault(self.path, error) or damaged
                 raise self._failure from error
 
 
@@ -299,19 +307,20 @@ def _locked(path: Path) -> Iterator[None]:
 
 @contextmanager
 def _explained_opening(path: Path) -> Iterator[None]:
-    """Turn the errors of opening a database into DiskFull, Unavailable or Damaged."""
+    """Turn the errors of opening a database into DiskFault, Unavailable or Damaged."""
     try:
         yield
     except (plyvel.IOError, OSError) as error:
         reason = f"{path} is in use by another process, or can't be opened: {_message(error)}"
-        raise _disk_full(path, error) or Unavailable(reason) from error
+        raise _disk_fault(path, error) or Unavailable(reason) from error
     except plyvel.Error as error:
         raise Damaged(f"LevelDB can't open {path}: {_message(error)}") from error
 
 
-def _disk_full(path: Path, error: Exception) -> DiskFull | None:
-    """DiskFull if that is the reason for an error."""
-    return DiskFull(f"the disk of {path.name} is full") if _NO_SPACE in _message(error) else None
+def _disk_fault(path: Path, error: Exception) -> DiskFault | None:
+    """Return a DiskFault if `error` means that the disk of the database at `path` takes no writes."""
+    message = _message(error)
+    return probe(path) if _BAD_TABLE in message else disk_fault(path.name, message)
 
 
 def _message(error: Exception) -> str:

@@ -54,7 +54,7 @@ class Pruning:
         """The last work that was seen, and since when."""
 
     async def take_turn(self, in_thread: InThread) -> bool:
-        """Do one piece, and rest. Returns whether there was any. Raises Corrupt, DiskFull."""
+        """Do one piece, and rest. Returns whether there was any. Raises Corrupt, DiskFault."""
         began_s = time.monotonic()
         has_worked = await in_thread(self._step)
         await asyncio.sleep(rest_s(time.monotonic() - began_s, REST_FACTOR) if has_worked else 0)

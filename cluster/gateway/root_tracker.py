@@ -63,7 +63,7 @@ log = logging.getLogger("root")
 
 _LEADERLESS: Final = (
     "no master leads the chain at present; "
-    "if that lasts, start the masters and the etcd members that are away"
+    "if that lasts, start the masters and the etcd members that are away, and check their disks"
 )
 
 

@@ -153,12 +153,20 @@ def _of_cluster_health(
 ) -> Iterator[Measurement]:
     """What the leading master has said about the others."""
     if (survival := cluster_health.survival) is not None:
+        yield Metric.HOSTS.at(
+            len(
+                {process.host for process in cluster_health.processes if process.kind != "gateway"}
+            )
+        )
         yield Metric.SURVIVABLE_HOSTS.at(survival.hosts)
         zones = survival.hosts if survival.zones is None else survival.zones
         yield Metric.SURVIVABLE_ZONES.at(zones)
     for each in cluster_health.processes:
         is_there = each.away_since_s is None
         yield Metric.PROCESS_UP.at(is_there, each.name, each.kind)
+        yield Metric.PROCESS_STALLED.at(bool(each.fault), each.name, each.kind)
+        if is_there and each.kind != "etcd":
+            yield Metric.LOG_FAILING.at(bool(each.upkeep.log_fault), each.name)
         if each.kind in ("master", "etcd"):
             yield Metric.PROCESS_LEADS.at(each.leads, each.name, each.kind)
         if each.kind == "master" and is_there:

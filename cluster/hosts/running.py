@@ -33,9 +33,9 @@ from cluster.local.directory.own_urls import public_url
 from cluster.local.launcher import processes, watch
 from cluster.local.supervisor.readiness import Readiness
 from cluster.local.supervisor.watchdog import Child, Watchdog
-from cluster.master.process import until_one_ends
 from cluster.runtime.logs import LogOptions
 from cluster.runtime.stop_signal import stop_signal
+from cluster.runtime.tasks import until_one_ends
 from quarkparsec.errors import Rejected, Unavailable
 
 START_S: Final = 15.0

@@ -73,7 +73,7 @@ class MasterAutopilot:
         situation = Situation(
             machine.topology,
             status,
-            eligibility.able(machine.topology.groups),
+            eligibility.preferred(now_ms(), machine.topology.groups),
             is_moving or machine.is_rearranging,
             self._why_no_split(),
             self._genesis.contract_calls == "any_key" and machine.head.revision >= RUNS_ANYWHERE,

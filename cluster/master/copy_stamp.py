@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from cluster.disk.durable import delete_file, write_file
-from quarkparsec.errors import Corrupt, DiskFull, malformed_as
+from quarkparsec.errors import Corrupt, DiskFault, malformed_as
 from quarkparsec.interfaces.store import Reader, Store
 from quarkparsec.root.store import ATTESTED_ROW, STAMP_ROW, RootStore
 
@@ -69,7 +69,7 @@ class CopyStamp:
     """The stamp of one master's database. There is none until a member's key has been added."""
 
     def __init__(self, folder: Path, database: Store) -> None:
-        """Note in the database whether it is a copy, before the next term begins. Raises Corrupt, DiskFull."""
+        """Note in the database whether it is a copy, before the next term begins. Raises Corrupt, DiskFault."""
         self._folder: Final = folder
         self._database: Final = database
         self._attested: bytes | None = None
@@ -108,7 +108,7 @@ class CopyStamp:
             self._write(_Stamp(path.name, _inode_of(path), copied_term(self._database)))
             for former in set(self._folder.glob(f"{_PREFIX}*")) - {path}:
                 delete_file(former)
-        except (OSError, DiskFull) as error:
+        except (OSError, DiskFault) as error:
             log.warning("%s can't be written: %s; check the disk", path, error)
         else:
             self._attested = attested

@@ -3,12 +3,16 @@
 It knows every member, and asks the next one unless the last has answered, or refused as every member would. Then
 nobody knows whether the last request was carried out. So each request may arrive more than once, and callers send
 only those for which that does no harm: they read, or name in a condition what must not have changed.
+
+On slow disks, every member is late, and asking the next one only adds work. So an attempt gets more time after
+all members have timed out, and after slow answers.
 """
 
 from __future__ import annotations
 
 import http.client
 import json
+import re
 import ssl
 import time
 from base64 import b64decode, b64encode
@@ -41,10 +45,15 @@ _OF_ONE_MEMBER: Final = ("not leader", "not capable", "not supported for learner
 _OLD_LOGIN: Final = ("auth token", "revision of auth store is old")
 _NO_LEASE: Final = "requested lease not found"
 _NO_SPACE: Final = "database space exceeded"
+_PEER: Final = re.compile(rb'\netcd_network_active_peers\{.*Remote="([0-9a-f]+)"\} (\d+)')
 
 
 class LeaseEnded(Unavailable):
     """etcd doesn't know a lease any more."""
+
+
+class TimedOut(Unavailable):
+    """Members have taken a request, and haven't answered in time."""
 
 
 class LoggedOut(Unavailable):
@@ -57,6 +66,8 @@ class Access(NamedTuple):
     endpoints: tuple[Place, ...]
     tls: ssl.SSLContext | None
     login: dict[str, str] | None
+    answer_s: float = 0.0
+    """How slow an earlier client has found the members."""
 
     def beginning_with(self, host: str) -> Access:
         """This access with the members on a host first. No network lies between them and a master there."""
@@ -114,13 +125,22 @@ class Etcd:
         self._connection: http.client.HTTPConnection | None = None
         self._token: str | None = None
         """The token from the last login. Every member knows it, and a login takes much longer than a request."""
+        self._timeouts = 0
+        """The attempts that have timed out since the last answer."""
+        self._answer_s = access.answer_s
+        """How long the slowest of the last few answers took."""
         self._seen = 0
         """The number of the last change when the last answer was made."""
 
     @property
     def access(self) -> Access:
         """For another client, which then doesn't wait for the members that have failed this one."""
-        return self._access._replace(endpoints=tuple(self._endpoints))
+        return self._access._replace(endpoints=tuple(self._endpoints), answer_s=self._answer_s)
+
+    @property
+    def patience_ms(self) -> float:
+        """A timeout for a request that no lease limits. It is longer while the members are slow."""
+        return min(max(ETCD_TIMEOUT_MS, 3_000 * self._answer_s), 3 * ETCD_TIMEOUT_MS)
 
     def close(self) -> None:
         """Close the connection."""
@@ -136,17 +156,22 @@ class Etcd:
         deadline_s = time.monotonic() + timeout_ms / 1000
         fault = ""
         while (left_s := deadline_s - time.monotonic()) > 0:
+            attempt_s = max(ETCD_ATTEMPT_MS / 1000, 2 * self._answer_s)
             try:
-                return self._attempt(path, body, min(left_s, ETCD_ATTEMPT_MS / 1000))
+                return self._attempt(path, body, min(left_s, attempt_s))
             except (OSError, http.client.HTTPException, ValueError, Unavailable) as error:
                 if isinstance(error, LeaseEnded):
                     raise
                 # The last attempt has little time, and its timeout mustn't hide what a member has said.
                 if not (fault and isinstance(error, TimeoutError)):
                     fault = str(error) or type(error).__name__
+                self._timeouts += isinstance(error, TimeoutError)
+                if self._timeouts >= len(self._endpoints):
+                    self._answer_s = min(attempt_s, 1.5 * ETCD_TIMEOUT_MS / 1000)
                 self._turn_to_next(error)
             time.sleep(min(_REST_S, max(0.0, deadline_s - time.monotonic())))
-        raise Unavailable(f"etcd doesn't answer: {fault or 'there was no time left'}")
+        kind = TimedOut if self._timeouts else Unavailable
+        raise kind(f"etcd doesn't answer: {fault or 'there was no time left'}")
 
     # --- keys
 
@@ -181,6 +206,17 @@ class Etcd:
         answer = self.request("cluster/member/list", {}, ETCD_TIMEOUT_MS)
         voters = {each["ID"] for each in answer.get("members", []) if not each.get("isLearner")}
         return sorted(voters - {answer["header"]["member_id"]})
+
+    def active_peers(self) -> set[str] | None:
+        """Return the ids of the members that the first endpoint is connected to; None if its metrics don't say."""
+        try:
+            connection = self._ready(ETCD_TIMEOUT_MS / 1000)
+            connection.request("GET", "/metrics")
+            peers = _PEER.findall(connection.getresponse().read())
+        except (OSError, http.client.HTTPException, ValueError):
+            self.close()
+            return None
+        return {str(int(peer, 16)) for peer, count in peers if int(count)} if peers else None
 
     def move_leader(self, member: str) -> None:
         """Let the member with this id lead. Only the leading member does that. Raises Unavailable, Rejected."""
@@ -221,7 +257,9 @@ class Etcd:
 
     def _attempt(self, path: str, body: Mapping[str, Any], timeout_s: float) -> dict[str, Any]:
         """One request to the first endpoint. After other errors than these two, nobody knows its outcome."""
-        answer = self._send(self._ready(timeout_s), path, body)
+        connection, began_s = self._ready(timeout_s), time.monotonic()
+        answer = self._send(connection, path, body)
+        self._timeouts, self._answer_s = 0, max(time.monotonic() - began_s, 0.75 * self._answer_s)
         self._seen = int(answer.get("header", {}).get("revision", self._seen))
         return answer
 

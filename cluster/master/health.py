@@ -1,8 +1,7 @@
 """Health monitor: the status of each process. The leading master keeps it, and tells gateways and standbys.
 
 quarkparsec/root/health.py puts together what is known. This module brings it the reports of slaves and standbys,
-the gateways that follow this master, and the answers of the etcd members, which are asked every second.
-If the member that leads is behind a lossy link, it is told to let the one on this master's host lead.
+the gateways that follow this master, and the answers of the etcd members (etcd_health.py).
 """
 
 from __future__ import annotations
@@ -11,20 +10,18 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable, Set
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.bus.connection import Connection
 from cluster.configuration.cluster_file import ClusterConfig
-from cluster.limits import REPORT_MS, SCRAPE_RELAY_MS
-from cluster.master.etcd import Access, Etcd
+from cluster.limits import SCRAPE_RELAY_MS
+from cluster.master.etcd import Access
+from cluster.master.etcd_health import EtcdHealth
 from cluster.master.loss_watch import LossWatch
 from cluster.metrics.measuring import measure_peer
 from cluster.runtime.driver import now_ms
-from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.failover.leader_transfer import hosts_to_avoid
 from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId, Site
 from quarkparsec.root.topology import Topology
@@ -53,10 +50,11 @@ class HealthMonitor:
         access: Access | None = None,
         before: ClusterHealth = NOBODY,
         watch: LossWatch | None = None,
+        etcd_prefix: str = "",
     ) -> None:
         """`access`: how to reach etcd, if there is one. `before`: what the last leading master said.
 
-        `watch`: the losses that this master has seen so far.
+        `watch`: the losses that this master has seen so far. `etcd_prefix`: the beginning of the chain's keys.
         """
         self._tracker: Final = HealthTracker(now_ms(), before)
         self._master: Final = ProcessId("master", master)
@@ -67,23 +65,14 @@ class HealthMonitor:
         """Who has reported over each connection. A replaced host that returns has the names of its successor."""
         self.hear_of_links: Final = self._tracker.hear_of_links
         self.hear_of_upkeep: Final = self._tracker.hear_of_upkeep
-        self._host: Final = config.master(master).host
         self._watch: Final = watch or LossWatch()
-        self._own_etcd_member = ""
-        """The id of the etcd member on this host, if there is one."""
-        self._avoided: Set[str] = frozenset()
-        self._asking: Final = [
-            asyncio.get_running_loop().create_task(
-                self._ask(ProcessId("etcd", name), access._replace(endpoints=(endpoint,)))
-            )
-            for name, endpoint in zip(etcd, access.endpoints if access else (), strict=True)
-            if access is not None
-        ]
+        host = config.master(master).host
+        self._etcd: Final = access and EtcdHealth(self._tracker, etcd, access, host, etcd_prefix)
 
     def close(self) -> None:
         """Ask nobody any more."""
-        for task in self._asking:
-            task.cancel()
+        if self._etcd:
+            self._etcd.close()
 
     @property
     def latest(self) -> ClusterHealth:
@@ -104,8 +93,12 @@ class HealthMonitor:
             self._tracker.hear_of_replicas(name, head, message.replicas, connection.release)
         elif isinstance(message, StandbyReport) and role is Role.MASTER:
             process = ProcessId("master", name)
+            lag = max(0, head - message.epoch)
             self._tracker.hear(
-                process, lag=max(0, head - message.epoch), release=connection.release
+                process,
+                lag=lag,
+                release=connection.release,
+                behind_at=message.epoch if lag else None,
             )
             connection.notify(replace(self.latest, time_ms=time_ms))
         else:
@@ -129,7 +122,8 @@ class HealthMonitor:
         A slave behind one may need seconds to connect to a new leading master.
         """
         self._watch.topology = topology
-        self._avoided = hosts_to_avoid(topology, self._watch.lossy() | lossy)
+        if self._etcd:
+            self._etcd.avoided = hosts_to_avoid(topology, self._watch.lossy() | lossy)
 
     def tick(self, topology: Topology, autopilot: AutopilotView | None = None) -> bool:
         """See who is there now. Returns whether anything has changed since the last look."""
@@ -141,6 +135,7 @@ class HealthMonitor:
             now_ms(), int(time.time()), _sites(self._present_config()) | slaves, topology.groups
         )
         _log_absences(before, now)
+        _log_faults(before, now)
         return now != before
 
     async def measure_others(self, asker: Connection) -> list[Measurement]:
@@ -152,29 +147,6 @@ class HealthMonitor:
             if process.kind != "slave" and connection is not asker
         ]
         return [each for some in await asyncio.gather(*others) for each in some or ()]
-
-    async def _ask(self, member: ProcessId, access: Access) -> None:
-        """Ask one etcd member again and again. Threads do it, because the client blocks."""
-        loop, etcd = asyncio.get_running_loop(), Etcd(access)
-        thread, (place,) = ThreadPoolExecutor(1, member.name), access.endpoints
-        try:
-            while True:
-                try:
-                    its_id, leads = await loop.run_in_executor(thread, etcd.identify)
-                except (Rejected, Unavailable):
-                    self._tracker.lose(member)
-                else:
-                    self._tracker.hear(member, leads=leads)
-                    if place.host == self._host:
-                        self._own_etcd_member = its_id
-                    elif leads and place.host in self._avoided and self._own_etcd_member:
-                        await loop.run_in_executor(
-                            thread, _move_leader, etcd, self._own_etcd_member
-                        )
-                await asyncio.sleep(REPORT_MS / 1000)
-        finally:
-            thread.submit(etcd.close)
-            thread.shutdown(wait=False)
 
 
 def _sites(config: ClusterConfig) -> dict[ProcessId, Site]:
@@ -191,10 +163,12 @@ def _sites(config: ClusterConfig) -> dict[ProcessId, Site]:
     }
 
 
-def _move_leader(etcd: Etcd, member: str) -> None:
-    with suppress(Rejected, Unavailable):  # it is asked again
-        etcd.move_leader(member)
-        log.info("etcd's leader was behind a lossy link, so the member on this host leads it now")
+def _log_faults(before: ClusterHealth, now: ClusterHealth) -> None:
+    """Name the processes that have ceased to make progress. Their own logs may be on the faulty disks."""
+    known = {process.name: process.fault for process in before.processes}
+    for process in now.processes:
+        if process.fault and process.fault != known.get(process.name):
+            log.warning("%s doesn't work: %s; run quarkparsec status", process.name, process.fault)
 
 
 def _log_absences(before: ClusterHealth, now: ClusterHealth) -> None:

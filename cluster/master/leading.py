@@ -21,7 +21,7 @@ from typing import Any, Final
 
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.identity import Identity
-from cluster.disk.free_space import shortage
+from cluster.disk.monitor import disk_monitor
 from cluster.following.keys import KEY_FILE, read_keys
 from cluster.following.polling import SourcePoller
 from cluster.following.signing import Signing
@@ -392,16 +392,16 @@ class Master:
             self.machine.balancer.cores.hear(name, report.cores, self._topology)
 
     def _look_around(self) -> None:
-        """Look at the time, at the room on the disk, and who is there. Repeat that regularly.
+        """Look at the time, at the disk, and who is there. Repeat that regularly.
 
-        If the room ends while this master leads, another one gets its turn. If none takes over, this one leads again
-        (see cluster/master/standby.py), and accepts no new work.
+        If the disk fills up or fails while this master leads, another one gets its turn. If none takes over, one
+        with a full disk leads again (see cluster/master/standby.py), and accepts no new work.
         """
         self._time.tick()
         if not self._folder.exists():
             self.driver.fail(Corrupt(f"{self._folder} was moved or deleted"))
             return
-        reason, is_first_look = shortage(self._folder), self._next_look is None
+        reason, is_first_look = disk_monitor.hindrance(self._folder), self._next_look is None
         if reason and not self._trouble and self._has_standbys and not is_first_look:
             self.driver.fail(Deposed(reason))
             return
@@ -425,9 +425,9 @@ class Master:
             return
         self._trouble = reason
         if reason:
-            log.warning("%s; make room, and the chain resumes", reason)
+            log.warning("%s; make room or mend the disk, and the chain resumes", reason)
         else:
-            log.info("the disk has enough free space again")
+            log.info("the disk takes new work again")
         self.driver.step(RoomRead(has_room=not reason))
         self._tell_trouble()
 

@@ -1,27 +1,26 @@
 """A master's process. It takes turns as a standby (standby.py) and as the leading master (leading.py).
 
-It outlives a full disk, and also a damaged database if other masters have copies. A single master always leads, and
-has the first gateway in its process.
+It outlives a disk that takes no writes, and also a damaged database if other masters have copies. A single master
+always leads, and has the first gateway in its process.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Coroutine, Sequence
 from contextlib import closing, suppress
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from cluster.bus.connection import Listener, listen
 from cluster.bus.identity import Identity
 from cluster.disk.durable import put_aside
-from cluster.disk.free_space import wait_for_room
 from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.monitor import disk_monitor
 from cluster.disk.pruning import Pruning
 from cluster.gateway.process import serve
 from cluster.master.copy_stamp import CopyStamp
 from cluster.master.etcd import Access, Etcd, load_access
-from cluster.master.etcd_log import Deposed, EtcdLog, LogStore
+from cluster.master.etcd_log import Deposed, EtcdLog, LogStore, prefix_of
 from cluster.master.first_roots import first_roots
 from cluster.master.health import HealthMonitor
 from cluster.master.leadership import Leadership
@@ -30,7 +29,8 @@ from cluster.master.loss_watch import LossWatch
 from cluster.master.standby import Standby
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import now_ms
-from quarkparsec.errors import Damaged, DiskFull, InvalidInput
+from cluster.runtime.tasks import until_one_ends
+from quarkparsec.errors import Damaged, DiskFault, DiskFull, InvalidInput
 from quarkparsec.interfaces.store import Store
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer
 from quarkparsec.root.failover.master_failover import check_alone
@@ -55,7 +55,7 @@ class _Term(NamedTuple):
 async def run_master(identity: Identity, name: str, stop: asyncio.Event) -> None:
     """Run a master until `stop`, with a gateway if it is the only one.
 
-    While the disk is full, there is no master. The gateway keeps running, and says why.
+    While the disk refuses writes, there is no master. The gateway keeps running, and says why.
     """
     begun = asyncio.Event()
     await until_one_ends(
@@ -63,23 +63,10 @@ async def run_master(identity: Identity, name: str, stop: asyncio.Event) -> None
     )
 
 
-async def until_one_ends(works: Sequence[Coroutine[Any, Any, object]]) -> None:
-    """Run these together. Then the others are ended, in their order. Raises the error of the first."""
-    tasks = [asyncio.create_task(work) for work in works]
-    try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        for task in done:
-            task.result()
-    finally:
-        for task in tasks:
-            task.cancel()
-            await asyncio.gather(task, return_exceptions=True)
-
-
 async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> None:
     """Run one master after the other. Raises the errors that stop it for good.
 
-    After a full disk, the next one starts when there is room. If the database is damaged, but there are other
+    After a failed write, the next one starts when the disk works. If the database is damaged, but there are other
     masters, the next one begins with an empty one, and copies the chain from them.
     """
     access = check_succession(identity, name)
@@ -104,21 +91,21 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
                         watch.run(access, identity.config.master(name).host),
                     ]
                 await until_one_ends([*works, _prune(database), stamp.run()])
-        except DiskFull as full:
-            log.error("%s", _standstill(full))
+        except DiskFault as fault:
+            log.error("%s", _standstill(fault))
             begun.set()
+            await disk_monitor.until_usable(identity.folder / name)
         except Damaged as damage:
             if access is None:
                 raise
             log.error("%s; the other masters have copies, but check this disk", damage)
             put_aside(identity.folder / name)
-        await wait_for_room(identity.folder)
 
 
 async def _prune(database: LevelDBStore) -> None:
     """Prune the root chain's database. Raises Corrupt. A full disk is left to the master's next write, which tells
     the gateways."""
-    with suppress(DiskFull):
+    with suppress(DiskFault):
         await Pruning(database, RootPruner(database)).run()
     await asyncio.Event().wait()
 
@@ -140,9 +127,10 @@ def etcd_access(identity: Identity) -> Access | None:
     return load_access(identity.folder, etcd)._replace(endpoints=endpoints)
 
 
-def _standstill(full: DiskFull) -> str:
+def _standstill(fault: DiskFault) -> str:
     """Why the chain has stopped."""
-    return f"{full}; the chain resumes once there is enough free space"
+    remedy = "there is enough free space" if isinstance(fault, DiskFull) else "the disk works"
+    return f"{fault}; the chain resumes once {remedy}"
 
 
 async def _take_turns(
@@ -155,12 +143,14 @@ async def _take_turns(
     watch: LossWatch,
 ) -> None:
     """Be a standby until this master leads, then lead until another one may. Raises all errors but Deposed."""
-    transfer, known = LeaderTransfer(name), NOBODY
+    transfer, known, prefix = LeaderTransfer(name), NOBODY, prefix_of(identity.genesis.hash)
     while True:
         with closing(Standby(identity, name, database, access, meter, transfer, watch)) as standby:
             standby.link.heard = known  # it may lead again before any other master does
             leadership = await standby.until_leading()
-        health = HealthMonitor(identity.present_config, name, access, standby.link.heard, watch)
+        health = HealthMonitor(
+            identity.present_config, name, access, standby.link.heard, watch, prefix
+        )
         etcd = Etcd(standby.access)
         store = LogStore(database, EtcdLog(etcd, identity.genesis.hash), leadership.claim)
         try:
@@ -206,8 +196,9 @@ async def _lead(
         done, _ = await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         for end in done:
             end.result()
-    except DiskFull as full:
-        await master.pause(_standstill(full))
+    except DiskFault as fault:
+        if term is None:  # otherwise another master takes over
+            await master.pause(_standstill(fault))
         raise
     finally:
         if bus is not None:

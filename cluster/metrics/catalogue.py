@@ -41,6 +41,7 @@ class Metric(Enum):
 
     # --- the chain
     CHAIN_UP = "gauge", "", "1 if a master leads, answers, and accepts new work."
+    HOSTS = "gauge", "", "How many hosts the processes of the cluster are on."
     SURVIVABLE_HOSTS = "gauge", "", "How many hosts may be lost now, whichever they are."
     SURVIVABLE_ZONES = "gauge", "", "How many zones may be lost. A host without one is its own."
     BLOCK_NUMBER = "gauge", "", "The latest block that this gateway has heard of."
@@ -112,6 +113,8 @@ class Metric(Enum):
     # --- processes
     ENGINE_INFO = "gauge", "process engine", "1, with the interpreter of a slave: native or plain."
     PROCESS_UP = "gauge", "process kind", "1 if a process answers. Missing if nobody can tell."
+    PROCESS_STALLED = "gauge", "process kind", "1 if a process or its disk makes no progress."
+    LOG_FAILING = "gauge", "process", "1 if a process can't write its log."
     PROCESS_LEADS = "gauge", "process kind", "1 for the leading master, and for etcd's leader."
     PROCESS_START_TIME_SECONDS = "gauge", "process", "When a process was started."
     PROCESS_CPU_SECONDS_TOTAL = "counter", "process", "CPU time, without that of its sandboxes."

@@ -19,6 +19,8 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from cluster.runtime.log_writer import log_writer
+
 LEVELS: Final = ("debug", "info", "warning", "error", "critical")
 INDENT: Final = "    "
 REPORT_BUG: Final = "this is a bug, please report it with this log, as docs/SECURITY.md says"
@@ -66,9 +68,8 @@ def level_of(line: str) -> str | None:
 
 def start_logging(process: str, options: LogOptions) -> None:
     """Write the log of this process to standard error, with Python's warnings and uncaught exceptions."""
-    handler = logging.StreamHandler(sys.stderr)
-    handler.setFormatter(_LineFormatter(process, options.format))
-    logging.basicConfig(level=options.level.upper(), handlers=[handler])
+    log_writer.setFormatter(_LineFormatter(process, options.format))
+    logging.basicConfig(level=options.level.upper(), handlers=[log_writer])
     logging.captureWarnings(True)
     sys.excepthook = lambda _, error, __: logging.critical(
         "the process has crashed; %s", REPORT_BUG, exc_info=error

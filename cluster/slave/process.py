@@ -17,6 +17,7 @@ import contextlib
 import logging
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Mapping
+from functools import partial
 from inspect import isawaitable
 from typing import Any, Final
 
@@ -24,12 +25,14 @@ from cluster.bus.connection import Connection, listen
 from cluster.bus.identity import Identity
 from cluster.bus.masters import LeadingMaster
 from cluster.bus.upkeep import read_upkeep, tell_upkeep
-from cluster.disk.free_space import check_room, shortage
+from cluster.disk.free_space import shortage
+from cluster.disk.monitor import disk_monitor
 from cluster.limits import REPORT_MS
 from cluster.runtime.core_meter import CoreMeter
 from cluster.runtime.driver import clock_ahead_ms, now_ms
 from cluster.runtime.engine import start_engine, warn_of_fallbacks
 from cluster.runtime.exit_status import Removed
+from cluster.runtime.tasks import until_one_ends
 from cluster.slave.calls import Calls
 from cluster.slave.first_state import FirstStates
 from cluster.slave.lane_links import LaneLinks
@@ -42,6 +45,7 @@ from cluster.slave.searching.indexing import Indexing
 from cluster.slave.searching.searches import Searches
 from cluster.slave.searching.time_slices import TimeSlices
 from cluster.slave.shard_registry import ShardRegistry
+from cluster.slave.topology_gate import REQUEST_WAIT_MS, TopologyGate
 from cluster.slave.transaction_lookup import TransactionLookup
 from quarkparsec.calls.messages import PassedOn, SandboxQuery
 from quarkparsec.errors import Elsewhere, InvalidInput, Rejected, Unavailable
@@ -58,7 +62,7 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire import queries
 from quarkparsec.wire.copies import BuildFirstStates, CopyQuery
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.epoch import FromMaster, FromShard, HeadAdvanced
+from quarkparsec.wire.epoch import Down, FromMaster, FromShard, HeadAdvanced
 from quarkparsec.wire.health import (
     Condition,
     ReadMeasurements,
@@ -79,6 +83,8 @@ from quarkparsec.wire.root_queries import TopologyChanged
 from quarkparsec.wire.session import Peer, Role
 
 log = logging.getLogger("slave")
+
+_MasterNotice = TopologyChanged | HeadAdvanced | MoveOrder | FromMaster
 
 
 class Slave:
@@ -130,8 +136,9 @@ class Slave:
         self._first_states: Final = FirstStates(identity.genesis, self.registry.folders)
         self._pointers: Final = PointerStore()
         self._shortage = ""
-        self._core_meter: Final = CoreMeter()
         """What the last report said about the disk."""
+        self._core_meter: Final = CoreMeter()
+        self.gate: Final = TopologyGate(self.registry.save, self.follow)
         self._handlers: Final = self._request_handlers()
 
     def start(self) -> None:
@@ -155,6 +162,7 @@ class Slave:
 
     def close(self) -> None:
         """Stop all shards and close their databases."""
+        self.gate.close()
         self._scrubber.close()
         self._pruner.cancel()
         self._proof_window.cancel()
@@ -167,6 +175,7 @@ class Slave:
     # --- what the bus calls
 
     async def opened(self, connection: Connection) -> None:
+        await self.gate.until_saved(REQUEST_WAIT_MS)
         self._check_belongs(connection.peer)
 
     def met(self, master: Connection) -> None:
@@ -178,6 +187,7 @@ class Slave:
     def lost(self, master: Connection) -> None:
         """The leading master is away."""
         self._master = None
+        self.gate.drop_held()
         self.moves.lose_master()
         # Then each of them notices if the next master has lost a block.
         for shard in self.registry.led.values():
@@ -194,18 +204,13 @@ class Slave:
             self.registry.pools.sync_wanted(peer.name)
         elif isinstance(message, FromLeader) and peer.role is Role.SLAVE:
             self.registry.replicas.hear(message)
-        elif isinstance(message, TopologyChanged) and peer.role is Role.MASTER:
-            self.follow(Topology.decode(message.topology))
-        elif isinstance(message, HeadAdvanced) and peer.role is Role.MASTER:
-            self.registry.advance_head(message)
-        elif isinstance(message, MoveOrder) and peer.role is Role.MASTER:
-            self.moves.take(message)
-        elif isinstance(message, FromMaster) and peer.role is Role.MASTER:
-            self._step(message)
+        elif isinstance(message, _MasterNotice) and peer.role is Role.MASTER:
+            self.gate.in_order(partial(self._hear_master, message))
         else:
             raise InvalidInput(f"{peer.name} may not send {type(message).__name__}")
 
     async def handle(self, connection: Connection, message: Message) -> Message:
+        await self.gate.until_saved(REQUEST_WAIT_MS)
         self._check_may_ask(connection.peer, message)
         if (handler := self._handlers.get(type(message))) is not None:
             response = handler(message)
@@ -250,13 +255,31 @@ class Slave:
 
     # --- within
 
+    def _hear_master(self, message: _MasterNotice) -> None:
+        if isinstance(message, TopologyChanged):
+            topology = Topology.decode(message.topology)
+            self.registry.check_is_current(topology)
+            self.gate.adopt(topology)
+        elif isinstance(message, HeadAdvanced):
+            self.registry.advance_head(message)
+        elif isinstance(message, MoveOrder):
+            self.moves.take(message)
+        elif fault := disk_monitor.state.fault:
+            # The shard would answer that it is working, and all others would wait for it.
+            self.tell_master(Down(message.shard_id, fault))
+        else:
+            self._step(message)
+
     def _report(self) -> None:
         lossy = self.lanes.look_for_losses()
         if (master := self._master) is not None:
             self._loss.hear(now_ms(), master.peer.name, master.take_packets())
             lossy += tuple(self._loss.lossy & {master.peer.name})
         condition = Condition(
-            shortage(self.registry.folders.path), self.lanes.unreachable(), lossy
+            shortage(self.registry.folders.path),
+            self.lanes.unreachable(),
+            lossy,
+            disk_monitor.state,
         )
         if condition.shortage and not self._shortage:
             log.warning("%s; make room, and it accepts transactions again", condition.shortage)
@@ -359,7 +382,7 @@ class Slave:
 
         A refusal waits for the second copy, too: a client takes "already known" for an acceptance.
         """
-        check_room(self.registry.folders.path)
+        disk_monitor.check_usable(self.registry.folders.path)
         if message.pointers:
             self._pointers.keep(now_ms(), message.pointers)
         submissions, by_shard = message.submissions, defaultdict[ShardId, list[int]](list)
@@ -436,25 +459,36 @@ def _wall_clock_ms() -> int:
 
 async def run_slave(identity: Identity, name: str, stop: asyncio.Event) -> None:
     """Run a slave until `stop`. Raises Removed if it is removed from the cluster."""
-    config = identity.config.slave(name)
-    credentials = identity.credentials(Role.SLAVE, name)
     slave = Slave(identity, name)
-    server = await listen(config.host, config.port, credentials, slave, slave.answer_at_once)
-    masters = LeadingMaster(slave)
-    link = asyncio.create_task(masters.follow(identity.masters(), credentials))
-    reporting = asyncio.create_task(slave.keep_reporting())
-    leaving = asyncio.create_task(slave.has_left.wait())
     try:
-        leaving.add_done_callback(lambda _: stop.set())
-        slave.start()
-        await stop.wait()
-        if slave.has_left.is_set():
-            await slave.registry.all_retired()
-            raise Removed(f"{name} was removed from the cluster")
+        online = _stay_online(identity, name, slave)
+        await until_one_ends([stop.wait(), _leave(name, slave), online, slave.keep_reporting()])
     finally:
-        server.close()
-        reporting.cancel()
-        leaving.cancel()
-        link.cancel()
         with contextlib.closing(slave):
             await slave.registry.pools.earlier.stop()
+
+
+async def _stay_online(identity: Identity, name: str, slave: Slave) -> None:
+    """Start `slave`, listen for its peers and follow the master, except while a topology can't be saved."""
+    config, credentials = identity.config.slave(name), identity.credentials(Role.SLAVE, name)
+    open_port = partial(listen, config.host, config.port, credentials, slave, slave.answer_at_once)
+    masters = LeadingMaster(slave)
+    server = await open_port()
+    try:
+        slave.start()
+        while True:
+            following = masters.follow(identity.masters(), credentials)
+            await until_one_ends([following, slave.gate.is_stuck.wait()])
+            # A standby that still reached this slave would think its own network better than the leader's.
+            server.close()
+            await slave.gate.recover()
+            server = await open_port()
+    finally:
+        server.close()
+
+
+async def _leave(name: str, slave: Slave) -> None:
+    """Raise Removed once `slave` has left the cluster, and has deleted its databases."""
+    await slave.has_left.wait()
+    await slave.registry.all_retired()
+    raise Removed(f"{name} was removed from the cluster")

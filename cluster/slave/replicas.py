@@ -14,9 +14,11 @@ from functools import partial
 from pathlib import Path
 from typing import Final, Protocol
 
+from msgspec.structs import replace
+
 from cluster.bus.identity import Identity
-from cluster.disk.free_space import shortage
 from cluster.disk.leveldb import LevelDBStore, Sharers
+from cluster.disk.monitor import disk_monitor
 from cluster.disk.shard_folders import ShardFolders
 from cluster.limits import DISK_LOOK_MS
 from cluster.runtime.driver import now_ms
@@ -48,7 +50,7 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.health import ReplicaReport, ReplicaStage
 from quarkparsec.wire.moves import MoveId
-from quarkparsec.wire.replication import FromLeader
+from quarkparsec.wire.replication import FromLeader, StreamReport
 
 log = logging.getLogger("replica")
 
@@ -107,6 +109,7 @@ class Replicas:
         self._ask_master: Final = request_master
         self._running: Final[dict[ShardId, OpenShard]] = {}
         self._tasks: Final[dict[ShardId, asyncio.Task[None]]] = {}
+        self._copies: Final[dict[ShardId, ShardCopy]] = {}
         self._is_closed = False
         self._timer = asyncio.get_running_loop().call_later(DISK_LOOK_MS / 1000, self._tick)
 
@@ -138,7 +141,8 @@ class Replicas:
         if isinstance(shard, SecondaryShard) and shard.machine.is_attached:
             return ReplicaReport(shard_id, ReplicaStage.FOLLOWING, shard.epoch)
         stage, _ = self.lifecycle.status(shard_id)
-        return ReplicaReport(shard_id, stage, 0, self.reason(shard_id))
+        progress = copy.position if (copy := self._copies.get(shard_id)) else 0
+        return ReplicaReport(shard_id, stage, 0, self.reason(shard_id), progress=progress)
 
     def reason(self, shard_id: ShardId) -> str:
         """Why a replica doesn't work. Clients see that, too, so it lacks the path of the data directory."""
@@ -177,7 +181,7 @@ class Replicas:
         return self._running[shard_id].shard_count
 
     def has_room(self) -> bool:
-        return not shortage(self._folders.path)
+        return not disk_monitor.hindrance(self._folders.path)
 
     # --- effects
 
@@ -245,12 +249,17 @@ class Replicas:
             if leads:
                 shard: OpenShard = self._leaders.bring_up(shard_id, store, group)
             else:
-                tell = partial(self._peers.tell, group.leader)
+                tell = partial(self._tell_leader, group.leader)
                 shard = SecondaryShard(self._genesis, shard_id, store, group.term, tell, self.step)
                 shard.driver.start()
             on_failure.pop_all()
         self._running[shard_id] = shard
         shard.driver.failed.add_done_callback(partial(self._note_failure, shard))
+
+    def _tell_leader(self, leader: str, report: StreamReport) -> None:
+        """Send a secondary's `report`. Its leader waits for a slow disk, but mustn't for a hanging one."""
+        hangs = bool(disk_monitor.state.fault)
+        self._peers.tell(leader, replace(report, is_writing=False) if hangs else report)
 
     def _note_failure(self, shard: OpenShard, failed: asyncio.Future[None]) -> None:
         error = None if failed.cancelled() else failed.exception()
@@ -294,9 +303,11 @@ class Replicas:
     ) -> AsyncIterator[ShardCopy]:
         ask = partial(self._peers.request, order.group.leader)
         copy = ShardCopy(self._genesis, order.shard_id, copy_id, folder, ask, self._ask_master)
+        self._copies[order.shard_id] = copy
         try:
             yield copy
         finally:
+            del self._copies[order.shard_id]
             await _to_the_end(copy.close())
 
 

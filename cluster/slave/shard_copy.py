@@ -86,6 +86,14 @@ class ShardCopy:
             self._snapshot.total_bytes,
         )
 
+    @property
+    def position(self) -> int | None:
+        """A number that grows with each piece and each block; None during the verification, which counts nothing."""
+        if self._stage is MoveStage.VERIFYING:
+            return None
+        replayer = self._replayer
+        return self._snapshot.row_count + (replayer.header.number if replayer else 0)
+
     async def make(self) -> None:
         """Fetch, verify and follow until the copy is close behind. Raises Unavailable, Corrupt."""
         async with self._lock:

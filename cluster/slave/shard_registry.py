@@ -73,6 +73,7 @@ class ShardRegistry:
         self.replicas: Final = Replicas(identity, name, self.folders, self, peers, request_master)
         self._topology_path: Final = identity.folder / name / TOPOLOGY_FILE
         self._topology: Topology | None = None
+        self._saved: Topology | None = None
         self.pools: Final = PoolKeeper(
             identity.genesis,
             name,
@@ -118,17 +119,26 @@ class ShardRegistry:
             log.warning("%s; the master will send it again, so there is nothing to do", damage)
             return None
 
-    def learn(self, topology: Topology) -> None:
-        """Adopt and save a topology. Raises InvalidInput if it is older than the known one."""
+    def check_is_current(self, topology: Topology) -> None:
+        """Raise InvalidInput if `topology` is older than the known one."""
         known = self._topology
         if known is not None and topology.is_older(known):
             raise InvalidInput(
                 f"topology {topology.version} is older than the known version, {known.version}"
             )
-        if known is None and not self._topology_path.exists():
+
+    def save(self, topology: Topology) -> None:
+        """Make `topology` durable, unless it is. Any thread may call this. Raises OSError."""
+        if self._saved is None and not self._topology_path.exists():
             self._make_first_folders(topology)
-        if topology != (known or self.remembered()):
+        if topology != (self._saved or self.remembered()):
             save_topology(self._topology_path, topology)
+        self._saved = topology
+
+    def learn(self, topology: Topology) -> None:
+        """Save and adopt a topology. Raises InvalidInput if it is older than the known one."""
+        self.check_is_current(topology)
+        self.save(topology)
         self._topology = topology
         self.pools.follow(topology)
 

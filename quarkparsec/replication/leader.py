@@ -84,6 +84,8 @@ class Leader:
         self._waiting: Final[list[_Pending]] = []
         self._heard_ms: Final[dict[str, int]] = {}
         """When each secondary last reported."""
+        self._heard_of_write_ms = 0
+        """When a secondary last reported that it is writing."""
         self._alone_since_ms: int | None = None
         """Since when a majority has been silent, if it hasn't always been."""
 
@@ -120,8 +122,7 @@ class Leader:
         match event:
             case ReplicaSaid():
                 if event.slave in self._replicas:
-                    self._heard_ms[event.slave] = now_ms
-                    self._stream.hear(now_ms, event.slave, event.report)
+                    self._hear(now_ms, *event)
                 return self._go_on(now_ms)
             case Regrouped():
                 self._replicas = event.replicas
@@ -136,6 +137,12 @@ class Leader:
                 self._check_writes(now_ms)
         self._check_company(now_ms)
         return self._follow(now_ms, self._machine.step(now_ms, event))
+
+    def _hear(self, now_ms: int, slave: str, report: StreamReport) -> None:
+        self._heard_ms[slave] = now_ms
+        if report.is_writing:
+            self._heard_of_write_ms = now_ms
+        self._stream.hear(now_ms, slave, report)
 
     def _follow(self, now_ms: int, effects: list[Any]) -> list[Any]:
         """Copy what the machine does to its disk."""
@@ -169,8 +176,9 @@ class Leader:
         return 1 + self._stream.confirmed(number) > len(self._replicas) // 2
 
     def _check_writes(self, now_ms: int) -> None:
-        """The master repeats a Seal that isn't answered (rule 2). Replicas that report may only have slow disks."""
-        if self._waiting and now_ms - self._waiting[0].since_ms >= REPLICA_SILENCE_MS:
+        """Give up if a write reaches no majority (rule 2), unless the secondaries only have slow disks."""
+        since_ms = self._waiting[0].since_ms if self._waiting else now_ms
+        if now_ms - max(since_ms, self._heard_of_write_ms) >= REPLICA_SILENCE_MS:
             raise Unavailable(_ALONE)
 
     def _check_company(self, now_ms: int) -> None:

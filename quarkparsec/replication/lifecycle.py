@@ -51,7 +51,7 @@ class Databases(Protocol):
         """The number of shards that a running replica knows of."""
 
     def has_room(self) -> bool:
-        """Whether the disk has room for new work."""
+        """Whether the disk takes writes, and has room for new work."""
 
 
 # --- events, besides a new `Topology`, `FellBehind`, and a regular `Tick`

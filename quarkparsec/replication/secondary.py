@@ -113,7 +113,10 @@ class Secondary:
         return self._effects.take()
 
     def _report(self) -> None:
-        self._effects.send(StreamReport(self._shard_id, self._written, self._applied_position))
+        is_writing = bool(self._writing) or self._split_write is not None
+        self._effects.send(
+            StreamReport(self._shard_id, self._written, self._applied_position, is_writing)
+        )
 
     def _finish(self, number: int) -> None:
         self._written = Reached(self._written.stream, number + 1)

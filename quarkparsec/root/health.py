@@ -1,6 +1,8 @@
 """Health tracking: the status of each process and replica, from what the leading master has heard.
 
-A process is there as long as it is connected. For whatever doesn't work, the view says since when.
+A process is *there* as long as it is connected. It *works* only if it also makes progress (`failover.stalls`): its
+disk takes writes, a standby applies root blocks, and an etcd member commits. Likewise, a secondary works only if it
+applies its leader's blocks. `status`, the alerts and the autopilot all rely on this verdict.
 
 A new leading master continues from what the last one told its standbys. Otherwise every absence would seem to begin
 with the change of masters.
@@ -14,7 +16,8 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from quarkparsec.limits import RESPONSE_TIMEOUT_MS
+from quarkparsec.limits import RESPONSE_TIMEOUT_MS, STALL_MS
+from quarkparsec.root.failover.stalls import StallDetector
 from quarkparsec.root.survival import present_survival
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import Epoch, ShardId
@@ -29,6 +32,11 @@ from quarkparsec.wire.health import (
 )
 
 NOBODY: Final = ClusterHealth([], [])
+
+_NO_PROGRESS: Final = {
+    "master": "it applies no root blocks; check its disk, and its connection to etcd",
+    "etcd": "it commits no writes; check its disk, and its links to the other members",
+}
 
 
 class ProcessId(NamedTuple):
@@ -56,6 +64,10 @@ class _Present:
     attached: dict[ShardId, tuple[str, ...] | None] = field(default_factory=dict)
     unreachable: tuple[str, ...] = ()
     lossy: tuple[str, ...] = ()
+    behind_at: int | None = None
+    """The position of a standby or an etcd member that has work to finish."""
+    epochs: dict[ShardId, int] = field(default_factory=dict)
+    """The last root block that each working replica has applied."""
 
 
 class HealthTracker:
@@ -79,13 +91,22 @@ class HealthTracker:
         self._upkeep: Final = {each.name: each.upkeep for each in before.processes}
         self._awaited: Final = set(self._present)
         """The processes that haven't connected to this master yet."""
+        self._process_stalls: Final = StallDetector[ProcessId]()
+        self._replica_stalls: Final = StallDetector[tuple[ShardId, str]]()
+        self._stalled_replicas: set[tuple[ShardId, str]] = set()
 
     def hear(
-        self, process: ProcessId, *, leads: bool = False, lag: int = 0, release: str = ""
+        self,
+        process: ProcessId,
+        *,
+        leads: bool = False,
+        lag: int = 0,
+        release: str = "",
+        behind_at: int | None = None,
     ) -> None:
-        """A process is there."""
+        """A process is there. `behind_at` is its position, if it has work to finish."""
         self._awaited.discard(process)
-        self._present[process] = _Present(leads, lag, release)
+        self._present[process] = _Present(leads, lag, release, behind_at=behind_at)
 
     def hear_of_replicas(
         self, slave: str, head: Epoch, replicas: Sequence[ReplicaReport], release: str = ""
@@ -94,6 +115,9 @@ class HealthTracker:
         self.hear(ProcessId("slave", slave), release=release)
         present = self._present[ProcessId("slave", slave)]
         present.attached = {each.shard_id: each.attached for each in replicas}
+        present.epochs = {
+            report.shard_id: report.epoch for report in replicas if report.stage.is_working
+        }
         present.replicas = {
             each.shard_id: ReplicaView(
                 slave,
@@ -108,14 +132,20 @@ class HealthTracker:
         }
 
     def hear_of_links(
-        self, slave: str, unreachable: tuple[str, ...], lossy: tuple[str, ...]
+        self,
+        name: str,
+        unreachable: tuple[str, ...],
+        lossy: tuple[str, ...],
+        kind: ProcessKind = "slave",
     ) -> None:
-        """A slave that has just reported has broken or lossy links to these processes."""
-        present = self._present[ProcessId("slave", slave)]
+        """A process that has just reported has broken or lossy links to these others."""
+        present = self._present[ProcessId(kind, name)]
         present.unreachable, present.lossy = unreachable, lossy
 
     def hear_of_upkeep(self, name: str, upkeep: Upkeep) -> None:
         """A process has said what an operator must look after."""
+        if upkeep.disk_fault and upkeep.free_bytes is None:  # the rest is on that disk
+            upkeep = replace(self._upkeep.get(name, upkeep), disk_fault=upkeep.disk_fault)
         self._upkeep[name] = upkeep
 
     def lose(self, process: ProcessId) -> None:
@@ -134,12 +164,15 @@ class HealthTracker:
             while self._awaited:
                 self.lose(self._awaited.pop())
         before = {(each.kind, each.name): each for each in self.latest.processes}
+        faults = self._faults(now_ms)
+        self._stalled_replicas = self._replica_stalls.look(now_ms, self._behind(groups), STALL_MS)
         views = [
             replace(
                 self._process(now_s, each, before.get(each)),
                 host=host,
                 zone=zone,
                 upkeep=self._upkeep.get(each.name, Upkeep()),
+                fault=faults.get(each.name, ""),
             )
             for each, (host, zone) in processes.items()
         ]
@@ -159,6 +192,38 @@ class HealthTracker:
         unheard = {each.name for each in self._awaited}
         self.latest = replace(status, survival=present_survival(status, now_s, unheard))
         return self.latest
+
+    def _faults(self, now_ms: int) -> dict[str, str]:
+        """Return why processes make no progress, by their names."""
+        behind = {
+            process: present.behind_at
+            for process, present in self._present.items()
+            if present.behind_at is not None
+        }
+        stalled = self._process_stalls.look(now_ms, behind, STALL_MS)
+        # A new leading master keeps the verdict on an etcd member until that has committed something.
+        known = {ProcessId(view.kind, view.name) for view in self.latest.processes if view.fault}
+        stalled |= {
+            member for member in known & {*behind, *self._awaited} if member.kind == "etcd"
+        }
+        faults = {process.name: _NO_PROGRESS[process.kind] for process in stalled}
+        return faults | {
+            name: told.disk_fault for name, told in self._upkeep.items() if told.disk_fault
+        }
+
+    def _behind(self, groups: Sequence[ShardGroup]) -> dict[tuple[ShardId, str], int]:
+        """Return the epochs of the attached secondaries that have applied less than their leaders."""
+        epochs = {
+            (shard_id, process.name): epoch
+            for process, present in self._present.items()
+            for shard_id, epoch in present.epochs.items()
+            if shard_id < len(groups)
+        }
+        return {
+            (shard_id, slave): epoch
+            for (shard_id, slave), epoch in epochs.items()
+            if epoch < epochs.get((shard_id, groups[shard_id].leader), 0)
+        }
 
     def _process(self, now_s: int, process: ProcessId, before: ProcessView | None) -> ProcessView:
         present = self._present.get(process)
@@ -188,6 +253,11 @@ class HealthTracker:
             attached is None or slave.name in attached
         ):
             view = ReplicaView(slave.name, ReplicaStage.OPENING, 0, None, "")
+        if slave.fault:
+            view = ReplicaView(slave.name, ReplicaStage.STOPPED, 0, None, slave.fault)
+        elif view.stage.is_working and (shard_id, slave.name) in self._stalled_replicas:
+            reason = "it applies none of its leader's blocks; check its disk"
+            view = ReplicaView(slave.name, ReplicaStage.STOPPED, view.lag, None, reason)
         if view.stage.is_working:
             return view
         since_s = None if before is None else before.since_s

@@ -2,6 +2,8 @@
 
 That takes one master, a majority of the etcd members, and a majority of each shard's replicas. Each of these is a
 *quorum*, and the cluster survives what its weakest quorum does. A host without a zone counts as a zone of its own.
+
+Only processes that make progress and have room count. Of two that can't reach each other, only one does.
 """
 
 from __future__ import annotations
@@ -80,18 +82,33 @@ def _losses(places: Iterable[Hashable], needed: int) -> int:
 
 def _quorums(status: ClusterHealth, now_s: int, unheard: Container[str]) -> Iterator[Quorum]:
     ready = [it for it in status.processes if _is_ready(it) and it.name not in unheard]
-    hosts = {each.name: each.host for each in ready if each.kind == "slave"}
+    slaves = {process.name: process for process in ready if process.kind == "slave"}
     for shard_id, replicas in enumerate(status.replicas):
-        working = [hosts[it.slave] for it in replicas if it.slave in hosts and _counts(it, now_s)]
+        working = _linked_hosts(
+            [
+                slaves[view.slave]
+                for view in replicas
+                if view.slave in slaves and _counts(view, now_s)
+            ]
+        )
         yield Quorum(f"the replicas of shard {shard_id}", working, majority(len(replicas)))
     if members := sum(each.kind == "etcd" for each in status.processes):
-        working = [each.host for each in ready if each.kind == "etcd"]
+        working = _linked_hosts([process for process in ready if process.kind == "etcd"])
         yield Quorum("the etcd members", working, majority(members))
     yield Quorum("the masters", [each.host for each in ready if each.kind == "master"], 1)
 
 
+def _linked_hosts(processes: Sequence[ProcessView]) -> list[str]:
+    """Return the hosts of `processes` that all reach each other. Those with most broken links are left out."""
+    hosts = {process.name: process.host for process in processes}
+    broken = [(process.name, other) for process in processes for other in process.unreachable]
+    while ends := Counter(end for link in broken if hosts.keys() >= {*link} for end in link):
+        del hosts[ends.most_common(1)[0][0]]
+    return list(hosts.values())
+
+
 def _is_ready(process: ProcessView) -> bool:
-    return process.away_since_s is None and process.lag <= STANDBY_LAG_MAX
+    return process.works and not process.upkeep.is_full and process.lag <= STANDBY_LAG_MAX
 
 
 def _counts(replica: ReplicaView, now_s: int) -> bool:

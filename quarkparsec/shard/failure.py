@@ -3,7 +3,7 @@
 Only the failed shard stops. The other shards of its slave continue, and so does the cluster. The remedy depends on
 the error:
 
-    DiskFull       room: the shard resumes as soon as the disk has room again
+    DiskFault      room: the shard resumes as soon as the disk has room, and takes writes
     Corrupt        repair: the database contradicts itself or the root chain, and would do so again. The shard is
                    reopened only when its database has been replaced
     Incompatible   a restart with the release that wrote the database, which stays as it is
@@ -16,10 +16,17 @@ the error:
 from __future__ import annotations
 
 from enum import Enum, auto
-from errno import ENOSPC
+from errno import EDQUOT, EIO, ENOSPC, EROFS
 from typing import Final, NamedTuple
 
-from quarkparsec.errors import Corrupt, DiskFull, ExecutionFault, Incompatible, Unavailable
+from quarkparsec.errors import (
+    Corrupt,
+    DiskFault,
+    DiskFull,
+    ExecutionFault,
+    Incompatible,
+    Unavailable,
+)
 from quarkparsec.types import ShardId
 
 SHARD_RESTART_DELAY_MS: Final = 1_000
@@ -79,11 +86,14 @@ def judge(
 
     `has_others`: there are other replicas. One of them takes over, and a damaged one is copied anew.
     """
-    if isinstance(error, OSError) and error.errno == ENOSPC:
+    if isinstance(error, OSError) and error.errno in (ENOSPC, EDQUOT):
         error = DiskFull(f"the disk is full: {error}")
-    if isinstance(error, DiskFull):
+    elif isinstance(error, OSError) and error.errno in (EROFS, EIO):
+        error = DiskFault(f"the disk refuses writes: {error}")
+    if isinstance(error, DiskFault):
+        remedy = "there is room" if isinstance(error, DiskFull) else "the disk works"
         return ShardFailure(
-            RestartPolicy.ROOM, f"{error}; the shard resumes once there is room", now_ms
+            RestartPolicy.ROOM, f"{error}; the shard resumes once {remedy}", now_ms
         )
     if isinstance(error, Incompatible):
         return ShardFailure(RestartPolicy.RESTART, str(error), now_ms)

@@ -70,6 +70,21 @@ class ReplicaReport(Struct, frozen=True, array_like=True, rename={"reason": "wor
     """If it leads: the transactions that could run, by the half that would have their senders after a split."""
     attached: tuple[str, ...] | None = None
     """If it leads: the slaves whose replicas count for its quorum. Earlier releases don't say."""
+    progress: CountField | None = None
+    """If it doesn't work: a number that grows while it is copied or catches up. None if the slave can't tell."""
+
+
+class DiskState(Struct, frozen=True, array_like=True):
+    """How a process's disk takes writes (root/failover/stalls.py)."""
+
+    fault: str = ""
+    """The message for a disk that hangs or refuses writes, or ""."""
+    waiting_ms: CountField = 0
+    """How long the unfinished write has taken so far."""
+    latency_ms: CountField = 0
+    """How long the slowest recent write has taken, finished or not."""
+    refuses_writes: bool = False
+    """Whether the fault is an error of the system. Otherwise a faulty disk hangs."""
 
 
 class Condition(Struct, frozen=True, array_like=True):
@@ -81,6 +96,7 @@ class Condition(Struct, frozen=True, array_like=True):
     """The other slaves that it can't reach."""
     lossy: tuple[str, ...] = ()
     """The other slaves, and the leading master, if the way to them loses packets."""
+    disk: DiskState = DiskState()
 
 
 class SlaveReport(Struct, frozen=True, tag=True):
@@ -112,6 +128,12 @@ class Upkeep(Struct, frozen=True, tag=True):
     """For a gateway with TLS: when the certificate that it serves expires."""
     producers: tuple[bytes, ...] | None = None
     """For a master: the addresses in its `producer.key`."""
+    is_full: bool = False
+    """For a master or a slave: whether its disk has too little room for new work."""
+    disk_fault: str = ""
+    """For a master or a slave: the message for a disk that hangs or refuses writes."""
+    log_fault: str = ""
+    """Why its log isn't being written."""
 
 
 class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words"}):
@@ -142,13 +164,20 @@ class ProcessView(Struct, frozen=True, array_like=True):
     release: str = ""
     """The process's release; empty for one that is away, and for etcd."""
     unreachable: tuple[str, ...] = ()
-    """For a slave: the others that it can't reach, although the master does."""
+    """For a slave or an etcd member: the others that it can't reach, although the master does."""
     lossy: tuple[str, ...] = ()
     """For a slave: the processes whose link with it loses packets."""
     host: str = ""
     zone: str = ""
     upkeep: Upkeep = Upkeep()
     """What it has said last, even if it is away."""
+    fault: str = ""
+    """Why it makes no progress, whether it is connected or not; "" if no reason is known."""
+
+    @property
+    def works(self) -> bool:
+        """Whether the process is there, and makes progress."""
+        return self.away_since_s is None and not self.fault
 
     def lacks_key(self, producer: bytes | None) -> bool:
         """Whether it is a master that is there, and couldn't sign for this producer."""

@@ -63,6 +63,8 @@ class StreamReport(
     shard_id: ShardId
     reached: Reached
     applied_position: AppliedPosition
+    is_writing: bool = False
+    """Whether a further write is on its way to a disk that works, however slowly."""
 
 
 class Attached(Struct, frozen=True, tag=True, rename={"applied_position": "standing"}):

@@ -6,7 +6,7 @@ from typing import Final
 
 import pytest
 
-from quarkparsec.limits import RESPONSE_TIMEOUT_MS
+from quarkparsec.limits import RESPONSE_TIMEOUT_MS, STALL_MS
 from quarkparsec.root.health import HealthTracker, ProcessId, Site
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.types import Epoch, ShardId
@@ -16,6 +16,7 @@ from quarkparsec.wire.health import (
     ReplicaReport,
     ReplicaStage,
     ReplicaView,
+    Upkeep,
 )
 
 MASTER, ONE, TWO = ProcessId("master", "m"), ProcessId("slave", "one"), ProcessId("slave", "two")
@@ -124,3 +125,37 @@ def test_a_replica_follows_only_while_its_leader_counts_it(scene, attached, work
     )
     scene.look()
     assert scene.replica(0, TWO).stage.is_working == works
+
+
+def test_a_faulty_disk_stops_the_replicas_and_is_named_even_if_its_slave_is_away(scene):
+    scene.calls.hear_of_upkeep("two", Upkeep(5, backed_up_s=7))
+    scene.calls.hear_of_upkeep("two", Upkeep(disk_fault="it hangs"))
+    assert scene.look().backed_up_s == 7
+    assert scene.replica(0, TWO) == ReplicaView(
+        "two", ReplicaStage.STOPPED, 0, START_S, "it hangs"
+    )
+    scene.calls.lose(TWO)
+    scene.look()
+    assert scene.process(TWO).fault == "it hangs"
+
+
+@pytest.mark.parametrize(
+    ("epochs", "works"), [((3, 3), False), ((3, 4), True), ((HEAD, HEAD), True)]
+)
+def test_a_secondary_works_while_it_advances_or_lacks_nothing(scene, epochs, works):
+    for epoch in epochs:
+        scene.hear(TWO, ReplicaStage.FOLLOWING, ReplicaStage.LEADING, epoch=epoch)
+        scene.look(STALL_MS)
+    assert scene.replica(0, TWO).stage.is_working == works
+    assert scene.replica(1, TWO).stage is ReplicaStage.LEADING
+
+
+@pytest.mark.parametrize("kind", ["master", "etcd"])
+def test_a_standby_or_a_member_works_until_its_position_has_stood_still(kind):
+    tracker, process = HealthTracker(0), ProcessId(kind, "other")
+    verdicts = []
+    for number, position in enumerate([4, 5, 5, None, None]):
+        tracker.hear(process, behind_at=position)
+        status = tracker.tick(number * STALL_MS, START_S, {process: Site()}, ())
+        verdicts.append(status.processes[0].works)
+    assert verdicts == [True, True, False, True, True]

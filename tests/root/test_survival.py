@@ -5,10 +5,11 @@ from itertools import combinations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from quarkparsec.root.health import HealthTracker, ProcessId, Site
 from quarkparsec.root.survival import Quorum, present_survival, survival, survival_text
-from quarkparsec.wire.health import ClusterHealth, ProcessView, ReplicaStage, ReplicaView
+from quarkparsec.wire.health import ClusterHealth, ProcessView, ReplicaStage, ReplicaView, Upkeep
 
 HOSTS = "abcde"
 QUORUMS = st.builds(
@@ -85,3 +86,26 @@ def test_a_new_leading_master_counts_only_whom_it_has_heard_itself():
         if site.host != "a":
             tracker.hear(process)
     assert tracker.tick(1, 100, sites, []).survival.hosts == 1
+
+
+@given(
+    st.sampled_from(["slave", "etcd"]),
+    st.sets(st.sampled_from(list(combinations(HOSTS, 2))), max_size=3),
+    st.dictionaries(
+        st.sampled_from(HOSTS),
+        st.sampled_from([{"fault": "it hangs"}, {"upkeep": Upkeep(is_full=True)}]),
+        max_size=2,
+    ),
+)
+def test_a_working_and_linked_majority_remains_after_every_promised_loss(kind, broken, faults):
+    def harmed(process):
+        unreachable = tuple(kind + other for host, other in broken if host == process.host)
+        return replace(process, unreachable=unreachable, **faults.get(process.host, {}))
+
+    status = five_hosts()
+    processes = [harmed(view) if view.kind == kind else view for view in status.processes]
+    promised = present_survival(replace(status, processes=processes), 0).hosts
+    assert promised >= 2 - len(broken) - len(faults)
+    for lost in combinations(HOSTS, promised) if promised else ():
+        left = sorted({*HOSTS} - {*lost, *faults})
+        assert any(broken.isdisjoint(combinations(three, 2)) for three in combinations(left, 3))

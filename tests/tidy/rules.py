@@ -41,6 +41,7 @@ DURABLE_WRITERS: Final = {"cluster/disk/durable.py", "cluster/disk/write_log.py"
 SCRATCH_WRITERS: Final = {
     "cluster/disk/checkpoint.py": {"open", "copytree"},  # a lock, and temporary copies
     "cluster/disk/data_lock.py": {"open"},  # a lock ends with its process
+    "cluster/disk/faults.py": {"fsync"},  # a probe, which has no name
     "cluster/local/directory/layout.py": {"mkdir"},  # the folders for logs and process ids
     "cluster/local/supervisor/log_files.py": {"copyfile"},  # an old log
     "cluster/local/supervisor/watchdog.py": {"open", "write_text"},  # logs and process ids

@@ -58,6 +58,7 @@ def diagnose(view: View, now_s: float) -> list[str]:
         return [*_full_disks(view), isolation]
     return [
         *_standstills(view),
+        *_stalled_processes(view),
         *_full_disks(view),
         *_expired_certificates(view, now_s),
         *_signing(view),
@@ -87,7 +88,7 @@ def warnings(view: View, now_s: float) -> list[str]:
         found.append(f"{_room_left(low)}. {_MAKE_ROOM}")
     if (backup := view.get("lastBackup")) and now_s - int(backup, 16) > BACKUP_AGE_S:
         found.append(f"The last backup is {since(backup, now_s)} old. Run quarkparsec backup.")
-    return [*_unsigned(view, is_awaited=False), *found]
+    return [*_unsigned(view, is_awaited=False), *found, *_unwritten_logs(view)]
 
 
 def since(moment: str | None, now_s: float) -> str:
@@ -135,6 +136,27 @@ def _full_disks(view: View) -> Iterator[str]:
             f"{_room_left(full)}. Under {DISK_RESERVE_BYTES // 2**20} MB it counts as full, "
             f"and its processes take no new work. {_MAKE_ROOM}"
         )
+
+
+def _faults(view: View) -> dict[str, str]:
+    """Return why processes make no progress, by their names. A gateway of release 0.10.0 tells none."""
+    return {
+        process["name"]: process["fault"] for process in view["processes"] if process.get("fault")
+    }
+
+
+def _stalled_processes(view: View) -> Iterator[str]:
+    for name, fault in _faults(view).items():
+        yield f"{name} doesn't work: {fault}. Once that is mended, it goes on by itself."
+
+
+def _unwritten_logs(view: View) -> Iterator[str]:
+    found: dict[str, list[str]] = {}
+    for process in view["processes"]:
+        if process.get("logFault") and not process["awaySince"]:
+            found.setdefault(process["logFault"], []).append(process["name"])
+    for fault, names in found.items():
+        yield f"The log of {joined(names)} isn't being written: {fault}. Check the log's disk."
 
 
 def _expired_certificates(view: View, now_s: float) -> Iterator[str]:
@@ -257,9 +279,10 @@ def _starvation(view: View) -> Iterator[str]:
         seconds, name = max(
             (int(each["seconds"], 16), each["transactionHash"]) for each in found.values()
         )
+        advice = "" if _faults(view) else " Unless a shard is away, check the load of the hosts."
         yield (
             f"Transactions starve in {_shards(list(found)).lower()}: {name} could run, "
-            f"but has waited for {_duration(seconds)}. Unless a shard is away, check the load of the hosts."
+            f"but has waited for {_duration(seconds)}.{advice}"
         )
 
 
@@ -304,6 +327,7 @@ def _cut_off_gateways(view: View) -> Iterator[str]:
 
 def _bad_links(view: View) -> Iterator[str]:
     """Broken and lossy links. Those of one process stand together, because its host is the likely cause."""
+    members = {process["name"] for process in view["processes"] if process["kind"] == "etcd"}
     for field, words in (
         ("unreachable", "has no link to"),
         ("lossy", "loses packets on its link to"),
@@ -318,20 +342,28 @@ def _bad_links(view: View) -> Iterator[str]:
             worst = max(names, key=names.count)
             others = sorted(name for link in links if worst in link for name in link - {worst})
             links = {link for link in links if worst not in link}
+            is_slave = worst not in members
+            effect = (
+                "fewer slaves lead the shards that have replicas"
+                if is_slave
+                else "fewer hosts may be lost"
+            )
             yield (
                 f"{worst} {words} {joined(others)}. Check the network and the firewalls there. "
-                f"Until then, fewer slaves lead the shards that have replicas."
+                f"Until then, {effect}."
             )
 
 
 def _absences(view: View, now_s: float) -> Iterator[str]:
     """Who is away, what that means, and what to do. A lost host has several processes, and gets one advice."""
     away = [each for each in view["processes"] if each["awaySince"]]
-    full = _without_room(view)
+    full, faults = _without_room(view), _faults(view)
     for process in away:
         if process["name"] in full:
             yield f"{_absence(view, process, now_s)} Its disk is full."
-    away = [each for each in away if each["name"] not in full]
+        elif process["name"] in faults:
+            yield _absence(view, process, now_s)
+    away = [process for process in away if process["name"] not in {*full, *faults}]
     for process in away:
         remedy = "" if _has_hosts(view) else " Start it again, unless the launcher does."
         if remedy and process["kind"] == "etcd":
@@ -391,6 +423,8 @@ def _idle_replicas(view: View, now_s: float) -> Iterator[str]:
                 key = replica["name"], state, reason
                 found.setdefault(key, []).append(int(shard["shardId"], 16))
     for (slave, state, reason), numbers in found.items():
+        if slave in _faults(view):
+            continue
         shards = _shards(numbers).lower()
         doing = f"{state} with" if state == "catching up" else state
         if state == "stopped":

@@ -284,6 +284,8 @@ def _process(process: Mapping[str, Any], now_s: float) -> Text:
     name = Text(process["name"])
     if process["awaySince"]:
         return name.append(f" (away {since(process['awaySince'], now_s)})", "red")
+    if process.get("fault"):
+        return name.append(" (stalled)", "red")
     return name.append(" leads", "green") if process["leads"] else name + _lag(process)
 
 

@@ -52,6 +52,7 @@ _IF_REMOTE: Final = (
     "Check this machine's network. If the cluster is down, start it with quarkparsec run, "
     "or with quarkparsec run-host on each of several hosts"
 )
+_IF_HANGING: Final = "If it runs, check whether the disk of its data directory hangs"
 _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"
 _IF_UNAUTHORIZED: Final = "Name the cluster by --data-dir, or put a token with qp:* into --url"
 
@@ -179,6 +180,7 @@ async def _read(
         async with asyncio.timeout(PATIENCE_S) as patience:
             await asyncio.gather(*(ask(url, patience) for url in urls))
     if not views:
+        advice += f". {_IF_HANGING}" if patience.expired() else ""
         raise Unavailable(
             f"no gateway answers at {', '.join(map(shown_url, urls))}: {reason}. {advice}"
         )

@@ -81,7 +81,10 @@ def troubles_of(view: View) -> dict[str, str]:
     """The problems in an answer of `qp_getCluster`: where, and what."""
     shards = {f"shard {int(one['shardId'], 16)}": one["trouble"] for one in view["shards"]}
     away = {one["name"]: _SILENT for one in view["processes"] if one["awaySince"]}
+    faulty = {
+        process["name"]: process["fault"] for process in view["processes"] if process.get("fault")
+    }
     network = view.get("network") or {}
     following = network["trouble"] if network.get("role") == "follower" else ""
-    troubles = {"the chain": view["trouble"], "following": following, **shards, **away}
+    troubles = {"the chain": view["trouble"], "following": following, **shards, **away, **faulty}
     return {where: reason for where, reason in troubles.items() if reason}

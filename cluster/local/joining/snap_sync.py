@@ -32,7 +32,13 @@ from cluster.local.joining.progress import SyncProgress
 from cluster.local.joining.root_blocks import NothingCertified, RootFetcher
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import data, parse_data
-from quarkparsec.errors import DiskFull, InvalidInput, PrunedHistory, QuarkparsecError, Unavailable
+from quarkparsec.errors import (
+    DiskFault,
+    InvalidInput,
+    PrunedHistory,
+    QuarkparsecError,
+    Unavailable,
+)
 from quarkparsec.following.root_download import RootDownload
 from quarkparsec.following.snap_sync import ShardDownload
 from quarkparsec.jsonrpc.rpc_error import PRUNED_HISTORY, RpcError
@@ -58,7 +64,7 @@ class _Page(msgspec.Struct):
 
 
 def snap_sync(console: Console, identity: Identity, folder: Path) -> None:
-    """Give the processes their databases, and delete `folder`. Raises Rejected, Unavailable, DiskFull, OSError."""
+    """Give the processes their databases, and delete `folder`. Raises Rejected, Unavailable, DiskFault, OSError."""
     download, complete = folder / "download", folder / "complete"
     if complete.exists():  # some of it has been handed out
         shutil.rmtree(complete)
@@ -206,7 +212,7 @@ class _Download:
             for source in list(self._sources):
                 try:
                     return await _resume(partial(fetch, source), download)
-                except (Contradiction, DiskFull):
+                except (Contradiction, DiskFault):
                     raise
                 except QuarkparsecError as error:
                     errors.append(error)

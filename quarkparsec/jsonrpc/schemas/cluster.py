@@ -101,6 +101,8 @@ _PROCESS: Final = record(
         "lowDiskBytes": or_null(QUANTITY),
         "certificateExpires": or_null(QUANTITY),
         "lacksProducerKey": BOOLEAN,
+        "fault": or_null(TEXT),
+        "logFault": or_null(TEXT),
     }
 )
 

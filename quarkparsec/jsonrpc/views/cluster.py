@@ -194,6 +194,8 @@ def processes_view(status: ClusterHealth, producer: bytes | None) -> list[dict[s
             else quantity(free),
             "certificateExpires": _moment(each.upkeep.certificate_until_s),
             "lacksProducerKey": each.lacks_key(producer),
+            "fault": each.fault or None,
+            "logFault": each.upkeep.log_fault or None,
         }
         for each in status.processes
     ]

@@ -1,6 +1,7 @@
 """Leader eligibility: which slaves can lead shards now, as they report every second.
 
-1. A leader's disk has room for new work.
+1. A leader's disk takes writes, and has room for new work. A disk that has stalled counts against its slave only if
+   other replicas have much faster ones (`stalls`). So nothing changes while all disks are slow.
 2. Leaders reach each other without packet loss, because they send each other messages in every epoch. Of two slaves
    with a bad link, the one with more bad links is left out.
 3. If some of the others reach every slave, and have a replica of every shard, only those lead. A gateway shares its
@@ -9,6 +10,8 @@
 A connection may break for a moment. So a link only counts as broken after several reports in a row. A slave
 that is starting or overloaded takes longer to connect, and its reports come late. While those of either end do, a
 report counts less. Otherwise one slow slave would depose the leaders on the healthy ones.
+
+A disk that has stalled or failed may soon do so again. So its slave gets its shards back only after a back-off.
 """
 
 from __future__ import annotations
@@ -17,6 +20,8 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 from typing import Final
 
+from quarkparsec.limits import STALL_MS
+from quarkparsec.root.failover.stalls import is_outlier
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.wire.health import Condition
 
@@ -26,6 +31,12 @@ BROKEN_REPORTS: Final = 2
 SLOW_REPORTS: Final = 5
 """After a report that took half as long again as it should, a slave counts as slow for the time of so many. And so
 many reports about a slow slave's link count as one."""
+
+SLOW_DISK_MS: Final = 2_000
+"""A slave whose disk has lately taken so long for a write gets no shard that has a working leader."""
+
+DISK_BACKOFF_MS: Final = (15_000, 3_600_000)
+"""The first and the longest back-off. Each fault doubles it, until the disk has worked for twice the longest."""
 
 
 class Eligibility:
@@ -48,6 +59,8 @@ class Eligibility:
         """The slaves that keep rules 1 and 2."""
         self._central: frozenset[str] = frozenset()
         """The fit slaves that reach every slave."""
+        self._backoffs: Final[dict[str, tuple[int, int]]] = {}
+        """When each slave last reported a bad disk, and its back-off from then on."""
 
     def hear(
         self, now_ms: int, slave: str, condition: Condition, *, is_lossy: bool = False
@@ -64,6 +77,8 @@ class Eligibility:
             {other: before[other] + self._weight(now_ms, slave, other) for other in missed}
         )
         self._conditions[slave] = condition
+        if condition.disk.fault or condition.disk.waiting_ms >= STALL_MS:
+            self._back_off(now_ms, slave)
         (self.lossy.add if is_lossy else self.lossy.discard)(slave)
         self._compare()
 
@@ -76,11 +91,28 @@ class Eligibility:
             del misses[slave]
         self._compare()
 
-    def able(self, groups: Iterable[ShardGroup]) -> frozenset[str]:
+    def able(self, groups: Collection[ShardGroup]) -> frozenset[str]:
         """The slaves that can lead these shards."""
-        if self._central != self._fit and all(self._central & {*it.replicas} for it in groups):
-            return self._central
-        return self._fit
+        stalled = self._stalled(groups)
+        fit, central = self._fit - stalled, self._central - stalled
+        if central != fit and all(central & {*group.replicas} for group in groups):
+            return central
+        return fit
+
+    def preferred(self, now_ms: int, groups: Collection[ShardGroup]) -> frozenset[str]:
+        """Return the able slaves to which a shard with a working leader may be given."""
+        return frozenset(
+            name
+            for name in self.able(groups)
+            if self._conditions[name].disk.latency_ms < SLOW_DISK_MS
+            and now_ms >= sum(self._backoffs.get(name, ()))
+        )
+
+    def quorum_latency_ms(self, group: ShardGroup) -> int:
+        """Return how long a write takes on a majority of the disks of `group`, or on all that are connected."""
+        connected = self._conditions.keys() & group.replicas
+        latencies_ms = sorted(self._conditions[name].disk.latency_ms for name in connected)
+        return max(latencies_ms[: len(group.replicas) // 2 + 1], default=0)
 
     def unreachable(self, slave: str) -> tuple[str, ...]:
         """The slaves to which the link of a slave is broken, as it says itself."""
@@ -93,6 +125,24 @@ class Eligibility:
         """Whether two slaves reach each other, as far as they have said."""
         return other not in self.unreachable(one) and one not in self.unreachable(other)
 
+    def _stalled(self, groups: Collection[ShardGroup]) -> set[str]:
+        return {
+            name
+            for name, condition in self._conditions.items()
+            if condition.disk.waiting_ms >= STALL_MS
+            for group in groups
+            if name in group.replicas and is_outlier(condition.disk, self.quorum_latency_ms(group))
+        }
+
+    def _back_off(self, now_ms: int, slave: str) -> None:
+        first_ms, longest_ms = DISK_BACKOFF_MS
+        bad_at_ms, backoff_ms = self._backoffs.get(slave, (now_ms, first_ms))
+        if now_ms >= bad_at_ms + 2 * longest_ms:
+            backoff_ms = first_ms
+        elif now_ms >= bad_at_ms + backoff_ms:  # otherwise it is still the same fault
+            backoff_ms = min(2 * backoff_ms, longest_ms)
+        self._backoffs[slave] = now_ms, backoff_ms
+
     def _weight(self, now_ms: int, *ends: str) -> int:
         are_prompt = all(
             self._slow_until_ms.get(end, 0) <= now_ms <= self._late_from_ms[end] for end in ends
@@ -103,7 +153,11 @@ class Eligibility:
         conditions = self._conditions
         broken = self._both_ways((name, self.unreachable(name)) for name in conditions)
         lossy = self._both_ways((name, each.lossy) for name, each in conditions.items())
-        left = {name for name, condition in conditions.items() if not condition.shortage}
+        left = {
+            name
+            for name, condition in conditions.items()
+            if not (condition.shortage or condition.disk.refuses_writes)
+        }
 
         def faults(name: str) -> tuple[int, int, bool, str]:
             bad = (broken[name] | lossy[name]) & left

@@ -22,6 +22,9 @@ LEADER_GRACE_MS: Final = 300
 LEADER_STUCK_MS: Final = 5_000
 """A leader that is connected, and hasn't joined after this time, is replaced if another replica is as good."""
 
+SYNCS_TO_JOIN: Final = 16
+"""The syncs in a row that a new leader needs at most: to save the topology, reopen its database, and write."""
+
 FIRST_LEADER_GRACE_MS: Final = 1_500
 """How long a leader may be away after the start of the master, when all slaves connect."""
 
@@ -56,9 +59,9 @@ class FailureDetector:
             self._calm_since_ms = now_ms
         return [shard_id for shard_id in away if now_ms >= self._since[shard_id] + LEADER_GRACE_MS]
 
-    def is_stuck(self, now_ms: int, shard_id: ShardId) -> bool:
-        """Whether the leader of a shard that is away has had enough time to join."""
-        since_ms = self._could_join_ms.get(shard_id, now_ms)
+    def is_stuck(self, now_ms: int, shard_id: ShardId, latency_ms: int = 0) -> bool:
+        """Whether the leader of a shard that is away has had enough time to join, if a sync takes `latency_ms`."""
+        since_ms = self._could_join_ms.get(shard_id, now_ms) + SYNCS_TO_JOIN * latency_ms
         doublings = min(self._promotions.get(shard_id, 0), DOUBLINGS_MAX)
         return now_ms >= since_ms + (LEADER_STUCK_MS << doublings)
 

@@ -210,7 +210,8 @@ class Promotions:
             return
         if len({group.leader, *replicas}) >= majority(len(group.replicas)):
             self._detector.note_quorum(self._now_ms, shard_id)
-        is_stuck = self._detector.is_stuck(self._now_ms, shard_id)
+        latency_ms = self._eligibility.quorum_latency_ms(group)
+        is_stuck = self._detector.is_stuck(self._now_ms, shard_id, latency_ms)
         if not is_stuck and self._spares_leader(inquiry):
             return
         block_hash, are_linked = (
@@ -252,7 +253,9 @@ class Promotions:
                 self._transfer = None
 
     def _next_transfer(self) -> _Transfer | None:
-        found = misplaced(self._root.topology.groups, self._able, self._next_to_transfer)
+        groups = self._root.topology.groups
+        preferred = self._eligibility.preferred(self._now_ms, groups)
+        found = misplaced(groups, preferred, self._next_to_transfer)
         if found is None:
             return None
         question = self._ask(*found)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from quarkparsec.errors import Corrupt, DiskFull
+from quarkparsec.errors import Corrupt, DiskFault
 from quarkparsec.interfaces.effects import Job, Stopwatch
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.state.journal import Fault
@@ -32,7 +32,7 @@ def guarded(open_round: OpenRound, job: Job) -> Job:
         known, result, error = len(faults), None, None
         try:
             result = job(watch)
-        except (Corrupt, DiskFull, OSError):
+        except (Corrupt, DiskFault, OSError):
             raise
         except Exception as caught:  # noqa: BLE001 - the machine drops the round
             error = caught

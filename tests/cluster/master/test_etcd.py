@@ -7,7 +7,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, suppress
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
 from pathlib import Path
 from threading import Thread
 
@@ -255,7 +255,7 @@ def test_the_configuration_names_files_for_tls_and_the_password(tmp_path: Path) 
     (tmp_path / "password").write_text("hush\n")
     config = EtcdConfig((Endpoint("etcd", 2379),), user="quark", password="password")
     access = load_access(tmp_path, config)
-    assert access == (config.endpoints, None, {"name": "quark", "password": "hush"})
+    assert access == Access(config.endpoints, None, {"name": "quark", "password": "hush"})
     with pytest.raises(InvalidInput, match="can't be read"):
         load_access(tmp_path, EtcdConfig(config.endpoints, ca="missing.pem"))
 
@@ -310,3 +310,27 @@ def test_a_client_asks_its_own_host_first_and_passes_on_who_has_failed() -> None
     assert client.access.endpoints == (near, far)
     client._turn_to_next(TimeoutError())
     assert client.access.endpoints == (far, near)
+
+
+class _Slow(_Damaging):
+    """A member that answers after ten times the first attempt's time."""
+
+    version = "3.4.23"
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        time.sleep(0.2)
+        with suppress(OSError):
+            self.do_GET()
+
+
+def test_attempts_get_longer_until_slow_members_can_answer(monkeypatch):
+    monkeypatch.setattr("cluster.master.etcd.ETCD_ATTEMPT_MS", 20)
+    with ThreadingHTTPServer(("127.0.0.1", 0), _Slow) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        with closing(
+            Etcd(Access((Endpoint("127.0.0.1", server.server_port),), None, None))
+        ) as client:
+            assert client.request("kv/txn", {}, ANSWER_MS) == {"etcdserver": "3.4.23"}
+            assert client.access.answer_s >= 0.2
+        server.shutdown()

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from cluster.bus.links import PeerLink
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig, MasterConfig
-from cluster.master import health, loss_watch, slave_probe
+from cluster.master import etcd_health, loss_watch, slave_probe
 from cluster.master.etcd import Access
 from cluster.master.health import HealthMonitor
 from cluster.master.loss_watch import TRANSFER_REST_MS, LossWatch
@@ -42,6 +42,9 @@ def world(monkeypatch):
             world.questions += 1
             return self.host, self.host == world.leader
 
+        def commit(self, *_):
+            return True, []
+
         def other_members(self):
             return sorted({*"abc"} - {self.host})
 
@@ -53,7 +56,7 @@ def world(monkeypatch):
         def close(self):
             """Nothing is open."""
 
-    for module in (health, loss_watch):
+    for module in (etcd_health, loss_watch):
         monkeypatch.setattr(module, "Etcd", EtcdMember)
         monkeypatch.setattr(module, "REPORT_MS", 1)
         monkeypatch.setattr(module, "now_ms", lambda: world.now_ms)

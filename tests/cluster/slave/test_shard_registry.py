@@ -108,7 +108,7 @@ def test_a_shard_that_failed_because_of_a_full_disk_is_reopened_when_there_is_ro
 ) -> None:
     async def scene(one: Scene) -> None:
         words = ["no room"]
-        monkeypatch.setattr(replicas, "shortage", lambda _: words[0])
+        monkeypatch.setattr("cluster.disk.monitor.shortage", lambda _: words[0])
         write = LevelDBStore.write
 
         def fail(self: LevelDBStore, batch: Mapping[bytes, bytes | None], *, sync: bool) -> None:

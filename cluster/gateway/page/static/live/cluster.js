@@ -60,6 +60,8 @@ function verdict(cluster, away) {
   if (waiting.length) return ["bad", who ? `${who}${named(waiting)} ${are(waiting)} waiting.` : troubles(cluster)[0]];
   const ofNetwork = networkVerdict(cluster.network) ?? membersVerdict(cluster.network.certification);
   if (ofNetwork) return [ofNetwork[0], who + ofNetwork[1]];
+  const stalled = cluster.processes.find(({ fault }) => fault);
+  if (stalled) return ["warn", `${stalled.name} doesn't work: ${stalled.fault}. All shards go on.`];
   if (who) return ["warn", `${who}All shards go on.`];
   const back = [...absences.keys()];
   if (back.length) return ["warn", `${listed(back)} ${are(back)} back. All shards are working.`];
@@ -101,7 +103,8 @@ function replica(shard, { name, state, lag, reason }, isAway) {
   return element(`li.hued.${isWorking ? role : "bad"}`, { "--shard": shardId, title }, shardId, note && ` ${note}`);
 }
 
-function process({ name, leads, awaySince }) {
+function process({ name, leads, awaySince, fault }) {
+  if (fault) return element("li.bad", { title: fault }, `${name} stalled`);
   if (awaySince) return element("li.bad", {}, `${name} away since ${timeOfDay(awaySince)}`);
   return element("li", {}, name, leads && element("span.good", {}, " leads"));
 }

@@ -1,0 +1,89 @@
+"""Disk monitor: whether the disk of this master or slave takes writes. quarkparsec/root/failover/stalls.py judges.
+
+A hanging disk blocks every thread that touches it, perhaps the event loop, too. So one thread writes the probes, and
+another one, which never touches the disk, keeps the verdict up to date.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from cluster.disk.faults import probe
+from cluster.disk.free_space import check_room, shortage
+from cluster.limits import DISK_LOOK_MS
+from cluster.runtime.driver import now_ms
+from quarkparsec.errors import DiskFault
+from quarkparsec.root.failover.stalls import PROBE_MS, DiskWatch
+from quarkparsec.wire.health import DiskState
+
+log = logging.getLogger("disk")
+
+
+class DiskMonitor:
+    """The verdict on a process's disk. Until `start`, the disk counts as sound."""
+
+    def __init__(self) -> None:
+        self.state = DiskState()
+        self.writes_began_ms: Final[dict[object, int]] = {}
+        """The start of the unfinished write of each database."""
+        self._lock: Final = threading.Lock()
+
+    def start(self, folder: Path, on_fault: Callable[[], None]) -> None:
+        """Watch the disk of `folder` until the process ends. `on_fault` runs in a new thread when a fault begins."""
+        watch = DiskWatch(folder.name, now_ms())
+        _start_thread("disk-probe", lambda: self._keep_probing(folder, watch))
+        _start_thread("disk-monitor", lambda: self._keep_judging(folder, watch, on_fault))
+
+    def hindrance(self, folder: Path) -> str:
+        """Return why the disk of `folder` can't take new work, or "" if it can."""
+        return self.state.fault or shortage(folder)
+
+    def check_usable(self, folder: Path) -> None:
+        """Raise DiskFault unless the disk of `folder` can take new work."""
+        if fault := self.state.fault:
+            raise DiskFault(fault)
+        check_room(folder)
+
+    async def until_usable(self, folder: Path) -> None:
+        """Pause after a failed write, and then wait until the disk of `folder` can take new work."""
+        while True:
+            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            if not self.hindrance(folder):
+                return
+
+    def _keep_probing(self, folder: Path, watch: DiskWatch) -> None:
+        while True:
+            with self._lock:
+                watch.begin_probe(began_ms := now_ms())
+            refusal = probe(folder)
+            with self._lock:
+                watch.end_probe(now_ms(), str(refusal or ""))
+            pause_ms = DISK_LOOK_MS if refusal else began_ms + PROBE_MS - now_ms()
+            time.sleep(max(0, pause_ms) / 1000)
+
+    def _keep_judging(self, folder: Path, watch: DiskWatch, on_fault: Callable[[], None]) -> None:
+        while True:
+            time.sleep(DISK_LOOK_MS / 1000)
+            before = self.state.fault
+            oldest_ms = min(self.writes_began_ms.copy().values(), default=None)
+            with self._lock:
+                self.state = watch.look(now_ms(), oldest_ms)
+            if self.state.fault and not before:
+                log.error("%s; check the disk that holds %s", self.state.fault, folder)
+                _start_thread("disk-fault", on_fault)
+            elif before and not self.state.fault:
+                log.info("the disk of %s takes writes again", folder.name)
+
+
+def _start_thread(name: str, work: Callable[[], None]) -> None:
+    threading.Thread(target=work, name=name, daemon=True).start()
+
+
+disk_monitor: Final = DiskMonitor()
+"""The monitor of this process, which has one folder for all its databases."""
