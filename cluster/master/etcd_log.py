@@ -10,10 +10,11 @@ import contextlib
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
+from cluster.limits import ETCD_ATTEMPT_MS
 from cluster.master.etcd import (
     Etcd,
     Pair,
+    TimedOut,
     delete,
     get,
     get_range,
@@ -56,6 +57,9 @@ STANDBY_WAIT_MS: Final = 1_000
 LOG_READ_MAX: Final = 3
 """Entries that are read at once. Each may have 1 MB, and before 3.4.17, a reply of etcd has at most 4 MB."""
 
+WRITE_LEASES_MAX: Final = 6
+"""For how many leases a write waits while etcd keeps renewing them. Another master would meet the same slow disks."""
+
 
 class Deposed(Unavailable):
     """This master doesn't lead, or can't prove that it does."""
@@ -90,7 +94,7 @@ class EtcdLog:
     def state(self) -> LogState:
         """The present state. Raises Unavailable, Incompatible."""
         keys = LEADER, FIRST, LAST, LEFT, FORMAT, LEADER + REACH, LEADER + TRANSFEREE
-        found = self._etcd.read([get(self._prefix + key) for key in keys], ETCD_TIMEOUT_MS)
+        found = self._etcd.read([get(self._prefix + key) for key in keys], self._etcd.patience_ms)
         leader, first, last, left_by, mark, reach, transferee = map(_value, found)
         if last:
             check_format("the root log in etcd", mark or FIRST_MARK)
@@ -106,9 +110,13 @@ class EtcdLog:
     def ask_to_lead(self, transferee: Transferee, instead_of: Transferee | None) -> None:
         """Name a standby as the transferee, unless another one has been faster. Raises Unavailable."""
         key = self.leader_key + TRANSFEREE
-        lease = self._etcd.request("lease/grant", {"TTL": TRANSFEREE_S}, ETCD_TIMEOUT_MS)["ID"]
+        lease = self._etcd.request("lease/grant", {"TTL": TRANSFEREE_S}, self._etcd.patience_ms)[
+            "ID"
+        ]
         is_same = has_value(key, instead_of.encode()) if instead_of else was_created(key, 0)
-        self._etcd.commit([is_same], [put(key, transferee.encode(), lease)], [], ETCD_TIMEOUT_MS)
+        self._etcd.commit(
+            [is_same], [put(key, transferee.encode(), lease)], [], self._etcd.patience_ms
+        )
 
     def wait_for_change(self) -> bool:
         """Wait until the leader or the last position has changed since `state` was called, but not for long."""
@@ -122,14 +130,15 @@ class EtcdLog:
         """
         first, stop = entry_key(position.number + 1), entry_key(position.number + 1 + LOG_READ_MAX)
         wanted = get_range(self._prefix + first, self._prefix + stop, LOG_READ_MAX)
-        (entries,) = self._etcd.read([wanted], ETCD_TIMEOUT_MS)
+        (entries,) = self._etcd.read([wanted], self._etcd.patience_ms)
         for entry in entries:
             if entry.key != self._prefix + entry_key(position.number + 1):
                 return
             keys = part_keys(position.number + 1, entry.value)
             # One by one, because together they may be more than one reply can hold.
             parts = [
-                self._etcd.read([get(self._prefix + key)], ETCD_TIMEOUT_MS)[0] for key in keys
+                self._etcd.read([get(self._prefix + key)], self._etcd.patience_ms)[0]
+                for key in keys
             ]
             read = read_entry(position, entry.value, [_value(part) for part in parts])
             if read is None:
@@ -188,12 +197,14 @@ class EtcdLog:
     ) -> None:
         """Make changes while this master leads. If they were made before, `written` is the log's last position."""
         leads = was_created(self.leader_key, claim.revision)
-        try:
-            is_done, read = self._etcd.commit(
-                [leads, *conditions], changes, [get(self._prefix + LAST)], claim.left_ms()
-            )
-        except Unavailable as error:
-            raise Deposed(f"the root log can't be written: {error}") from error
+        transaction = [leads, *conditions], changes, [get(self._prefix + LAST)]
+        for leases_left in reversed(range(WRITE_LEASES_MAX)):
+            try:
+                is_done, read = self._etcd.commit(*transaction, claim.left_ms())
+                break
+            except Unavailable as error:
+                if not (isinstance(error, TimedOut) and leases_left and claim.left_ms()):
+                    raise Deposed(f"the root log can't be written: {error}") from error
         if not is_done and (written is None or _value(read[0]) != written.encode()):
             raise Deposed("another master leads")
 

@@ -1,7 +1,8 @@
 """Leader election: one master leads, and the others know when it doesn't any more.
 
 The leading master has a key in etcd that is bound to a lease of two seconds. It renews the lease
-all the time, in a thread of its own, so that nothing delays that.
+all the time, in a thread of its own, so that nothing delays that. A renewal waits for etcd's disks, though. So a
+master that finds those slow takes a longer lease, or the masters would lose theirs one after the other.
 
 If the lease isn't renewed, etcd deletes the key, and another master may create its own. The old master can't ask etcd
 about that, because etcd may be what it lost. So it counts the time itself, from before each renewal was sent: by its
@@ -19,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final, Self, TypeVar
 
-from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS, LEASE_RENEWAL_MS
+from cluster.limits import ETCD_ATTEMPT_MS, LEASE_RENEWAL_MS
 from cluster.master.etcd import Access, Etcd, delete, get, put, was_created
 from cluster.master.etcd_log import Claim, Deposed
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
@@ -34,6 +35,12 @@ from quarkparsec.root.failover.leader_transfer import (
 
 LEASE_S: Final = 2
 """etcd forgets a master that hasn't renewed its lease for this long. The least that etcd grants by default."""
+
+SLOW_WRITE_MS: Final = 300
+"""If etcd needs longer for each of two writes in a row, its disks are too slow for the usual lease."""
+
+SLOW_LEASES: Final = 5
+"""On such disks, a lease is as long as so many usual ones. A master's failover takes that much longer."""
 
 _MARGIN_MS: Final = 100
 """A master stops this much before its lease ends, in case its clock is slower than etcd's."""
@@ -50,6 +57,8 @@ class LeaderLease:
         self._now_ms: Final = now_ms
         self._id = ""
         self._revision = 0
+        self.renewed_ms = 0
+        """When the last successful renewal was sent."""
         self._until_ms = 0
         self._shown: bytes | None = b""
         """The reach that etcd has; None if nobody knows."""
@@ -67,20 +76,29 @@ class LeaderLease:
         """Stop leading, before etcd knows."""
         self._until_ms = 0
 
-    def win(self) -> bool:
-        """Create the leader key. Returns False if another master has one. Raises Unavailable."""
-        began_ms = self._now_ms()
-        self._id = self._etcd.request("lease/grant", {"TTL": LEASE_S}, ETCD_TIMEOUT_MS)["ID"]
+    def win(self, *, is_overdue: bool = False) -> bool:
+        """Create the leader key. Returns False if another master has one. Raises Unavailable.
+
+        `is_overdue`: no master has succeeded for a while. Only then may slow writes lead to a longer lease.
+        """
+        leases_s = (LEASE_S, LEASE_S, SLOW_LEASES * LEASE_S) if is_overdue else (LEASE_S,)
+        for lease_s in leases_s:
+            began_ms = self._now_ms()
+            self._id = self._etcd.request("lease/grant", {"TTL": lease_s}, self._etcd.patience_ms)[
+                "ID"
+            ]
+            if self._now_ms() - began_ms <= SLOW_WRITE_MS:
+                break
         mine = put(self._leader_key, self._name.encode(), self._id)
         _, read = self._etcd.commit(
             [was_created(self._leader_key, 0)],
             [mine, get(self._leader_key)],
             [get(self._leader_key)],
-            ETCD_TIMEOUT_MS,
+            lease_s * 1000,
         )
         (leader,) = read[-1]
         self._revision = leader.created
-        self._set_end(began_ms, LEASE_S)
+        self._set_end(began_ms, lease_s)
         return leader.lease == self._id
 
     def renew(self) -> None:
@@ -96,10 +114,12 @@ class LeaderLease:
         self._set_end(began_ms, left_s)
 
     def show(self, reach: Reach | None) -> Transferee | None:
-        """Show this master's reach, or none. Returns the standby that asks to lead, if etcd tells that at once."""
+        """Show this master's reach, or none. Returns the standby that asks to lead, if etcd tells that at once.
+
+        This asks etcd even if there is nothing to show. A leader of etcd whose disk hangs still renews leases,
+        although the other members have replaced it. It can't answer a read, so the client then turns to another.
+        """
         key, value = self._leader_key + REACH, reach.encode() if reach else b""
-        if not value and self._shown == value:
-            return None
         change = put(key, value, self._id) if value else delete(key, key + "~")
         operations = [
             *([] if value == self._shown else [change]),
@@ -111,7 +131,7 @@ class LeaderLease:
         except Unavailable:
             return None
         self._shown = value
-        return Transferee.decode(read[-1][0].value) if is_done and read[-1] else None
+        return Transferee.decode(read[-1][0].value) if reach and is_done and read[-1] else None
 
     def revoke(self) -> None:
         """Let another master lead at once."""
@@ -121,6 +141,7 @@ class LeaderLease:
                 self._etcd.request("lease/revoke", {"ID": self._id}, ETCD_ATTEMPT_MS)
 
     def _set_end(self, began_ms: int, left_s: int) -> None:
+        self.renewed_ms = began_ms
         self._until_ms = began_ms + left_s * 1000 - _MARGIN_MS
 
 
@@ -136,16 +157,18 @@ class Leadership:
         self._thread: Final = ThreadPoolExecutor(1, "lease")
 
     @classmethod
-    async def win(cls, access: Access, leader_key: str, name: str) -> Self | None:
+    async def win(
+        cls, access: Access, leader_key: str, name: str, *, is_overdue: bool = False
+    ) -> Self | None:
         """Become the leading master, or return None if another one leads. Raises Unavailable."""
         leadership = cls(access, leader_key, name)
         is_won = False
         try:
             # On a busy machine, the handshake and the login would use up much of the lease.
             await leadership._do(
-                partial(leadership._etcd.read, [get(leader_key)], ETCD_TIMEOUT_MS)
+                partial(leadership._etcd.read, [get(leader_key)], leadership._etcd.patience_ms)
             )
-            is_won = await leadership._do(leadership._lease.win)
+            is_won = await leadership._do(partial(leadership._lease.win, is_overdue=is_overdue))
         finally:
             if not is_won:
                 await leadership.resign()
@@ -175,7 +198,8 @@ class Leadership:
         """
         transfer.begin(now_ms())
         while True:
-            await asyncio.sleep(min(LEASE_RENEWAL_MS, self.left_ms()) / 1000)
+            due_ms = self._lease.renewed_ms + LEASE_RENEWAL_MS
+            await asyncio.sleep((due_ms - awake_or_asleep_ms()) / 1000)
             await self.renew()
             transferee = await self._do(partial(self._lease.show, shown()))
             if transferee and transfer.gives_way(now_ms(), shown(), transferee):

@@ -7,7 +7,7 @@ do at each moment is decided by `quarkparsec/root/failover/master_failover.py`, 
 
 A master whose disk is nearly full would have to refuse new work. So it waits for a while before it takes over, and
 another one may be faster. So does one whose host loses packets: if etcd's leader is there, too, it would always be
-the fastest.
+the fastest. A master whose disk hangs or refuses writes never takes over.
 
 A standby also stays connected to all slaves. If it reaches more of them than the leading master, it asks to lead
 (`quarkparsec/root/failover/leader_transfer.py`).
@@ -32,6 +32,7 @@ from cluster.bus.masters import LeadingMaster
 from cluster.bus.upkeep import tell_upkeep
 from cluster.disk.free_space import shortage
 from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.monitor import disk_monitor
 from cluster.limits import REPORT_MS
 from cluster.master.etcd import Access, Etcd
 from cluster.master.etcd_log import EtcdLog
@@ -41,7 +42,7 @@ from cluster.master.slave_probe import SlaveProbe
 from cluster.master.upkeep import master_upkeep
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
-from quarkparsec.errors import DiskFull, InvalidInput, Rejected, Unavailable, answer_of
+from quarkparsec.errors import DiskFault, InvalidInput, Rejected, Unavailable, answer_of
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Transferee
 from quarkparsec.root.failover.master_failover import CopyChain, LogState, Wait
 from quarkparsec.root.health import NOBODY
@@ -114,7 +115,7 @@ class Standby:
         self._etcd.close()
 
     async def until_leading(self) -> Leadership:
-        """Follow the log until this master leads. Raises DiskFull, and Corrupt if an operator must decide."""
+        """Follow the log until this master leads. Raises DiskFault, and Corrupt if an operator must decide."""
         reporting = asyncio.create_task(self.link.run())
         try:
             return await self._follow_until_leading()
@@ -128,7 +129,7 @@ class Standby:
         while True:
             try:
                 leadership = await self._look()
-            except DiskFull:  # the database has to be opened again
+            except DiskFault:  # the database has to be opened again
                 raise
             except Unavailable as error:
                 self._say(str(error))
@@ -147,6 +148,8 @@ class Standby:
             self._say(f"following {state.leader}")
             self._vacant_ms = None
             await self._compare_reach(state)
+        elif fault := disk_monitor.state.fault:
+            self._say(f"this master can't lead, because {fault}")
         elif not self._transfer.may_take_over(state.transferee):
             self._say("another master with a better network may lead")
         elif self._is_newly_vacant() and shortage(self._folder):
@@ -164,7 +167,7 @@ class Standby:
         """Ask to lead if this master would do better. Raises Unavailable."""
         reach = self._probe.reach()
         asks = self._transfer.asks(now_ms(), reach, state.reach, state.transferee)
-        if asks and not shortage(self._folder):
+        if asks and not disk_monitor.hindrance(self._folder):
             log.info("%s asks to lead: its network is better than %s's", self._name, state.leader)
             me = Transferee(self._name, reach)
             await self._do(lambda: self._log.ask_to_lead(me, state.transferee))
@@ -176,7 +179,9 @@ class Standby:
 
     async def _take_over(self) -> Leadership | None:
         """Become the leading master, unless another one is faster, or has written more meanwhile."""
-        leadership = await Leadership.win(self.access, self._log.leader_key, self._name)
+        leadership = await Leadership.win(
+            self.access, self._log.leader_key, self._name, is_overdue=not self._is_newly_vacant()
+        )
         if leadership is None:
             return None
         may_lead = False

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.master import leadership as leaderships
-from cluster.master.etcd import Etcd
+from cluster.master.etcd import Etcd, Pair
 from cluster.master.etcd_log import Deposed, EtcdLog
-from cluster.master.leadership import LEASE_S, Leadership
+from cluster.master.leadership import LEASE_S, LeaderLease, Leadership
 from quarkparsec.errors import Unavailable
 from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Reach, Transferee
 from tests.cluster.running_etcd import RunningEtcd
@@ -139,3 +139,20 @@ def test_a_master_shows_its_reach_and_reads_the_first_standby_that_asks(etcd, mo
         patiently(lambda: lease.show(alone) == first == log.state().transferee)
         patiently(lambda: (lease.show(None), log.state().reach) == (None, None))
         asyncio.run(leadership.resign())
+
+
+@pytest.mark.parametrize(
+    ("writes_ms", "is_overdue", "lease_s"),
+    [([900, 900, 900], True, 10), ([900, 5], True, 2), ([900], False, 2)],
+)
+def test_a_lease_is_long_only_if_nobody_leads_and_etcd_stays_slow(writes_ms, is_overdue, lease_s):
+    granted_s = []
+    slow_etcd = SimpleNamespace(
+        patience_ms=2_000,
+        request=lambda _, body, __: granted_s.append(body["TTL"]) or {"ID": "1"},
+        commit=lambda *_: (True, [[Pair("leader", b"", 1, "1")]]),
+    )
+    lease = LeaderLease(slow_etcd, "leader", "master-0", lambda: sum(writes_ms[: len(granted_s)]))
+    assert lease.win(is_overdue=is_overdue)
+    assert granted_s[-1] == lease_s
+    assert 0 < lease.left_ms() < 1_000 * lease_s - writes_ms[-1]
