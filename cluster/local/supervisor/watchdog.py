@@ -15,9 +15,10 @@ import asyncio
 import contextlib
 import io
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import TracebackType
-from typing import Final, NamedTuple, Self
+from typing import IO, Final, NamedTuple, Self
 
 from rich.console import Console
 
@@ -34,6 +35,7 @@ from cluster.runtime.exit_status import ProcessExit
 from cluster.runtime.lifeline import tied_environment
 from cluster.runtime.logs import LogOptions
 from cluster.runtime.system_errors import explain
+from quarkparsec.limits import STALL_MS
 from quarkparsec.structures.restarts import Restarts
 
 STOP_TIMEOUT_MS: Final = 10_000
@@ -118,9 +120,9 @@ class Watchdog:
     async def _follow(self) -> None:
         while True:
             await asyncio.sleep(LOG_POLL_MS / 1000)
-            for file in self._files.values():
-                for line in file.follow():
-                    print_record(self._console, line)
+            # In a thread, or a log's hanging disk would keep processes from being restarted.
+            for line in await asyncio.to_thread(_new_lines, [*self._files.values()]):
+                print_record(self._console, line)
 
     async def _keep(self, child: Child) -> None:
         restarts = Restarts()
@@ -129,7 +131,7 @@ class Watchdog:
             started = loop.time()
             try:
                 ended = await self.run(child)
-            except OSError as error:  # no memory for a process, no room for its log
+            except OSError as error:  # no memory for a process
                 ended = ProcessExit(exit_status.FAILED, explain(error, self._directory.path))
             if ended.status == exit_status.REMOVED:
                 self._directory.forget_slave(child.name)
@@ -160,8 +162,9 @@ class Watchdog:
         """Run a process once, and wait for its end. Raises OSError if it can't be started."""
         environment = {**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"}
         port = self._ports.get(child.shares)
-        with self._log(child).open("ab") as log:
-            log_start = log.tell()
+        log = await self._open_log(child)
+        with log or contextlib.nullcontext():
+            log_start = log.tell() if log else None
             process = await asyncio.create_subprocess_exec(
                 *self._command(child),
                 stdin=asyncio.subprocess.DEVNULL,
@@ -175,12 +178,30 @@ class Watchdog:
         try:
             reason = await self._read_output(child, process)
             status = await process.wait()
-            return ProcessExit(status, reason, uncaught_exception(self._log(child), log_start))
+            error = "" if log_start is None else uncaught_exception(self._log(child), log_start)
+            return ProcessExit(status, reason, error)
         except asyncio.CancelledError:
             await _stop(process)
             raise
         finally:
             self.progress.end(child.name)
+
+    async def _open_log(self, child: Child) -> IO[bytes] | None:
+        """Open the log file of `child`. If its disk fails, return None, which stands for this process's stderr."""
+        thread = ThreadPoolExecutor(1, "open-log")  # it may hang for ever
+        opening = asyncio.wrap_future(thread.submit(self._log(child).open, "ab"))
+        thread.shutdown(wait=False)
+        await asyncio.wait([opening], timeout=STALL_MS / 1000)
+        try:
+            if opening.done():
+                return opening.result()
+            reason = "its disk hangs"
+        except OSError as error:
+            reason = error.strerror or str(error)
+        self._warn(
+            f"{self._log(child)} can't be opened: {reason}. {child.name} logs here until its next start"
+        )
+        return None
 
     async def _read_output(self, child: Child, process: asyncio.subprocess.Process) -> str:
         """Pass on progress, and what contracts print. Returns all else that a process writes: the reason for its
@@ -211,6 +232,10 @@ class Watchdog:
 
     def _log(self, child: Child) -> Path:
         return self._directory.logs / f"{child.name}.log"
+
+
+def _new_lines(files: list[LogFile]) -> list[str]:
+    return [line for file in files for line in file.follow()]
 
 
 async def _cancel(tasks: list[asyncio.Task[None]]) -> None:

@@ -88,10 +88,17 @@ def test_a_child_that_cannot_be_started_is_tried_again(
     directory: DataDirectory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(restarts, "RESTART_DELAY_MS_MIN", 10)
-    directory.logs.rmdir()
-    directory.logs.write_text("in the way")
+    monkeypatch.setattr(sys, "executable", f"{__file__}/python")
     lines = endings(directory, "", 2)
     assert all("part of this path is a file" in line for line in lines)
+
+
+def test_a_child_whose_log_cannot_be_opened_logs_to_the_console(directory, capfd):
+    directory.logs.rmdir()
+    directory.logs.write_text("in the way")
+    (line,) = endings(directory, "raise SystemExit('it has run')", 1)
+    assert "mayfly.log can't be opened: Not a directory" in line
+    assert "it has run" in capfd.readouterr().err
 
 
 def test_closing_the_watchdog_stops_every_child(directory: DataDirectory) -> None:
