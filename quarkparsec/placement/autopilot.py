@@ -1,7 +1,8 @@
 """The autopilot: when the leading master takes the planner's next step, or doubles the shards, by itself.
 
 1. It takes one step at a time, and none while anything else moves. An operator's request goes first.
-2. A slave that is away is waited for, and nothing is leveled meanwhile. After `replace_after_ms`, it is lost.
+2. A slave that doesn't work (`root.health`) is waited for, and nothing is leveled meanwhile. After
+   `replace_after_ms`, it is lost. So is a single replica that neither works nor makes progress for that long.
 3. A new slave is filled after a moment. One that was lost must first stay for as long as it may be away.
 4. Leaders are spread by their number until there is a lasting backlog, and then by the work under such backlogs.
    So a quiet night undoes nothing. And while the slaves are the same, no shard returns to a place that it has left.
@@ -17,17 +18,19 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from quarkparsec.limits import STALL_MS
 from quarkparsec.moving.plan import SHARDS_PER_SLAVE_MAX
 from quarkparsec.placement.backlog import Backlog
 from quarkparsec.placement.planner import (
     HIGH_WATERMARK,
     REPAIRS,
     RULES,
+    Replanner,
     Step,
-    next_step,
     replace_lost,
 )
 from quarkparsec.placement.survey import Replica, Survey
+from quarkparsec.root.failover.stalls import StallDetector
 from quarkparsec.root.load.minute import WINDOW_MS, LastMinute
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
@@ -63,6 +66,8 @@ IDLE_CORES: Final = 0.5
 
 STEPS_SHOWN: Final = 8
 """The last steps, which operators see. The log has all."""
+
+_FETCHING: Final = (ReplicaStage.COPYING, ReplicaStage.CATCHING_UP)
 
 
 class Split(NamedTuple):
@@ -127,6 +132,9 @@ class Autopilot:
         self._retries: Final[dict[Replica, tuple[int, int]]] = {}
         """When each move has failed last, and the pause since."""
         self._vacated = before.vacated
+        self._planner: Final = Replanner()
+        self._stalls: Final = StallDetector[Replica]()
+        self._stalled: Set[Replica] = frozenset()
 
     def settings(self, topology: Topology) -> AutopilotSettings:
         """The settings in force."""
@@ -161,6 +169,7 @@ class Autopilot:
         self._watch_slaves(now_ms, now_s, situation.status, settings)
         self._watch_load(now_ms, situation)
         self._upkeep = {each.name: each.upkeep for each in situation.status.processes}
+        self._watch_replicas(now_ms, situation, settings)
         if not settings.is_on or self.step or situation.is_changing or now_ms < self._look_ms:
             return None
         self._look_ms = now_ms + LOOK_MS
@@ -194,7 +203,11 @@ class Autopilot:
         self, now_ms: int, now_s: int, status: ClusterHealth, settings: AutopilotSettings
     ) -> None:
         """Rules 2 and 3. The wall clock only says how long a slave was away before this master."""
-        slaves = {it.name: it.away_since_s for it in status.processes if it.kind == "slave"}
+        slaves = {
+            slave.name: now_s if slave.fault and slave.away_since_s is None else slave.away_since_s
+            for slave in status.processes
+            if slave.kind == "slave"
+        }
         patience_ms = settings.replace_after_ms
         self._away_since_ms = away = {
             name: self._away_since_ms.get(name, now_ms - 1_000 * max(0, now_s - since_s))
@@ -216,6 +229,26 @@ class Autopilot:
         if (before and before != self._usable) or not settings.is_on:
             self._vacated = ()
             self._retries.clear()
+
+    def _watch_replicas(
+        self, now_ms: int, situation: Situation, settings: AutopilotSettings
+    ) -> None:
+        """Rule 2. A replica isn't to blame while its shard has no leader to follow."""
+        idle: dict[Replica, int | None] = {}
+        for shard_id, views in enumerate(situation.status.replicas):
+            has_leader = any(view.stage is ReplicaStage.LEADING for view in views)
+            for view in views:
+                if not view.stage.is_working:
+                    replica = ShardId(shard_id), view.slave
+                    idle[replica] = self._progress(*replica) if has_leader else None
+        self._stalled = self._stalls.look(now_ms, idle, max(settings.replace_after_ms, STALL_MS))
+
+    def _progress(self, shard_id: ShardId, slave: str) -> int | None:
+        """Return how far a replica is with its copy or its missing blocks, or None if its slave can't tell."""
+        for report in self._reports[slave].replicas if slave in self._reports else ():
+            if report.shard_id == shard_id and report.stage in _FETCHING:
+                return report.progress
+        return 0
 
     def _watch_load(self, now_ms: int, situation: Situation) -> None:
         """Rule 4."""
@@ -264,9 +297,9 @@ class Autopilot:
         if now_ms < self._operator_until_ms:
             return replace_lost(survey) or "an operator has just moved or split shards"
         if unrest := self._unrest(now_ms, survey):
-            return next_step(survey, REPAIRS) or unrest
+            return self._planner.next_step(now_ms, survey, REPAIRS) or unrest
         return (
-            next_step(survey, RULES)
+            self._planner.next_step(now_ms, survey, RULES)
             or _unreplaced(survey)
             or self._split(now_ms, survey, situation, settings)
         )
@@ -294,6 +327,8 @@ class Autopilot:
             detached={each for each in replicas - working if each[1] in reports},
             failed={it for it, times_ms in self._retries.items() if now_ms < sum(times_ms)},
             vacated={each[:2] for each in self._vacated},
+            stalled=self._stalled & replicas,
+            faults={view.name: view.fault for view in situation.status.processes if view.fault},
         )
 
     def _unrest(self, now_ms: int, survey: Survey) -> str:
@@ -302,15 +337,18 @@ class Autopilot:
             name = min(awaited)
             patience_ms = self.settings(survey.topology).replace_after_ms
             left_s = (self._away_since_ms.get(name, now_ms) + patience_ms - now_ms) // 1_000
-            return f"{name} is away, and counts as lost in {left_s} s"
+            state = "has a faulty disk" if name in survey.faults else "is away"
+            return f"{name} {state}, and counts as lost in {left_s} s"
         if coming := [name for name, from_ms in self._fit_from_ms.items() if now_ms < from_ms]:
             left_s = (self._fit_from_ms[min(coming)] - now_ms) // 1_000
             return f"{min(coming)} has just connected, and can get replicas in {left_s} s"
-        if survey.detached:
-            shard_id, name = min(survey.detached)
+        if attaching := survey.detached - survey.stalled:
+            shard_id, name = min(attaching)
             return f"the replica of shard {shard_id} on {name} isn't attached"
         for number, group in enumerate(survey.topology.groups):
-            if (first := group.replicas[0]) != group.leader and first not in survey.unfit:
+            first = group.replicas[0]
+            can_lead = first not in survey.unfit and (number, first) not in survey.stalled
+            if can_lead and first != group.leader:
                 return f"{first} is about to lead shard {number}"
         return ""
 
@@ -343,12 +381,11 @@ class Autopilot:
 
 
 def _unreplaced(survey: Survey) -> str:
-    """Why a lost slave keeps a replica; "" if none does."""
-    for name in sorted(survey.lost):
-        for shard_id in survey.topology.held_by(name):
-            if not survey.has_quorum(shard_id):
-                return f"shard {shard_id} can't be copied without {name}"
-            if any(each == shard_id for each, _ in survey.failed):
-                return f"a copy of shard {shard_id} has failed, and will be tried again"
-            return f"no other host has room for the replicas of {name}; add one"
+    """Why a lost replica isn't replaced; "" if there is none."""
+    for shard_id, name in survey.to_replace:
+        if not survey.has_quorum(shard_id):
+            return f"shard {shard_id} can't be copied without {name}"
+        if any(each == shard_id for each, _ in survey.failed):
+            return f"a copy of shard {shard_id} has failed, and will be tried again"
+        return f"no other host has room for the replicas of {name}; add one"
     return ""

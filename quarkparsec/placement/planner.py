@@ -1,6 +1,6 @@
 """The planner: the next move for a cluster, and its reason. The first of these rules that finds one decides.
 
-1. Replace a replica whose slave is lost.
+1. Replace a replica whose slave is lost, or that has stalled.
 2. Separate replicas that share a host or a zone.
 3. Relieve a disk that is nearly full.
 4. Level the leaders by their work, if possible among the replicas that a shard has, because that needs no copy.
@@ -16,6 +16,7 @@ and never put more on one host or in one zone.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from functools import cached_property
 from typing import Final, NamedTuple
 
@@ -31,6 +32,9 @@ HIGH_WATERMARK: Final = 0.85
 
 LOW_WATERMARK: Final = 0.75
 """Only the replacement of a lost replica may fill a disk further, so that what arrives needn't leave again soon."""
+
+REPLAN_MS: Final = 60_000
+"""Every block changes sizes and free space. That alone leads to a new plan only after this time."""
 
 
 class Step(NamedTuple):
@@ -55,12 +59,12 @@ class Step(NamedTuple):
 def replace_lost(survey: Survey) -> Step | None:
     """Rule 1. The shards that have lost most come first."""
     targets, groups = _Targets(survey, is_urgent=True), survey.topology.groups
-    lost = [(it, name) for name in sorted(survey.lost) for it in survey.topology.held_by(name)]
     for shard_id, old in sorted(
-        lost, key=lambda it: -len(survey.away & {*groups[it[0]].replicas})
+        survey.to_replace, key=lambda it: -len(survey.away & {*groups[it[0]].replicas})
     ):
         if survey.has_quorum(shard_id) and (new := targets.best(shard_id, old)):
-            return Step(Move(shard_id, new, old), old, f"{old} stays away")
+            why = f"{old} stays away" if old in survey.lost else "that replica makes no progress"
+            return Step(Move(shard_id, new, old), old, survey.faults.get(old, why))
     return None
 
 
@@ -150,6 +154,29 @@ def plan(survey: Survey, rules: Sequence[Rule] = RULES) -> Iterator[Step]:
     while step := next_step(survey, rules):
         yield step
         survey = survey.after(step.move)
+
+
+class Replanner:
+    """Plans only after a change. On a large cluster, finding that nothing is to be done takes a tenth of a second."""
+
+    def __init__(self) -> None:
+        self._settled: tuple[Survey, Sequence[Rule], set[str]] | None = None
+        """What the last plan was made from, without the sizes, if it had no step."""
+        self._sizes_bytes: tuple[object, ...] = ()
+        self._planned_ms = 0
+
+    def next_step(self, now_ms: int, survey: Survey, rules: Sequence[Rule]) -> Step | None:
+        """Return what `rules` do next, or None if they found nothing for the same cluster before."""
+        nearly_full = {name for name in survey.places if survey.fullness(name) > HIGH_WATERMARK}
+        outline = replace(survey, sizes_bytes={}, free_bytes={}), rules, nearly_full
+        sizes_bytes = survey.sizes_bytes, survey.free_bytes
+        is_recent = now_ms < self._planned_ms + REPLAN_MS
+        if outline == self._settled and (is_recent or sizes_bytes == self._sizes_bytes):
+            return None
+        step = next_step(survey, rules)
+        self._settled = None if step else outline
+        self._sizes_bytes, self._planned_ms = sizes_bytes, now_ms
+        return step
 
 
 _Option = tuple[ShardId, str, str]

@@ -31,7 +31,7 @@ class Survey:
     free_bytes: Mapping[str, int] = field(default_factory=dict)
     """By host. Its slaves share a disk."""
     away: Set[str] = frozenset()
-    """The slaves that aren't connected."""
+    """The slaves that aren't connected, or whose disks take no writes."""
     lost: Set[str] = frozenset()
     """The slaves that have been away for so long that their replicas are to be replaced."""
     unfit: Set[str] = frozenset()
@@ -42,6 +42,24 @@ class Survey:
     """Where moves have failed lately."""
     vacated: Set[Replica] = frozenset()
     """The places that shards have lately left. They don't return there for the sake of balance."""
+    stalled: Set[Replica] = frozenset()
+    """The replicas that have neither worked nor made progress for so long that they are to be replaced."""
+    faults: Mapping[str, str] = field(default_factory=dict)
+    """What is wrong with the disks of slaves that count as away, by slave."""
+
+    @cached_property
+    def to_replace(self) -> list[Replica]:
+        """The replicas that have stalled, and those of the lost slaves, in the order of their slaves."""
+        of_lost = {
+            (shard_id, name) for name in self.lost for shard_id in self.topology.held_by(name)
+        }
+        groups = self.topology.groups
+        stalled = {
+            (shard_id, name)
+            for shard_id, name in self.stalled
+            if name in groups[shard_id].replicas
+        }
+        return sorted(of_lost | stalled, key=lambda replica: replica[::-1])
 
     @cached_property
     def places(self) -> Mapping[str, SlavePlace]:

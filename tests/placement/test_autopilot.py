@@ -2,6 +2,7 @@
 
 import pytest
 
+from quarkparsec.placement import planner
 from quarkparsec.wire.autopilot import AutopilotSettings
 from tests.moving.topologies import on_hosts
 from tests.simulation.placement.world import MB, Load, World
@@ -145,3 +146,59 @@ def test_a_drain_avoids_a_slave_that_is_empty_because_its_disk_is_full():
     world.run(10)
     world.mover.dismiss(0, "c0")
     assert world.mover.state.move.target == "e0"
+
+
+def test_a_connected_slave_with_a_bad_disk_is_replaced_and_gets_nothing():
+    world = settled(FOUR, 4)
+    world.bad_disks.add("b0")
+    assert not world.run(200)
+    assert world.view.waiting == "b0 has a faulty disk, and counts as lost in 110 s"
+    assert [step.reason for step in world.run(160)] == ["the disk of b0 refuses writes"] * 3
+    world.down.add("c")
+    world.run(900)
+    assert not world.topology.held_by("b0")
+
+
+@pytest.mark.parametrize(
+    ("progress", "is_replaced"),
+    [(lambda _: 0, True), (lambda now_s: now_s % 30, True), (int, False), (lambda _: None, False)],
+    ids=["none", "the same again", "steady", "unknown"],
+)
+def test_a_detached_replica_is_replaced_only_if_it_makes_no_progress(progress, is_replaced):
+    world = settled(FOUR, 1)
+    world.detached[0, "b0"] = progress
+    assert not world.run(290)
+    assert world.view.waiting == "the replica of shard 0 on b0 isn't attached"
+    reasons = [step.reason for step in world.run(900)]
+    assert reasons == ["that replica makes no progress"] * is_replaced
+
+
+def test_a_slave_that_keeps_restarting_without_attaching_is_replaced():
+    world = settled(FOUR, 1)
+    world.detached[0, "b0"] = lambda _: 0
+    for _ in range(20):
+        world.down ^= {"b"}
+        world.run(20)
+    assert not world.topology.held_by("b0")
+
+
+def test_a_stalled_replica_that_cannot_be_replaced_does_not_hold_up_the_other_shards():
+    world = settled(FOUR[:3], 4)
+    world.detached[0, "b0"] = lambda _: 0
+    world.rearrange(world.topology.preferring(2, "a0"))
+    assert [step.move.slave for step in world.run(600)] == ["c0"]
+    assert world.view.waiting == "no other host has room for the replicas of b0; add one"
+
+
+def test_it_plans_only_after_a_change(monkeypatch):
+    world, plans, plan = settled(FOUR, 4), [], planner.next_step
+    monkeypatch.setattr(planner, "next_step", lambda *given: plans.append(1) or plan(*given))
+    world.run(120, tick_s=2)
+    assert not plans
+    for _ in range(60):
+        world.sizes[0] += 1
+        world.run(2, tick_s=2)
+    assert len(plans) == 2
+    world.run(2, tick_s=2)
+    world.disks["b"] = 200 * MB
+    assert [step.reason for step in world.run(2, tick_s=2)] == ["the disk of b0 is nearly full"]

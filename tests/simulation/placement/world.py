@@ -52,6 +52,10 @@ class World:
         self.disks = defaultdict(lambda: 100_000 * MB)
         self.down, self.broken, self.load = set(), set(), Load()
         """The hosts that are off, and the slaves to which every copy fails."""
+        self.bad_disks = set()
+        """The slaves that are connected, but whose disks refuse writes."""
+        self.detached = {}
+        """The replicas that are being copied, each with a function from the time to its progress."""
         self.idle_cores = 1
         self.steps = []
         self._defaults = AutopilotSettings(True, max_shards)
@@ -115,10 +119,8 @@ class World:
             self.health.lose(ProcessId("slave", name))
         self._copy()
         for shard_id, group in enumerate(self.topology.groups):
-            if (first := next((it for it in group.replicas if it in present), None)) not in (
-                None,
-                group.leader,
-            ):
+            working = (name for name in group.replicas if self._works(shard_id, name, present))
+            if (first := next(working, group.leader)) != group.leader:
                 self.rearrange(self.topology.led(shard_id, first))
         self._report(present, self._commit())
         sites = {ProcessId("slave", it.name): Site(it.host) for it in self.topology.slaves}
@@ -128,6 +130,13 @@ class World:
         situation = Situation(self.topology, status, {*present}, bool(self.mover.under_way))
         if step := self.autopilot.look(self._now_ms, self.now_s, situation):
             self.begin(step)
+
+    def _works(self, shard_id, name, present):
+        return (
+            name in present
+            and name not in self.bad_disks
+            and (shard_id, name) not in self.detached
+        )
 
     def _commit(self):
         count, load = self.topology.shard_count, self.load
@@ -156,7 +165,12 @@ class World:
             }
             for name in group.replicas:
                 stage = ReplicaStage.LEADING if name == group.leader else ReplicaStage.FOLLOWING
-                replicas[name].append(ReplicaReport(shard_id, stage, 0, **load))
+                report = ReplicaReport(shard_id, stage, 0, **load)
+                if progress := self.detached.get((shard_id, name)):
+                    report = ReplicaReport(
+                        shard_id, ReplicaStage.COPYING, 0, progress=progress(self.now_s)
+                    )
+                replicas[name].append(report)
                 used[hosts[name]] += self.sizes[shard_id]
         for name in present:
             free, cores = (
@@ -164,7 +178,8 @@ class World:
                 CoreUse(0.1, self.idle_cores),
             )
             self.autopilot.hear(name, SlaveReport(replicas[name], Condition(), None, cores))
-            self.health.hear_of_upkeep(name, Upkeep(free))
+            fault = f"the disk of {name} refuses writes" if name in self.bad_disks else ""
+            self.health.hear_of_upkeep(name, Upkeep(free, disk_fault=fault))
             self.health.hear_of_replicas(name, 0, replicas[name])
 
     def _copy(self):
