@@ -1,4 +1,4 @@
-"""A disk that can lose unsynced writes.
+"""A disk that can lose unsynced writes, on a volume that can hang, be slow, or refuse writes.
 
 A write is readable at once and survives if the process is killed. A power cut may lose the latest unsynced writes,
 as whole batches. `tests/system/faults/test_power_of_a_store.py`
@@ -8,9 +8,33 @@ checks that LevelDB on ext4 ends in one of these `outcomes`.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from random import Random
 
+from quarkparsec.errors import DiskFault
 from quarkparsec.interfaces.store import MemoryStore
+
+
+@dataclass
+class Volume:
+    """The device under the databases of one master or slave."""
+
+    hangs_until_ms: int = 0
+    slow_until_ms: int = 0
+    sync_ms: int = 0
+    """How long a sync takes while the volume is slow."""
+    error: str = ""
+    """The system's message for every write, if it refuses them."""
+
+    def done_ms(self, began_ms: int, syncs: int) -> int:
+        """When work with so many syncs ends."""
+        return max(
+            began_ms, self.hangs_until_ms, min(began_ms + syncs * self.sync_ms, self.slow_until_ms)
+        )
+
+    def check_writable(self) -> None:
+        if self.error:
+            raise DiskFault(self.error)
 
 
 class Disk:

@@ -15,7 +15,7 @@ from quarkparsec.shard.events import RoundFailed
 from quarkparsec.shard.states import Settling
 from quarkparsec.types import Hash32
 from quarkparsec.wire.epoch import HeadAdvanced
-from tests.simulation.disk import Disk
+from tests.simulation.disk import Disk, Volume
 from tests.simulation.dormancy import Dormancy
 
 if TYPE_CHECKING:
@@ -35,6 +35,7 @@ class Process:
         self.host = name
         """Where it runs. Links break between hosts."""
         self.disk = disk
+        self.volume = Volume()
         self.machine: Machine | None = None
         self.runner: Machine | None = None
         """What takes the events: the machine, or something around it."""
@@ -94,6 +95,8 @@ class Process:
             if isinstance(effect, Send):
                 self._world.network.send(self, effect.message)
             elif isinstance(effect, Persist):
+                began_ms = max(self._busy_until_ms, self._world.now_ms)
+                self._busy_until_ms = self.volume.done_ms(began_ms, syncs=effect.sync)
                 self.in_turn(partial(self._write, effect))
             elif isinstance(effect, Run):
                 self.in_turn(partial(self._run, effect))

@@ -25,8 +25,6 @@ SHARDS = 4
 RECOVERY_MS = 15_000
 MEASURED_MS = 4_000
 """The time in which a rate is measured, before the links break and after the recovery."""
-THINKING_MS = (200, 600)
-"""A wallet's pause between a receipt and its next transaction."""
 POLL_MS, RESEND_MS = 50, 1_000
 
 
@@ -65,7 +63,7 @@ class Payer:
         if all(world.serves(self.host, each) for each in (self._home, self._other)):
             if signed.hash in world.checker.acknowledged:
                 self.receipts_ms.append(world.now_ms)
-                world.at(world.now_ms + world.random.randint(*THINKING_MS), self.begin)
+                world.at(world.now_ms + world.random.randint(*world.thinking_ms), self.begin)
                 return
             if world.now_ms >= send_ms:
                 send_ms = world.now_ms + RESEND_MS
@@ -83,6 +81,8 @@ class LivenessWorld(ReplicatedWorld):
     """The times that it checks are promised for the real limits."""
     min_epochs_ms = (50,)
     has_waits = False
+    thinking_ms = (200, 600)
+    """A wallet's pause between a receipt and its next transaction."""
 
     def __init__(self, breaks, seed):
         self.replicas, self._breaks, self.is_over = breaks.hosts, breaks, False

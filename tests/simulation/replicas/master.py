@@ -15,7 +15,7 @@ from cluster.limits import COPIED_BLOCKS_BYTES_MAX, LEASE_RENEWAL_MS, REPORT_MS
 from cluster.master.etcd_log import STANDBY_WAIT_MS, Deposed, EtcdLog, LogStore
 from cluster.master.leadership import LeaderLease
 from cluster.master.standby import STANDBY_POLL_MS
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import DiskFault, Unavailable
 from quarkparsec.interfaces.effects import Persist, Persisted, WakeAt
 from quarkparsec.limits import RESPONSE_TIMEOUT_MS
 from quarkparsec.root.failover.eligibility import Eligibility
@@ -101,6 +101,8 @@ class Master(BusyProcess):
         pause_ms, last = STANDBY_POLL_MS, None
         while True:
             yield world.random.randint(1, pause_ms)
+            if self.volume.error or self.volume.hangs_until_ms > world.now_ms:
+                continue
             try:
                 state, step = copy.follow()
                 pause_ms = STANDBY_WAIT_MS if state.last == last else STANDBY_POLL_MS
@@ -195,8 +197,9 @@ class Master(BusyProcess):
     def _write(self, effect: Persist) -> Persisted:
         assert self._store is not None
         try:
+            self.volume.check_writable()
             self._store.write(effect.batch, sync=effect.sync)
-        except Deposed:
+        except (Deposed, DiskFault):
             self._step_down()
         return Persisted(effect.token)
 

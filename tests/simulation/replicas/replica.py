@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from quarkparsec.errors import Corrupt, Unavailable
+from quarkparsec.errors import Corrupt, DiskFault, Unavailable
+from quarkparsec.interfaces.effects import Persist, Persisted
 from quarkparsec.interfaces.store import MemoryStore, Store
 from quarkparsec.replication.leader import lead
 from quarkparsec.replication.lifecycle import (
@@ -46,7 +47,7 @@ class Replica(BusyProcess):
         super().__init__(world, f"{slave.name} shard {shard_id}", Disk(MemoryStore()), _no_boot)
         self.shard_id: Final = shard_id
         self.slave: Final = slave
-        self.host = slave.name
+        self.host, self.volume = slave.name, slave.volume
         self.database: int | None = None
         """The identity of its database."""
         self._databases = 0
@@ -82,6 +83,16 @@ class Replica(BusyProcess):
         self.install(self.disk)
         self._is_reborn = True
 
+    def _write(self, effect: Persist) -> Persisted | None:
+        if not self.volume.error:
+            return super()._write(effect)
+        self.slave.hear(Failed(self.shard_id, DiskFault(self.volume.error)))
+        return None
+
+    def _feed(self, event: Any) -> None:
+        if event is not None:
+            super()._feed(event)
+
     def step(self, event: Any) -> None:
         try:
             super().step(event)
@@ -99,6 +110,8 @@ class Replica(BusyProcess):
     def _work(self, task: Task) -> Activity:
         yield self._world.task_ms(self)
         try:
+            if not isinstance(task, CloseReplica):
+                self.volume.check_writable()
             match task:
                 case OpenReplica():
                     self._open(task)

@@ -128,9 +128,12 @@ class Slave(BusyProcess):
                 self._report(self.master)
 
     def _report(self, master: Master) -> None:
+        master.eligibility.hear(self._world.now_ms, self.name, self.condition())
+
+    def condition(self) -> Condition:
         others = self._world.slaves.values()
         unreachable = tuple(each.name for each in others if not each.reaches(self.name))
-        master.eligibility.hear(self._world.now_ms, self.name, Condition("", unreachable))
+        return Condition("", unreachable)
 
     def reaches(self, name: str) -> bool:
         """Whether it has a connection with another process, if that one runs."""

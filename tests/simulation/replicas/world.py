@@ -96,7 +96,7 @@ class ReplicatedWorld(World):
 
     replicas = 3
     """How many there are of everything."""
-    wires = Wires
+    wires, slave_class, master_class = Wires, Slave, Master
     small_limits = SMALL_LIMITS
     has_lookups = False
     sends_every_ms = (300, 1_000)
@@ -152,12 +152,14 @@ class ReplicatedWorld(World):
         self.network = self.wires(self)
         names = [f"master-{n}" for n in range(self.replicas)]
         self.masters = [
-            Master(self, name, Disk(chain), Link(self, self.etcd_members, name)) for name in names
+            self.master_class(self, name, Disk(chain), Link(self, self.etcd_members, name))
+            for name in names
         ]
         self.master = self.masters[0]
         topology = RootStore(chain).topology()
         self.slaves = {
-            place.name: Slave(self, place.name, topology, beginnings) for place in places
+            place.name: self.slave_class(self, place.name, topology, beginnings)
+            for place in places
         }
         self.shards = {}
         self._follow_leaders()

@@ -43,6 +43,15 @@ class DiskImage:
         finally:
             os.close(descriptor)
 
+    @contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Let every write hang, and land afterwards, as on a network volume that was away."""
+        run("fsfreeze", "--freeze", str(self.path))
+        try:
+            yield
+        finally:
+            run("fsfreeze", "--unfreeze", str(self.path))
+
     def restore_power(self) -> None:
         """Mount the file system again, as soon as no process uses it any more."""
         wait_for(lambda: try_unmount(self.path), f"{self.path} stays in use")

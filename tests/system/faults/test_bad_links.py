@@ -101,3 +101,18 @@ def test_nothing_leads_on_a_host_that_loses_packets(hosts):
     with hosts.network.lossy(lossy):
         wait_for(has_left, "the lossy host still leads")
         until_status_says(hosts, f"slave-{lossy - 1} loses packets")
+
+
+def test_no_host_may_be_lost_while_an_etcd_member_lacks_a_link_or_is_cut_off(hosts):
+    def survives(host, count):
+        return (view(host)["survives"] or {}).get("hosts") == hex(count)
+
+    wait_for(lambda: survives(1, 1), "no host may be lost")
+    (middle,) = wait_for(lambda: leaders(1)["etcd"], "etcd has no leader")
+    one, other = sorted(set(HOSTS) - {middle})
+    with hosts.network.cut_both_ways(one, other, port=2_380):
+        until_status_says(hosts, "No host may be lost, because of the etcd members")
+        with hosts.network.cut_both_ways(one, middle, port=2_380):
+            until_status_says(hosts, f"etcd-{one - 1} doesn't work: it commits no writes")
+            wait_for(lambda: survives(middle, 0), "a host may still be lost")
+    wait_for(lambda: survives(middle, 1), "the member doesn't count again")
