@@ -184,6 +184,37 @@ groups:
             Check its host, read logs/{{ $labels.process }}.log in the data directory, and restart it. If it hangs,
             kill it, and its launcher starts it again.
 
+      - alert: ProcessStalled
+        expr: max without (instance) (quarkparsec_process_stalled) == 1
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.process }} makes no progress"
+          description: >-
+            `quarkparsec status` says why. Usually its disk hangs or refuses writes.
+
+      - alert: NoHostMayBeLost
+        expr: >-
+          max without (instance) (quarkparsec_survivable_hosts) == 0
+          unless on (job) quarkparsec_hosts == 1
+          unless on (job) max by (job) (count without (slave) (quarkparsec_replica_up)) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The loss of one more host can stop the chain"
+          description: >-
+            `quarkparsec status` names the replicas, masters or etcd members that are too few. Bring them back, or
+            replace their host.
+
+      - alert: LogFailing
+        expr: max without (instance) (quarkparsec_log_failing) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.process }} can't write its log"
+          description: >-
+            The process goes on, but lines may be lost. Check the disk of the log.
+
       - alert: ProcessRestarted
         expr: max without (instance) (changes(quarkparsec_process_start_time_seconds[10m])) > 0
         labels: {severity: warning}
@@ -291,6 +322,15 @@ groups:
           description: >-
             Whenever it leads, no block is signed. Run `quarkparsec add-key producer` on its host, or copy
             producer.key there. A backup doesn't have the key.
+
+      - alert: BackupMissing
+        expr: max without (instance) (quarkparsec_backup_timestamp_seconds) == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "This cluster has never had a backup"
+          description: >-
+            Run `quarkparsec backup`, and let a job repeat that every day.
 
       - alert: BackupOld
         expr: time() - (max without (instance) (quarkparsec_backup_timestamp_seconds) > 0) > 2 * 86400
