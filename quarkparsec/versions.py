@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import Incompatible
 
-RELEASE: Final = "0.10.0"
+RELEASE: Final = "0.11.0"
 
 PROTOCOL: Final = 12
 PROTOCOL_MIN: Final = 10

@@ -8,13 +8,13 @@ import tarfile
 from tests.needs import HISTORY
 from tests.system.processes.running_cluster import ROOT
 
-LAST, EARLIER, OLD = "0.9.0", "0.8.0", "0.3.0"
+LAST, EARLIER, OLD = "0.10.0", "0.9.0", "0.3.0"
 """The two releases that are upgraded while they run, and the oldest that follows this one or is followed."""
-REVISIONS = {LAST: 4, EARLIER: 3, OLD: 0}
-PROTOCOLS = {LAST: 11, EARLIER: 10}
+REVISIONS = {LAST: 5, EARLIER: 4, OLD: 0}
+PROTOCOLS = {LAST: 12, EARLIER: 11}
 COMMITS = {
-    LAST: "076984256fa2dbe227059fbaae093642e7734875",
-    EARLIER: "dcadde9321418f0c53dbfaf1ff839cd3ff5d04f7",
+    LAST: "6902e15b69d105113c860d2fafb22aae630eb5e2",
+    EARLIER: "076984256fa2dbe227059fbaae093642e7734875",
     OLD: "edd686bed4cee2a14d6b28c5097cf4e32c8bbad5",
 }
 LAUNCH = "from cluster.local.launcher import main; main()"

@@ -55,10 +55,18 @@ The archives, each with its data format and its contents:
     0f57244-backup   11   a backup of that chain
     0f57244-dev      11   like `ffb7593-dev`, with revision 5 of the rules
     0f57244-members  11   like `4397567-members`, with all that revision 5 adds, and a certificate of landmarks
-    c927833          11   release 0.10.0: like `0f57244`, with a factory's children at their homes
+    c927833          11   like `0f57244`, with a factory's children at their homes
     c927833-backup   11   a backup of that chain
     c927833-dev      11   like `0f57244-dev`
     c927833-members  11   like `0f57244-members`
+    6902e15          11   release 0.10.0: like `0769842`, with revision 5, a factory's children, the autopilot's
+                          settings, and a saved payment that has replaced another one
+    6902e15-backup   11   a backup of that chain
+    6902e15-pruned   11   such a chain after pruning
+    6902e15-dev      11   such a development chain, with a snapshot
+    6902e15-members  11   like `0769842-members`, with approvers, expiries, a signed summary, a refill, a direct mint
+                          and certified landmarks. The member has an anchor, and is paused
+    6902e15-members-backup   a backup of that chain, with the receipts
 """
 
 import json
@@ -71,7 +79,7 @@ from quarkparsec.interfaces.store import MemoryStore
 
 FOLDER = Path(__file__).parent
 FORMAT_2 = ("505ee70", "505ee70-killed")
-WITH_A_MEMBER = ("0769842-members",)
+WITH_A_MEMBER = ("0769842-members", "6902e15-members")
 """The archives that have a second cluster, in `member/`."""
 
 ENTRY_POINT = "0x0000000071727de22e5e9d8baf0edac6f37da032"

@@ -1,4 +1,4 @@
-"""The chain with members of release 0.9.0 keeps its receipts, tokens, keys and proposals, and gets new rules."""
+"""A release's chain with members keeps its receipts, tokens, keys and proposals, and gets new rules."""
 
 import pytest
 import requests
@@ -9,6 +9,7 @@ from quarkparsec.chain.rules import LATEST_REVISION
 from tests.patience import PATIENCE_S, wait_for
 from tests.releases.old_answers import check_receipts, differing, holds, pay, script
 from tests.releases.stored import MINT_FOR_PERMIT2, PERMIT2, WITH_A_MEMBER, recorded, unpack
+from tests.system.followers.clusters import network_of, succeeds
 from tests.system.followers.members import signature_of, until_finalized
 from tests.system.processes.operator import Operator
 from tests.system.processes.payers import FEES
@@ -17,6 +18,7 @@ from tests.system.processes.wallet import rich
 
 pytestmark = pytest.mark.processes
 
+AT_REVISION_4 = "0769842-members"
 BANKS = [Account.from_key(number.to_bytes(32)) for number in (0xBA0, 0xBA1)]
 MINT = {"from": rich().address, "to": f"0x{MINTER.hex()}", "data": MINT_FOR_PERMIT2}
 
@@ -26,6 +28,18 @@ def check_tokens(url, calls):
         body = {"jsonrpc": "2.0", "id": 1, "method": call["method"], "params": call["params"]}
         answer = requests.post(url + call["path"], json=body, timeout=PATIENCE_S).json()
         assert holds(call["answer"], answer), call
+
+
+def confirm_copied_key(cluster, key):
+    """Check that the member of an unpacked data directory waits for `add-key`, and run that command."""
+    wait_for(
+        lambda: "add-key" in (network_of(cluster)["certification"]["trouble"] or ""),
+        "the member doesn't notice that its directory is a copy",
+    )
+    path = cluster.data_dir.with_suffix(".key")
+    path.touch(0o600)
+    path.write_text(key)
+    succeeds(cluster, "add-key", "member", "--file", str(path), "--yes")
 
 
 def approve(cluster, **change):
@@ -85,9 +99,15 @@ def test_a_producer_and_a_member_of_a_release_go_on(name, tmp_path):
         check_tokens(url, then["access"])
         check_receipts(producer, then)
         pay(producer, then["payment"])
+        if then["member"].get("paused"):
+            succeeds(member, "pause", "--resume")
+        for folder, key in then.get("copied_keys", {}).items():
+            confirm_copied_key(member if folder == "member" else producer, key)
         signed = "--proposal", tmp_path / "proposal.txt", *then["signatures"]
         assert "Recorded" in script("change_rules", *signed, "--data-dir", producer.data_dir)
-        check_that_the_members_bring_direct_mints(producer, member)
-        check_that_the_members_refill_the_reserve(producer, member)
+        until_finalized(producer, member)
+        if name == AT_REVISION_4:
+            check_that_the_members_bring_direct_mints(producer, member)
+            check_that_the_members_refill_the_reserve(producer, member)
     for cluster in (producer, member):
         assert "no errors found" in script("audit", "--data-dir", cluster.data_dir, "--all")

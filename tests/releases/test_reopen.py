@@ -98,6 +98,14 @@ def shows_waiting(call):
     return call["method"] == "eth_getTransactionByHash" and result and not result["blockHash"]
 
 
+def check_that_saved_transactions_succeed(cluster, then):
+    """Wait for the receipts of the transactions that have waited for the recorded payment's nonce."""
+    shown = [call["params"][0] for call in then["calls"] if shows_waiting(call)]
+    for saved in {*shown, *then.get("waiting", ())}:
+        receipt_of = partial(cluster.rpc, "eth_getTransactionReceipt", saved)
+        assert wait_for(receipt_of, "a saved transaction doesn't run")["status"] == "0x1"
+
+
 def is_about_the_past(call):
     is_of_a_block = "latest" not in json.dumps(call["params"]) and not shows_waiting(call)
     return bool(PAST.match(call["method"])) and is_of_a_block
@@ -120,9 +128,7 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
         if "receipts" in then:
             check_receipts(cluster, then)
         pay(cluster, then["payment"])
-        for call in filter(shows_waiting, then["calls"]):  # it has waited for the payment's nonce
-            receipt_of = partial(cluster.rpc, "eth_getTransactionReceipt", *call["params"])
-            wait_for(receipt_of, "a saved transaction doesn't run")
+        check_that_saved_transactions_succeed(cluster, then)
         go_on(cluster)
         for label in then.get("held keys", ()):  # an unpacked data directory is a copy
             give_key(cluster, label)

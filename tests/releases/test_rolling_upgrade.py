@@ -46,12 +46,11 @@ CHANGE = {"gasLimit": hex(20_000_000)}
 PREPARE = """
 import sys
 from pathlib import Path
-from {layout} import DataDirectory, Options
+from cluster.local.directory.layout import DataDirectory, Options
 port = int(sys.argv[2])
 DataDirectory(Path(sys.argv[1])).prepare(Options(None, None, 3, port, port + 1, 100, 3))
 """
 """This runs in the old release, so it has the names of that release."""
-LAYOUTS = {LAST: "cluster.local.directory.layout", EARLIER: "cluster.local.layout"}
 
 
 @contextmanager
@@ -59,8 +58,7 @@ def cluster_of(release, old_code, tmp_path):
     """Three replicas of an old release, in a data directory that it has made."""
     skip_without_etcd()
     data_dir, port = tmp_path / "data", RunningCluster(tmp_path).port
-    prepare = PREPARE.format(layout=LAYOUTS[release])
-    subprocess.run([sys.executable, "-c", prepare, data_dir, str(port)], cwd=old_code, check=True)
+    subprocess.run([sys.executable, "-c", PREPARE, data_dir, str(port)], cwd=old_code, check=True)
     with closing(MixedCluster(data_dir)) as mixed:
         for name in mixed.arguments:
             mixed.start(name, old_code)
@@ -106,6 +104,13 @@ class Upgrade:
         wanted = {(a, kind, b) for a, b in ((old, RELEASE), (RELEASE, old)) for kind in KINDS}
         assert seed or wanted - self.mixtures <= {(RELEASE, "master", old)}
         return last
+
+    def go_back_and_forth(self, names, old_code):
+        """Return some upgraded processes to the old release, and then upgrade them again."""
+        for name in sorted(names):
+            self.replace(name, self._old, old_code)
+        for name in sorted(names):
+            self.replace(name)
 
     def finish(self):
         """Send a last load, and read all blocks."""
@@ -230,31 +235,32 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code):
 
 
 @pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
-def test_a_release_is_upgraded_under_load_and_raises_its_revision(tmp_path, last_code, seed):
-    check_upgrade(tmp_path, LAST, last_code, seed)
-
-
-def test_an_upgrade_under_load_can_skip_a_release(tmp_path, earlier_code):
-    check_upgrade(tmp_path, EARLIER, earlier_code, 0)
-
-
-def check_upgrade(tmp_path, old, old_code, seed):
-    with cluster_of(old, old_code, tmp_path) as cluster:
-        upgrade = Upgrade(cluster, old, seed)
+def test_the_last_release_is_upgraded_under_load_and_can_come_back(tmp_path, last_code, seed):
+    """Both releases have the same revision, so the way back stays open after the last process."""
+    with cluster_of(LAST, last_code, tmp_path) as cluster:
+        upgrade = Upgrade(cluster, LAST, seed)
         last = upgrade.replace_all_but_one(seed)
         upgrade.operator(0).request("admin_changeRules", CHANGE)
+        upgrade.replace(last)
+        upgrade.go_back_and_forth({"slave-0", cluster.view()["master"]}, last_code)
+        upgrade.finish()
+        check_blocks(upgrade, JsonRpc(cluster.urls[0]), LAST, switch=1)
+    check_books(cluster.directory.path, whole=True)
+
+
+def test_an_upgrade_under_load_skips_a_release_and_raises_the_revision(tmp_path, earlier_code):
+    with cluster_of(EARLIER, earlier_code, tmp_path) as cluster:
+        upgrade = Upgrade(cluster, EARLIER, seed=0)
+        last = upgrade.replace_all_but_one(seed=0)
+        upgrade.operator(0).request("admin_changeRules", CHANGE)
         # Until the last process is new, the others can go back.
-        back = sorted({"slave-0", cluster.view()["master"]} - {last})
-        for name in back:
-            upgrade.replace(name, old, old_code)
-        for name in back:
-            upgrade.replace(name)
+        upgrade.go_back_and_forth({"slave-0", cluster.view()["master"]} - {last}, earlier_code)
         assert switches(cluster) == []
         upgrade.replace(last)
         (switch,) = upgrade.work_until(lambda: switches(cluster))
         assert switch >= len(upgrade.blocks)
         upgrade.finish()
-        check_blocks(upgrade, JsonRpc(cluster.urls[0]), old, switch)
-        check_that_old_processes_are_refused(cluster, old, old_code)
-    check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code)
+        check_blocks(upgrade, JsonRpc(cluster.urls[0]), EARLIER, switch)
+        check_that_old_processes_are_refused(cluster, EARLIER, earlier_code)
+    check_that_the_old_release_leaves_the_data_alone(cluster, EARLIER, earlier_code)
     check_books(cluster.directory.path, whole=True)

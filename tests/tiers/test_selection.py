@@ -6,6 +6,7 @@ from collections import Counter
 import pytest
 import yaml
 
+from tests.releases.last_release import COMMITS, LAST
 from tests.tiers import ROOT, TESTS, all_files, gate, name_of
 from tests.tiers.arguments import read_run
 from tests.tiers.changes import last_release
@@ -65,7 +66,12 @@ def test_the_gate_has_real_processes_for_every_promise_of_the_readme():
 
 
 def test_the_gate_reopens_the_chains_of_the_last_release():
-    assert last_release()[:7] in gate.pieces_of("releases/test_reopen.py")
+    for name in ("releases/test_reopen.py", "releases/test_members.py"):
+        assert last_release()[:7] in gate.pieces_of(name)
+
+
+def test_the_gate_upgrades_the_last_release():
+    assert COMMITS[LAST].startswith(last_release())
 
 
 def test_the_gate_collects_the_files_of_its_tests(request):
