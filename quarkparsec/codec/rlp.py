@@ -61,8 +61,14 @@ def encode_scalar(value: int) -> bytes:
     return _STRING_PREFIXES[size] + value.to_bytes(size, "big")
 
 
-def encode_sequence(encoded_items: Iterable[bytes]) -> bytes:
-    """The encoding of a list whose items are already encoded."""
+def encode_sequence(
+    encoded_items: Iterable[bytes] | None = None, *, encoded_members: Iterable[bytes] | None = None
+) -> bytes:
+    """Encode a list whose items are already encoded. `encoded_members` is an older name of `encoded_items`."""
+    if encoded_items is None:
+        encoded_items, encoded_members = encoded_members, None
+    if encoded_items is None or encoded_members is not None:
+        raise TypeError("encode_sequence() takes either encoded_items or encoded_members")
     return wrap_list(b"".join(encoded_items))
 
 

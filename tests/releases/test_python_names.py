@@ -1,4 +1,6 @@
-"""Programs that were written for an earlier release find its Python names, and can unpack its tuples."""
+"""Programs that were written for an earlier release find its Python names, attributes, arguments and tuples."""
+
+# ruff: noqa: ARG005 (a planted function is only a signature)
 
 from collections import namedtuple
 from importlib import import_module
@@ -6,10 +8,15 @@ from importlib import import_module
 import pytest
 from references.python_names import promised_names
 
+from cluster import testing
 from quarkparsec.chain import fees, legs
+from quarkparsec.chain.genesis.values import Fields
+from quarkparsec.chain.rules import ChainRules
+from quarkparsec.codec import rlp
 from tests.chain.blocks import header
 from tests.releases.make_interface import LISTS, RELEASES
-from tests.releases.python_listing import describe
+from tests.releases.python_listing import describe, uses_of
+from tests.releases.python_uses import breaks
 
 LISTED = list(RELEASES)[2:]
 """The releases from 0.3.0 on. 0.4.0 was the first to promise names, and programs for 0.3.0 use the same ones."""
@@ -88,6 +95,93 @@ def test_the_growth_in_release_0_4_0_is_noticed():
 def test_a_planted_change_of_a_tuple_is_noticed(monkeypatch, release, fields):
     monkeypatch.setattr(legs, "Call", namedtuple("Call", fields))
     assert changed_tuples(release) == ["quarkparsec.chain.legs.Call"]
+
+
+def broken_uses(names):
+    """List the attributes and calls of some promised names that any release had, and that fail today."""
+    today = {path: signature for name in names for path, signature in uses_of(name).items()}
+    lines = [
+        line
+        for release in LISTED
+        for line in (LISTS / f"{RELEASES[release]}-uses.txt").read_text().splitlines()
+        if (path := line.partition("(")[0]) in names or path.rpartition(".")[0] in names
+    ]
+    assert lines
+    return sorted(set(breaks(lines, today)))
+
+
+def test_the_attributes_methods_and_arguments_of_all_releases_still_work():
+    assert broken_uses(set(promised_names())) == []
+
+
+def test_no_further_name_of_the_core_is_promised():
+    added = set(promised_names()) - listed("0.10.0").keys()
+    assert [name for name in added if name.startswith("quarkparsec.")] == []
+
+
+@pytest.mark.parametrize(
+    ("attribute", "planted", "words"),
+    [
+        ("members", None, "members is gone"),
+        ("inner", None, "inner is gone"),
+        ("members", lambda self: None, "members must be called now"),
+        ("inner", property(), "inner can't be called"),
+        ("inner", lambda self, field: None, "the call (name=) fails"),
+        ("inner", lambda self, name, /: None, "the call (name=) fails"),
+        ("inner", lambda self, *, name: None, "the call (name) fails"),
+        ("inner", lambda self, name, depth: None, "the call (name) fails"),
+        ("inner", lambda self, depth=0, name="": None, "name has moved"),
+        ("get", lambda self, name, read, default: None, "the call (name, read) fails"),
+        ("get", lambda self, name, read: None, "the call (name, read, default) fails"),
+        ("key", lambda self, read, name: None, "the call (name, read=) fails"),
+        ("__init__", lambda self, value, place="": None, "the call (value, path=) fails"),
+    ],
+)
+def test_a_planted_change_of_a_class_is_noticed(monkeypatch, attribute, planted, words):
+    monkeypatch.delattr(Fields, attribute)
+    if planted:
+        monkeypatch.setattr(Fields, attribute, planted, raising=False)
+    (found,) = broken_uses({"quarkparsec.chain.genesis.values.Fields"})
+    assert found.endswith(words)
+
+
+@pytest.mark.parametrize(
+    ("planted", "lost"),
+    [
+        (lambda encoded_items: b"", "encoded_members"),
+        (lambda encoded_members: b"", "encoded_items"),
+    ],
+)
+def test_the_loss_of_either_name_of_an_argument_is_noticed(monkeypatch, planted, lost):
+    name = "quarkparsec.codec.rlp.encode_sequence"
+    monkeypatch.setattr(rlp, "encode_sequence", planted)
+    assert f"{name}: the call ({lost}=) fails" in broken_uses({name})
+
+
+def test_the_loss_of_a_field_without_a_position_is_noticed(monkeypatch):
+    monkeypatch.setattr(ChainRules, "named_only", ChainRules.named_only[1:])
+    assert "base_fee_doubling_s=" in broken_uses({"quarkparsec.chain.rules.ChainRules"})[0]
+
+
+def test_an_attribute_that_only_instances_have_is_listed():
+    assert not hasattr(testing.Chain, "url")
+    assert "cluster.testing.Chain.url" in uses_of("cluster.testing.Chain")
+
+
+def test_a_new_optional_argument_breaks_nothing(monkeypatch):
+    monkeypatch.setattr(Fields, "inner", lambda self, name, depth=0, *, strict=False: None)
+    assert broken_uses({"quarkparsec.chain.genesis.values.Fields"}) == []
+
+
+def test_both_spellings_of_what_release_0_10_0_renamed_work():
+    fields, items = Fields({"a": 1}), [b"\1", b"\2"]
+    assert fields.members == fields.entries == {"a": 1}
+    for name in ("encoded_items", "encoded_members"):
+        assert rlp.encode_sequence(**{name: items}) == b"\xc2\1\2"
+        assert rlp.encode_sequence(**{name: []}) == b"\xc0"
+    for wrong in ({}, {"encoded_items": items, "encoded_members": items}):
+        with pytest.raises(TypeError, match="either encoded_items or encoded_members"):
+            rlp.encode_sequence(**wrong)
 
 
 @pytest.mark.parametrize("name", MODULES)

@@ -90,6 +90,11 @@ class Fields:
         self.entries: Final[dict[str, Any]] = value
         self.path: Final = path
 
+    @property
+    def members(self) -> dict[str, Any]:
+        """An older name of `entries`, which programs may use."""
+        return self.entries
+
     def get(self, name: str, read: Callable[[Any], T], default: T = _REQUIRED) -> T:
         """Read a field. Null counts as missing."""
         value = self.entries.get(name)
