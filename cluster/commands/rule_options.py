@@ -56,13 +56,18 @@ class Number(ValueType[int]):
 
     name = "number"
 
+    def __init__(self, bits: int = 63) -> None:
+        self._bits = bits
+
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         text, number = str(value), 0
         with suppress(ValueError):
             digits = text.replace(",", "") if _THOUSANDS.fullmatch(text) else text
             number = int(digits, 16 if text.lower().startswith("0x") else 10)
-        if not 0 < number < 2**63:
-            self.fail(f"{value!r} is not a whole number between 1 and 2^63 - 1", param, ctx)
+        if not 0 < number < 2**self._bits:
+            self.fail(
+                f"{value!r} is not a whole number between 1 and 2^{self._bits} - 1", param, ctx
+            )
         return number
 
 

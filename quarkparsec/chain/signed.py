@@ -42,6 +42,9 @@ Key = bytes | Callable[[str], bytes]
 _ENCODED: Final = struct.Struct(">Q32sB65s")
 _NUMBER_BYTES: Final = 4
 
+APPOINTMENT_NUMBER_MAX: Final = 256**_NUMBER_BYTES - 1
+"""Signers may skip numbers, so any chain can reach this one. Later appointments repeat it, and rank by block."""
+
 
 class BlockSignature(NamedTuple):
     """A producer's word that a root block is committed."""

@@ -163,7 +163,7 @@ _LISTS: Final = ("senders", "deployers", "deniedSenders")
 )
 @click.option(
     "--at-block",
-    type=Number(),
+    type=Number(bits=64),
     help="First block with the new rules.",
     show_default="the next after the one that records the change",
 )

@@ -37,7 +37,7 @@ SIGNABLE_BYTES: Final = 1_024
 _HEAD: Final = re.compile(
     r"QuarkParsec chain (0x[0-9a-f]{64}): proposal (\d{1,18})\n"
     r"(?:Expires at (.+)\n)?"
-    r"Change these rules from (?:the next block|block (\d{1,18})) on:\n"
+    r"Change these rules from (?:the next block|block (\d{1,20})) on:\n"
 )
 _RULE: Final = re.compile(r"^(\w+):(.*(?:\n- .*)*)", re.MULTILINE)
 

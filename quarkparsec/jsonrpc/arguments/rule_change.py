@@ -60,7 +60,7 @@ def parse_rule_change(value: object) -> WantedChange:
     if unknown := sorted(fields.keys() - set(_FIELDS)):
         raise InvalidInput(f"unknown field {unknown[0][:64]!r}; there are {', '.join(_FIELDS)}")
     change = RuleChange(
-        optional(fields, "atBlock", _parse_positive, 0),
+        optional(fields, "atBlock", _parse_block, 0),
         optional(fields, "fork", _parse_fork),
         optional(fields, "gasLimit", _parse_positive),
         optional(fields, "transactionGasLimit", _parse_positive),
@@ -133,6 +133,14 @@ def _parse_positive(value: object) -> int:
     number = parse_count(value)
     if not 0 < number < 2**63:
         raise InvalidInput("expected a number between 1 and 2^63 - 1")
+    return number
+
+
+def _parse_block(value: object) -> int:
+    """Read any block for which an earlier producer can have scheduled a change, so that it can be withdrawn."""
+    number = parse_count(value)
+    if not 0 < number < 2**64:
+        raise InvalidInput("expected a number between 1 and 2^64 - 1")
     return number
 
 

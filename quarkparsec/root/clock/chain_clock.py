@@ -54,6 +54,9 @@ SLOW_PERCENT: Final = 90
 CONFIRMED_MS_MAX: Final = 600_000
 """How far the clock may be from the time that an operator has seen and confirms."""
 
+_REPORTED_MS_MAX: Final = 2**64 - 1
+"""The largest number in a message. A producer can sign a time of as many seconds."""
+
 _ROUNDING_MS: Final = 1_000
 """Timestamps are whole seconds."""
 
@@ -125,6 +128,7 @@ class ChainClock:
         chain_ms = wall_ms if is_unsure else max(self.time_ms(now_ms), self._head_ms)
         if (early := self._importer.early) is not None:  # what a confirmation would accept
             chain_ms = 1_000 * early.header.timestamp
+        chain_ms = min(chain_ms, _REPORTED_MS_MAX)
         return ClockStatus(max(0, wall_ms), chain_ms, self._warning(wall_ms - chain_ms))
 
     def _warning(self, ahead_ms: int) -> str:

@@ -28,6 +28,7 @@ from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.signed import (
+    APPOINTMENT_NUMBER_MAX,
     BlockSignature,
     Key,
     SignedBlock,
@@ -44,6 +45,7 @@ from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import MemoryStore, Reader, WriteBatch
 from quarkparsec.limits import RANGE_UNSIGNED_MAX
 from quarkparsec.root.following.anchor import Anchor
+from quarkparsec.root.following.authority import Appointment
 from quarkparsec.root.following.importer import Importer
 from quarkparsec.root.following.tenures import Tenures, is_same_succession
 from quarkparsec.root.members.attester import Attester
@@ -333,10 +335,12 @@ class Role:
 
     def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
         """Whether the blocks after `head` can lead to the highest tenure, and to all that is certified."""
+        later = [block for block in blocks if block.root.number > head.number]
+        if self.tenures.has_outranked_appointment(later):
+            return False
         missed = self.certifier.certificates.missed or self.anchor.missing
         if not (self.tenures.ahead or missed or self._proven):
             return True
-        later = [each for each in blocks if each.root.number > head.number]
         return self.tenures.leads_on(head, later) and self.allows(later)
 
     def witness(self, head: RootBlock, shown: BlockSignature) -> None:
@@ -431,6 +435,7 @@ class Role:
             raise Rejected(fault)
         others = None if after.quorum[:2] == rules.quorum[:2] else after.quorum
         number = self._next_appointment
+        self._check_outranks_known(Appointment(number, after.since, head.hash, self.candidate))
         return appointment_text(
             self._genesis, head.number, head.hash, self.candidate, number, others
         )
@@ -480,7 +485,20 @@ class Role:
 
     @property
     def _next_appointment(self) -> int:
-        return self.tenures.highest.appointment.number + 1
+        return min(self.tenures.highest.appointment.number + 1, APPOINTMENT_NUMBER_MAX)
+
+    def _check_outranks_known(self, appointment: Appointment) -> None:
+        """Raise Rejected if clusters would ignore an appointment. That only happens at the highest number."""
+        known = self.tenures.highest.appointment
+        if appointment > known:
+            return
+        advice = "Appoint a cluster that has that block"
+        if appointment.parent_hash == known.parent_hash:
+            advice += f", or give this one a key whose address is above {data(known.producer)}"
+        raise Rejected(
+            f"the appointment of block {known.block} has the highest number, {known.number}, "
+            f"and would outrank this one. {advice}"
+        )
 
     def _lacks_certified(self, head: RootBlock) -> bool:
         """Whether a chain that ends with this block lacks one that is certified."""

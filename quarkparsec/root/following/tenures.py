@@ -84,6 +84,15 @@ class Tenures:
         numbers = (_contradicted(each.root, head) for each in self.ahead)
         return min(filter(None, numbers), default=0)
 
+    def has_outranked_appointment(self, blocks: Sequence[SignedBlock]) -> bool:
+        """Return whether the next blocks of the chain have an appointment with a lower number than one before it.
+
+        Light clients and snap sync refuse such an appointment, so they could never prove a later block.
+        """
+        appointments = [self.own.appointment]
+        appointments += [Appointment.of(root) for root, _, _ in blocks if is_appointed(root)]
+        return appointments != sorted(appointments)
+
     def leads_on(self, head: RootBlock, blocks: Sequence[SignedBlock]) -> bool:
         """Whether the blocks after `head` can lead to the highest tenure."""
         # An appointment may go on from any block, so the successions before the last one needn't be on the way.
