@@ -4,6 +4,8 @@ pragma solidity ^0.8.20;
 /// Accepts the blocks of a QuarkParsec chain that its members have certified. It runs on any EVM chain.
 /// It knows one set of members: after they change, deploy it again. This is an example, and has had no audit.
 contract Certificates {
+    uint256 private constant HALF_ORDER = 0x7fffffffffffffffffffffffffffffff5d576e7357a4501ddfe92f46681b20a0;
+
     bytes32 public immutable genesisHash;
     uint256 public immutable membersSince;
     uint256 public immutable threshold;
@@ -26,18 +28,22 @@ contract Certificates {
         bytes32 digest = keccak256(
             abi.encodePacked("\x19Ethereum Signed Message:\n", decimal(bytes(message).length), message)
         );
-        address previous;
+        address[] memory signers = new address[](signatures.length);
         for (uint256 i = 0; i < signatures.length; i++) {
-            address signer = signerOf(digest, signatures[i]);
-            // Signers come in ascending order, so none can count twice.
-            require(signer > previous && isMember[signer], "not another member's signature");
-            previous = signer;
+            signers[i] = signerOf(digest, signatures[i]);
+            require(isMember[signers[i]], "not a member's signature");
+            for (uint256 j = 0; j < i; j++) require(signers[j] != signers[i], "a member's second signature");
         }
         blockHash[number] = hash;
     }
 
-    function signerOf(bytes32 digest, bytes calldata signature) private pure returns (address) {
-        return ecrecover(digest, uint8(signature[64]), bytes32(signature[:32]), bytes32(signature[32:64]));
+    function signerOf(bytes32 digest, bytes calldata signature) private pure returns (address signer) {
+        require(signature.length == 65, "a signature has 65 bytes");
+        bytes32 s = bytes32(signature[32:64]);
+        // ecrecover also takes the twin with a high s, which anybody can make of a signature (EIP-2).
+        require(uint256(s) <= HALF_ORDER, "a signature has a high s");
+        signer = ecrecover(digest, uint8(signature[64]), bytes32(signature[:32]), s);
+        require(signer != address(0), "an invalid signature");
     }
 
     function hexadecimal(bytes32 word) private pure returns (string memory) {

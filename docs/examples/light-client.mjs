@@ -138,7 +138,7 @@ function readRules(fields) {
 /** The producer, the owner and the quorum that the block after this one is due to have. */
 function nextRules(number, { producer, owner, quorum }, changes) {
   const [positional, named] = splitFields(list(changes)[0] ?? ['0x'])
-  if (int(positional[0]) !== number + 1) return { producer, owner, quorum }
+  if (big(positional[0]) !== BigInt(number + 1)) return { producer, owner, quorum }
   producer = optionalAddress(positional[8]) ?? producer
   const members = named.has('members') ? readMembers(named.get('members')) : quorum.members
   const threshold = named.has('threshold') ? int(named.get('threshold')) : quorum.threshold
@@ -225,7 +225,8 @@ async function checkAppointment(chain, { number, parentHash, rules }, quorum, ot
   return int(tail) || 1
 }
 
-async function checkCertificate(chain, certificate, quorum) {
+/** Checks an answer of qp_getCertificate. `chain` is "QuarkParsec chain <genesis hash>". */
+export async function checkCertificate(chain, certificate, quorum) {
   const [number, hash] = [quantity(certificate.number), bytes(certificate.hash, 32)]
   check(quantity(certificate.membersSince) === quorum.since, 'the certificate is of other members')
   const message = `${chain}, members of block ${quorum.since}: checked block ${number}, ${hash}`

@@ -14,6 +14,7 @@ from quarkparsec.chain.permissions.role_code import LIST_CODE, MINTER_CODE
 from tests.cluster.free_port import free_port
 from tests.patience import wait_for
 from tests.system.clients.differential.nodes import anvil_node
+from tests.system.clients.solidity import compiled
 from tests.system.clients.toolbox import CHROMIUM, KEYS, chromium_needed, node_needed
 from tests.system.followers.clusters import (
     catch_up,
@@ -39,29 +40,6 @@ SIGNER_SITE = """server {{
     ssl_client_certificate client.pem; ssl_verify_client on;
     location / {{ proxy_pass {url}; }}
 }}"""
-
-
-def compiled(toolbox, path):
-    """The contracts of a file, by name."""
-    settings = {
-        "evmVersion": "cancun",
-        "optimizer": {"enabled": True, "runs": 200},
-        "metadata": {"appendCBOR": False},
-        "outputSelection": {"*": {"*": ["evm.bytecode.object", "evm.deployedBytecode.object"]}},
-    }
-    request = {
-        "language": "Solidity",
-        "sources": {path.name: {"content": path.read_text()}},
-        "settings": settings,
-    }
-    command = ["node", str(toolbox.folder / "solc.cjs")]
-    answer = json.loads(
-        subprocess.run(
-            command, input=json.dumps(request), capture_output=True, text=True, check=True
-        ).stdout
-    )
-    assert "errors" not in answer, answer["errors"]
-    return {name: each["evm"] for name, each in answer["contracts"][path.name].items()}
 
 
 def test_the_code_of_the_roles_is_that_of_their_source(toolbox):
