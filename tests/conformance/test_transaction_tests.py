@@ -2,8 +2,7 @@
 
 The expected result is that of the newest fork in each test; the rules didn't change up to Cancun.
 
-Two of our rules are stricter, and only they may refuse a transaction that the tests accept: a transaction must name
-its chain (EIP-155) and fit geth's pool (128 KiB).
+Each transaction is decoded as a gateway does it, and judged by a real pool.
 """
 
 from __future__ import annotations
@@ -14,7 +13,13 @@ import pytest
 
 from quarkparsec.chain.fees import intrinsic_gas
 from quarkparsec.chain.transaction import Transaction, decode_transaction
+from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.shard.candidate import Candidate
+from quarkparsec.shard.txpool.pool import Pool
+from quarkparsec.shard.txpool.rules import AdmissionRules
+from quarkparsec.state.account import Account
+from quarkparsec.types import WORD_MAX, Epoch, home_key
 from tests.checkouts import ETHEREUM_TESTS
 from tests.conformance.state_case import MAINNET, octets
 from tests.conformance.vectors import json_files
@@ -34,28 +39,18 @@ CASES = [
     for path, tests in json_files("TransactionTests")
     for name, test in tests.items()
 ]
-OUR_OWN_RULES = ("only replay-protected", "oversized data")
+RULES = AdmissionRules(MAINNET, "cancun", 2**64 - 1, 2**64 - 1, bytes(20), takes_unprotected=True)
+"""The tests know no block, so these rules limit neither gas nor prices."""
+UNPAYABLE = "TransactionWithHighValue"
+"""The tests know no balance either. This valid transaction costs over 2^256 wei, which no account can have."""
 
 
 def accept(raw: bytes) -> Transaction:
-    """Decode a transaction and apply the checks that the tests call validity. We make them when a transaction
-    arrives."""
-    transaction = decode_transaction(raw)
-    if transaction.chain_id != MAINNET:
-        raise Rejected("invalid chain id for signer")
-    if transaction.gas_limit < intrinsic_gas(transaction, "cancun"):
-        raise Rejected("intrinsic gas too low")
-    return transaction
-
-
-def accepted(raw: bytes) -> Transaction | None:
-    """The expected result, or None if one of our stricter rules applies."""
-    try:
-        return accept(raw)
-    except Rejected as refused:
-        if str(refused).startswith(OUR_OWN_RULES):
-            return None
-        raise
+    """Decode a transaction, and add it to an empty pool. Its sender has the right nonce, and all ether."""
+    transaction = decode_transaction(raw, cluster=MAINNET)
+    key = home_key(transaction.sender)
+    account = Account(transaction.nonce, WORD_MAX, EMPTY_TRIE_ROOT, EMPTY_HASH, key)
+    return Pool(RULES).add(Candidate(transaction, key), account, 0, Epoch(1)).transaction
 
 
 def test_the_suite_is_not_empty() -> None:
@@ -70,9 +65,11 @@ def test_a_transaction_is_accepted_or_refused_as_expected(
         with pytest.raises((Rejected, InvalidInput)):
             accept(octets(txbytes))
         return
-    transaction = accepted(octets(txbytes))
-    if transaction is None:
+    if name.endswith(f":{UNPAYABLE}"):
+        with pytest.raises(Rejected, match="required balance exceeds 256 bits"):
+            accept(octets(txbytes))
         return
+    transaction = accept(octets(txbytes))
     assert transaction.hash.hex() == expected["hash"][2:]
     assert transaction.sender.hex() == expected["sender"][2:]
     assert intrinsic_gas(transaction, "cancun") == int(expected["intrinsicGas"], 16)
