@@ -16,6 +16,7 @@ from quarkparsec.state.tables import ACCOUNT, HEAD_KEY
 from quarkparsec.sync.block_replayer import BlockReplayer
 from quarkparsec.types import Epoch, Hash32, ShardId
 from tests.shard.cluster_of_one import ALICE, GENESIS, Driven, summary_of
+from tests.simulation.disk import Disk
 
 BLOCKS = 3
 
@@ -60,6 +61,17 @@ def test_a_copy_that_has_replayed_all_blocks_equals_the_shard(shard: Driven) -> 
     rows = ACCOUNT, prefix_stop(ACCOUNT)
     assert list(copy.scan(*rows)) == list(shard.store.scan(*rows))
     assert replayer.header.hash == shard.machine.blocks.head_header(shard.machine.shard_state).hash
+
+
+def test_a_settled_copy_survives_a_power_cut(shard: Driven) -> None:
+    disk = Disk(shard.store.snapshot())
+    replayer = BlockReplayer(GENESIS, ShardId(0), disk)
+    blocks = make_blocks(shard, BLOCKS + 1)
+    replayer.follow_to(blocks[-1].number, blocks, partial(root_hashes, shard))
+    replayer.settle()
+    disk.lose_unsynced()
+    reopened = BlockReplayer(GENESIS, ShardId(0), disk)
+    assert (reopened.header.hash, reopened.root) == (blocks[-1].hash, replayer.root)
 
 
 def test_a_copy_follows_to_a_block_and_reads_no_later_one(shard: Driven) -> None:

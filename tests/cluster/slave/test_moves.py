@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from cluster.bus.identity import Identity
+from cluster.disk.leveldb import LevelDBStore
 from cluster.slave import shard_copy
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.snapshots import Snapshots
@@ -68,6 +69,37 @@ def test_a_shard_moves_with_its_blocks_and_continues_there(tmp_path: Path) -> No
             assert folders(tmp_path / "slave-1") == ["shard-0001", "shard-0002", "shard-0003"]
 
     run_steadily(scene())
+
+
+@pytest.mark.slow
+def test_a_copy_is_synced_before_it_counts_as_complete(tmp_path, monkeypatch):
+    """The source deletes its shard next, so a power cut at the target would lose what isn't synced."""
+    write, complete, is_synced, completed = (
+        LevelDBStore.write,
+        shard_copy.ShardCopy.complete,
+        {},
+        [],
+    )
+
+    def watched_write(store, batch, *, sync):
+        write(store, batch, sync=sync)
+        is_synced[store.path] = sync
+
+    async def watched_complete(copy, block_hash):
+        await complete(copy, block_hash)
+        completed.append(is_synced[copy._path])
+
+    monkeypatch.setattr(LevelDBStore, "write", watched_write)
+    monkeypatch.setattr(shard_copy.ShardCopy, "complete", watched_complete)
+
+    async def scene():
+        async with running(identity(tmp_path)) as cluster:
+            await pay(cluster, 0)
+            await until(lambda: height(cluster) > 0)
+            assert await cluster.move(2, "slave-1") == ""
+
+    run_steadily(scene())
+    assert completed == [True]
 
 
 @pytest.mark.slow

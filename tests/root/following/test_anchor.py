@@ -18,7 +18,7 @@ from quarkparsec.root.following.anchor import LATE_MEMBERS, has_anchor
 from quarkparsec.root.following.tenures import stored_authority
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.store import RootStore
-from tests.simulation.clusters.consortium import members_named
+from tests.simulation.clusters.consortium import members_named, with_approvers
 from tests.simulation.theft.blocks import HONEST, LIAR, MEMBERS, RETIRED, UNAPPROVED, forge_of
 from tests.simulation.theft.master import NOW_MS, Master, store_of
 
@@ -27,12 +27,16 @@ NAMED = {
     "true": MEMBERS,
     "false": UNAPPROVED["members"],
     "mixed": {"members": members_named("M0", LIAR), "threshold": 2},
+    "one other member": MEMBERS | {"members": members_named(*HONEST[1:], LIAR, "thief")},
+    "other approvers": MEMBERS | {"members": with_approvers(*HONEST, LIAR)},
+    "another threshold": MEMBERS | {"threshold": 4},
 }
 FALSE = [
     (None, 0, LAST),
     ("true", INTRODUCTION + 1, LAST),
     *product(["false", "mixed"], [1, INTRODUCTION, ANCHOR + 1], [LAST]),
     *product(["false", "true"], [INTRODUCTION], [ANCHOR - 1]),
+    *product(["one other member", "other approvers", "another threshold"], [INTRODUCTION], [LAST]),
 ]
 """Histories without the anchor: which members come in which block, and the last block."""
 

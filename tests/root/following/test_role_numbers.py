@@ -23,6 +23,8 @@ from tests.simulation.clusters.node import address_of
 from tests.simulation.theft.blocks import HONEST, LIAR, MEMBERS, RETIRED, Forge, forge_of
 from tests.simulation.theft.master import NOW_MS, Master, store_of
 
+pytestmark = pytest.mark.slow
+
 OWNER = ("owner",)
 LAST = 2**32 - 1
 APPOINTMENTS = 1, 2, 255, 256, 2**31, LAST - 1, LAST
