@@ -90,7 +90,10 @@ def estimate(
     limits = chain.limits
     try:
         if isinstance(query, queries.ListAccesses):
-            access_list, result = list_accesses(journal, wanted, block, out_of_time)
+            has_own_limit = wanted.gas_limit < limits.call_gas
+            access_list, result = list_accesses(
+                journal, wanted, block, out_of_time, buys_gas=has_own_limit
+            )
             return AccessesResponse(access_list, result.gas_used, result.error or "")
         most = _rules_in(chain, query.environment).transaction_gas_limit
         blocks, earlier = [block], query.environment.earlier_timestamp

@@ -29,7 +29,7 @@ from quarkparsec.limits import (
 )
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.types import ShardId
-from quarkparsec.wire.queries import EstimateGas, ReadOnlyCall
+from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
 
@@ -57,7 +57,7 @@ def _plain(query: CallQuery, gas_cap: int) -> CallQuery:
     if isinstance(query, ReadOnlyCall | Simulate):
         return query
     call = query.call
-    if isinstance(query, EstimateGas):  # its sender may not be able to pay for all the gas
+    if isinstance(query, EstimateGas | ListAccesses):  # the sender may not afford all the gas
         gas = call.gas_limit or gas_cap
         call = replace(call, gas_limit=gas, max_fee_per_gas=b"", max_priority_fee_per_gas=b"")
     return ReadOnlyCall(

@@ -20,7 +20,7 @@ from quarkparsec.chain.transaction import AccessList
 from quarkparsec.operator_limits import GAS_UNLIMITED
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.call import CallResult, available, call
+from quarkparsec.runners.evm.call import CallResult, available, call_with_effects
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot
 
@@ -28,31 +28,51 @@ Accesses = dict[Recipient, set[Slot]]
 
 
 def list_accesses(
-    journal: Journal, wanted: CallMessage, block: BlockContext, out_of_time: Callable[[], bool]
+    journal: Journal,
+    wanted: CallMessage,
+    block: BlockContext,
+    out_of_time: Callable[[], bool],
+    *,
+    buys_gas: bool = True,
 ) -> tuple[AccessList, CallResult]:
-    """The access list, and the result of the call with it. Raises the same errors as `call`."""
+    """The access list, and the result of the call with it. Raises the same errors as `call`.
+
+    Without `buys_gas`, the sender keeps its ether for the call's payments, as in an estimate's run with plenty.
+    """
+
+    def run(call: CallMessage) -> CallResult:
+        bought = call.gas_limit if buys_gas else 0
+        return call_with_effects(journal, call, block, out_of_time, bought).result
+
     warm = _warm_anyway(journal, wanted, block)
     listed: Accesses = {}
     for recipient, slots in wanted.access_list:
         listed.setdefault(recipient, set()).update(slots)
     given = {recipient: place for place, recipient in enumerate(listed)}
     wanted = wanted._replace(access_list=_in_order(journal, listed, given))
-    result = call(journal, wanted, block, out_of_time)
+    result = run(wanted)
     while _grows(listed, result.accessed, warm):
         longer = wanted._replace(access_list=_in_order(journal, listed, given))
         if result.error is None:
-            longer = longer._replace(gas_limit=_gas_for(journal, wanted, longer, block))
-        wanted, result = longer, call(journal, longer, block, out_of_time)
+            longer = longer._replace(
+                gas_limit=_gas_for(journal, wanted, longer, block, buys_gas=buys_gas)
+            )
+        wanted, result = longer, run(longer)
     return wanted.access_list, result
 
 
 def _gas_for(
-    journal: Journal, wanted: CallMessage, longer: CallMessage, block: BlockContext
+    journal: Journal,
+    wanted: CallMessage,
+    longer: CallMessage,
+    block: BlockContext,
+    *,
+    buys_gas: bool,
 ) -> Gas:
     """A call's gas plus the price of its new entries, as far as the sender can pay. An estimate lacks that."""
     before, after = (intrinsic_and_floor_gas(each, block.fork)[0] for each in (wanted, longer))
     most: int = GAS_UNLIMITED
-    if wanted.max_fee_per_gas:
+    if buys_gas and wanted.max_fee_per_gas:
         most = min(most, (available(journal, wanted) - wanted.value) // wanted.max_fee_per_gas)
     return Gas(min(wanted.gas_limit + after - before, most))
 

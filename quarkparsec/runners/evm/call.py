@@ -71,16 +71,33 @@ def call(
     return result
 
 
+class Trial(NamedTuple):
+    """A call that has been undone, and what it would have left behind."""
+
+    result: CallResult
+    effects: Effects
+    failed_frames: int
+
+    @property
+    def spent(self) -> int:
+        """The gas that the call has used before its refunds."""
+        return self.result.gas_used + self.result.refund
+
+
 def call_with_effects(
-    journal: Journal, call: CallMessage, block: BlockContext, out_of_time: Callable[[], bool]
-) -> tuple[CallResult, Effects]:
-    """Run and undo a call, and say what it would have left behind. Raises the errors of `call`."""
-    seen, terms = prepare(journal, call, block)
+    journal: Journal,
+    call: CallMessage,
+    block: BlockContext,
+    out_of_time: Callable[[], bool],
+    bought: int,
+) -> Trial:
+    """Run and undo a call whose sender pays for `bought` gas, whatever its limit. Raises the errors of `call`."""
+    seen, terms = prepare(journal, call, block, bought)
     try:
-        world = _begin(journal, call, seen, terms, out_of_time)
+        world = _begin(journal, call._replace(gas_limit=Gas(bought)), seen, terms, out_of_time)
         result = _run(world, call)
-        journal.add_balance(call.sender, call.gas_limit * terms.gas_price)
-        return result, _effects(world) | {"output": result.output}
+        journal.add_balance(call.sender, bought * terms.gas_price)
+        return Trial(result, _effects(world) | {"output": result.output}, world.failed_frames)
     finally:
         journal.rollback(0)
 
@@ -128,13 +145,17 @@ def call_each(
 
 
 def prepare(
-    journal: Journal, call: CallMessage, block: BlockContext
+    journal: Journal, call: CallMessage, block: BlockContext, bought: int | None = None
 ) -> tuple[BlockContext, GasTerms]:
-    """The block that the call sees, and what it pays. Raises Rejected if it can't start."""
+    """The block that the call sees, and what it pays. Raises Rejected if it can't start.
+
+    The sender must afford `bought` gas, by default the call's limit.
+    """
     if call.max_fee_per_gas == 0 and block.base_fee:
         block = block._replace(base_fee=Wei(0))
     check_fees(call, block)
-    return block, _terms(journal, call, block)
+    _check_funds(journal, call, call.gas_limit if bought is None else bought)
+    return block, _terms(call, block)
 
 
 def call_and_keep(
@@ -150,7 +171,8 @@ def call_and_keep(
     The coinbase is paid at once, because nothing runs in parallel. Raises the same errors as `call`, but doesn't
     compare the fee cap with the base fee.
     """
-    terms = _terms(journal, call, block)
+    _check_funds(journal, call, call.gas_limit)
+    terms = _terms(call, block)
     world = _begin(journal, call, block, terms, out_of_time)
     world.traces_transfers = traces_transfers
     result = _run(world, call)
@@ -179,9 +201,8 @@ def check_fees(call: CallMessage, block: BlockContext) -> None:
         )
 
 
-def _terms(journal: Journal, call: CallMessage, block: BlockContext) -> GasTerms:
-    """What the call pays. Raises Rejected if the sender can't, or if no transaction could be like it."""
-    _check_funds(journal, call)
+def _terms(call: CallMessage, block: BlockContext) -> GasTerms:
+    """What the call pays. Raises Rejected if no transaction could be like it."""
     if call.authorizations:
         check_type(call.unsigned(), block.fork)
         if call.to is None:
@@ -233,7 +254,7 @@ def _run(world: World, call: CallMessage) -> CallResult:
     )
 
 
-def _check_funds(journal: Journal, call: CallMessage) -> None:
-    cost = call.gas_limit * call.max_fee_per_gas + call.value
+def _check_funds(journal: Journal, call: CallMessage, gas: int) -> None:
+    cost = gas * call.max_fee_per_gas + call.value
     if cost and (balance := available(journal, call)) < cost:
         raise insufficient_funds(journal.entry(call.sender), balance, call.key, cost)

@@ -1,25 +1,32 @@
-"""Estimates the gas limit that a transaction needs, as geth does (eth/gasestimator).
+"""Estimates the gas limit that a transaction needs, by bisection.
 
-The first run has the highest limit. If it fails, every lower limit would fail, too. The gas that it used before its
-refunds is a lower bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often
-an upper bound at once. Then bisection narrows the bounds to within 1.5 %.
+**The rule: with its estimate, a transaction does everything that it always does with plenty of gas.**
 
-Beyond geth, success isn't enough, because a contract may go on when an inner call has run out of gas, or skip work
-when little is left. A limit only counts if the call has the same effects with it as in the first run.
+*Plenty* is the highest limit that the transaction could get. But the sender doesn't buy that gas, because a wallet
+would then lack the ether for its payments. *Always* leaves out what differs between plentiful limits, such as a
+logged `gasleft()`, or a die that it seeds. Success alone, which geth asks for, isn't enough: a contract may go on
+when an inner call has run out of gas, or skip work when little is left.
+
+The search is geth's (eth/gasestimator). The gas that the run with plenty has used before its refunds is a lower
+bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often an upper bound at
+once. Then bisection narrows the bounds to within 1.5 %.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Final, NamedTuple
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Final
 
 from quarkparsec.errors import NeedsMoreGas, Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm.call import (
     CallResult,
-    Effects,
     GasTooLow,
+    Trial,
     available,
     call_with_effects,
 )
@@ -30,6 +37,10 @@ from quarkparsec.types import Gas, Wei
 
 TRANSFER_GAS: Final = 21_000
 TOLERANCE: Final = 0.015
+SAMPLES_MAX: Final = 12
+"""Further runs with plenty, which show what depends on the exact limit. They miss a fair coin once in 4,096 times."""
+PURCHASES_MAX: Final = 3
+"""How often the search begins again because buying the gas has changed what the call does."""
 
 
 class AlwaysFails(Rejected):
@@ -49,18 +60,6 @@ class ExceedsAllowance(NeedsMoreGas):
         self.allowance: Final = allowance
 
 
-class _Run(NamedTuple):
-    """A run that has succeeded."""
-
-    spent: int
-    """The gas that it has used before its refunds."""
-    effects: Effects
-
-    def has_course_of(self, other: _Run) -> bool:
-        """Whether both spend the same and change as many things."""
-        return self.spent == other.spent and len(self.effects) == len(other.effects)
-
-
 class _Estimator:
     """The runs of a call in one block."""
 
@@ -76,58 +75,107 @@ class _Estimator:
         self._highest: Final = _highest(journal, wanted, block, gas_cap)
         # With one block for all runs, they share the interpreter's cache.
         self._block: Final = block if wanted.max_fee_per_gas else block._replace(base_fee=Wei(0))
-        self._runs: Final[dict[int, _Run | CallResult | None]] = {}
+        self._trials: Final[dict[tuple[int, int], Trial]] = {}
+        self._bought = 0
+        """The gas that the sender pays for in the run with plenty."""
 
-    def run(self, gas_limit: int) -> _Run | CallResult | None:
-        """The run with a gas limit; its result if it fails, and None if the limit is below the intrinsic gas."""
-        if gas_limit not in self._runs:
-            limited = self._wanted._replace(gas_limit=Gas(gas_limit))
-            try:
-                result, effects = call_with_effects(
-                    self._journal, limited, self._block, self._out_of_time
-                )
-            except GasTooLow:
-                return None
-            spent = result.gas_used + result.refund
-            self._runs[gas_limit] = _Run(spent, effects) if result.error is None else result
-        return self._runs[gas_limit]
+    def run(self, gas_limit: int, bought: int | None = None) -> Trial | None:
+        """Run the call, and return None if it fails. By default, the sender buys all gas, as in a transaction."""
+        trial = self._try(gas_limit, gas_limit if bought is None else bought)
+        return trial if trial and trial.result.error is None else None
 
     def estimate(self) -> Gas:
-        """The lowest limit that `suffices`, within the tolerance."""
+        """Find the lowest limit that `suffices`, within the tolerance."""
         is_plain = _is_plain(self._journal, self._wanted) and self._highest >= TRANSFER_GAS
-        if is_plain and isinstance(self.run(TRANSFER_GAS), _Run):
+        if is_plain and self.run(TRANSFER_GAS):
             return Gas(TRANSFER_GAS)
         spent = self._with_plenty().spent
-        return _bisect(self.suffices, spent - 1, self._highest, _guess(spent))
+        gas = _bisect(self.suffices, spent - 1, self._highest, _guess(spent))
+        return gas if self.suffices(gas) else self._estimate_for_tight_balance()
 
-    def suffices(self, gas_limit: int) -> bool:
-        """Whether the call does with this limit what it does with the highest."""
-        plenty, run = self._with_plenty(), self.run(gas_limit)
-        if not isinstance(run, _Run):
+    def suffices(self, gas_limit: int, bought: int | None = None) -> bool:
+        """Whether the call does with this limit everything that it always does with plenty."""
+        plenty, trial = self._with_plenty(), self.run(gas_limit, bought)
+        if trial is None:
             return False
-        if run.effects == plenty.effects:
-            # An inner call without effects may have run out of gas. The call then spends another amount.
-            return run.spent == plenty.spent or gas_limit >= _guess(plenty.spent)
-        return run.has_course_of(plenty) and self._only_records_gas(run, plenty)
+        if trial.effects == plenty.effects and trial.failed_frames <= plenty.failed_frames:
+            return True
+        # Samples cost runs. They aren't worth it while a little more gas may be all that the call lacks.
+        has_failures = trial.failed_frames > plenty.failed_frames
+        ample = plenty.spent * 3 // 2 if has_failures else _guess(plenty.spent)
+        may_run = trial.spent == plenty.spent or gas_limit >= ample
+        samples = [plenty]
+        for sample in self._samples(plenty, may_run=may_run):
+            samples.append(sample)
+            if _is_like(trial, samples):
+                return True
+        return False
 
-    def _only_records_gas(self, run: _Run, plenty: _Run) -> bool:
-        """Whether two runs differ only in effects that no two limits have in common, such as a logged `gasleft()`, or
-        a slot that is derived from it."""
-        third = self.run(self._highest - self._highest // 64)
-        if not (isinstance(third, _Run) and third.has_course_of(plenty)):
-            return False
-        return all(
-            (value == run.effects.get(name)) == (value == plenty.effects.get(name))
-            for name, value in third.effects.items()
-        )
+    def _estimate_for_tight_balance(self) -> Gas:
+        """Find the exact limit for a call whose limits were all too low, or too dear for its payments.
 
-    def _with_plenty(self) -> _Run:
-        run = self.run(self._highest)
-        if isinstance(run, _Run):
-            return run
-        if run is None or run.error == OUT_OF_GAS:
+        If the sender can't afford even that limit beside the payments, estimate what the call does without them.
+        """
+        for _ in range(PURCHASES_MAX):
+            suffices = partial(self.suffices, bought=self._bought)
+            gas = bisect_left(range(self._highest), True, self._bought, key=suffices)
+            if self.suffices(gas):
+                return Gas(gas)
+            self._bought = gas
+        if not self.run(self._bought):
+            self._with_plenty()  # raises the reason, if more gas wouldn't help
+            raise ExceedsAllowance(self._bought)
+        return Gas(self._bought)
+
+    def _samples(self, plenty: Trial, *, may_run: bool) -> Iterator[Trial]:
+        """Yield successful runs with other plentiful limits; unless `may_run`, only those that are known.
+
+        Their limits lie above the highest, which may be only just enough. They buy the least gas that any
+        transaction does, which shows the effects that depend on the sender's exact balance.
+        """
+        unused, bought = self._highest - plenty.spent, max(self._bought, TRANSFER_GAS)
+        for number in range(1, SAMPLES_MAX + 1):
+            gas_limit = self._highest + unused // number + number
+            if not (may_run or self._key(gas_limit, bought) in self._trials):
+                return
+            if sample := self.run(gas_limit, bought):
+                yield sample
+
+    def _with_plenty(self) -> Trial:
+        trial = self._try(self._highest, self._bought)
+        if trial is None or trial.result.error == OUT_OF_GAS:
             raise ExceedsAllowance(self._highest)
-        raise AlwaysFails(run)
+        if trial.result.error is not None:
+            raise AlwaysFails(trial.result)
+        return trial
+
+    def _try(self, gas_limit: int, bought: int) -> Trial | None:
+        """Run the call, unless that run is known. Returns None if the limit is below the intrinsic gas."""
+        if (key := self._key(gas_limit, bought)) not in self._trials:
+            limited = self._wanted._replace(gas_limit=Gas(gas_limit))
+            with suppress(GasTooLow):
+                self._trials[key] = call_with_effects(
+                    self._journal, limited, self._block, self._out_of_time, bought
+                )
+        return self._trials.get(key)
+
+    def _key(self, gas_limit: int, bought: int) -> tuple[int, int]:
+        return gas_limit, bought * self._wanted.max_fee_per_gas
+
+
+def _is_like(trial: Trial, samples: Sequence[Trial]) -> bool:
+    """Whether a run has every effect that the samples share, and does no less work than all of them."""
+    counts = [len(sample.effects) for sample in samples]
+    return (
+        min(counts) <= len(trial.effects) <= max(counts)
+        and trial.spent >= min(sample.spent for sample in samples)
+        and trial.failed_frames <= max(sample.failed_frames for sample in samples)
+        and all(
+            any(sample.effects.get(name) != value for sample in samples)
+            for name, value in samples[0].effects.items()
+            if trial.effects.get(name) != value
+        )
+    )
 
 
 def estimate_gas(
@@ -137,7 +185,7 @@ def estimate_gas(
     gas_cap: Gas,
     out_of_time: Callable[[], bool],
 ) -> Gas:
-    """The gas limit to sign, whichever of these blocks comes next: never too low, and at most 1.5 % too high.
+    """The gas limit to sign, whichever of these blocks comes next.
 
     `wanted.gas_limit` is the sender's own limit; below 21,000 it doesn't count. Raises AlwaysFails, and Rejected as
     `call` does. OutOfTime limits all runs together.
@@ -149,8 +197,8 @@ def estimate_gas(
         # Mostly the call takes the same course there, which takes one run to see.
         run = other.run(gas)
         is_alike = (
-            isinstance(run, _Run)
-            and isinstance(expected, _Run)
+            run is not None
+            and expected is not None
             and (run.spent, run.effects.keys()) == (expected.spent, expected.effects.keys())
         )
         if not (is_alike or other.suffices(gas)):

@@ -42,6 +42,7 @@ class World:
         "creates_at_home",
         "destinations",
         "destroyed",
+        "failed_frames",
         "gas_price",
         "has_access_list",
         "hashed",
@@ -94,6 +95,8 @@ class World:
         """Whether the access list asks for new contracts to be spread."""
         self.creates_at_home = False
         """Whether new contracts get their home keys. An unsigned call leaves that out: it can't see their keys."""
+        self.failed_frames = 0
+        """How many frames have been rolled back."""
         self.refund = 0
         self.burned = 0
         """Wei of contracts that destroyed themselves with themselves as beneficiary."""
@@ -114,6 +117,7 @@ class World:
     def rollback(self, checkpoint: Checkpoint) -> None:
         """Undo everything since `checkpoint`."""
         undo, logs, destroyed, self.refund, self.burned = checkpoint
+        self.failed_frames += 1
         self.journal.rollback(undo)
         del self.logs[logs:]
         del self.destroyed[destroyed:]
@@ -125,6 +129,7 @@ class World:
         """
         self.rollback(checkpoint)
         self.journal.forget_run(accessed)
+        self.failed_frames = 0
         self.stubs.clear()
         self.translations.clear()
 

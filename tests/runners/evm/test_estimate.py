@@ -240,3 +240,74 @@ def test_a_caught_call_that_only_another_block_makes_is_covered() -> None:
     blocks = [stage.block._replace(timestamp=0), stage.block]
     stage.execute(CONTRACT, gas_limit=estimate_gas(stage.journal, wanted, blocks, CAP, never))
     assert stage.slot(WORKER, 29) == 9
+
+
+def die(sides: int, seed: int) -> str:
+    """Push a number below `sides` that the gas left decides."""
+    return f"GAS 0 MSTORE {seed} 32 MSTORE {sides} 64 0 SHA3 MOD"
+
+
+@pytest.mark.parametrize("sides", [2, 6, 100])
+@pytest.mark.parametrize(
+    "use", ["1 ADD 0 SSTORE", "0 SSTORE", "9 ADD 1 SWAP1 SSTORE", "8 MUL 0 LOG0"]
+)
+def test_a_die_that_the_gas_left_seeds_gets_a_modest_estimate(sides, use) -> None:
+    for seed in range(20):
+        stage = scene(f"{die(sides, seed)} {use}")
+        gas = estimate(stage)
+        assert gas < 50_000
+        assert stage.execute(CONTRACT, gas_limit=gas).status == 1
+
+
+@pytest.mark.parametrize("unit", [1_000, 2**20, 5_000_000])
+def test_a_coarse_record_of_the_gas_left_gets_a_modest_estimate(unit) -> None:
+    assert estimate(scene(f"{unit} GAS DIV 1 ADD 0 SSTORE")) < 45_000
+
+
+@in_both
+def test_a_caught_call_without_effects_is_covered(engine) -> None:
+    with engine():
+        stage = behind_proxies(6, calling(WORKER), BURNS)
+        plenty = stage.execute(CONTRACT, gas_limit=CAP).gas_used
+        assert stage.execute(CONTRACT, gas_limit=estimate(stage)).gas_used == plenty
+
+
+PAYEE, PRICE, FUNDS = recipient(99), 100, 10**9
+FEES = {"max_fee_per_gas": PRICE, "max_priority_fee_per_gas": PRICE}
+TRYING, STRICT = "0 0 LOG1", "ISZERO 99 JUMPI"
+
+
+def wallet(gas_left_over: int, ending: str) -> Scene:
+    """The sender delegates to code that pays all its ether, but for the price of so much gas."""
+    made = scene(f"{calling(PAYEE, FUNDS - gas_left_over * PRICE)} {ending}")
+    made.contract(WORKER, assemble("99 JUMP"))
+    made.state.put(SENDER, FUNDS, code=b"\xef\x01\x00" + CONTRACT)
+    return made
+
+
+@pytest.mark.parametrize("gas_left_over", [57_630, 58_000, 100_000, 3_000_000])
+@pytest.mark.parametrize(
+    "ending", [TRYING, STRICT, calling(WORKER)], ids=["tries", "insists", "burns the rest"]
+)
+def test_a_wallet_can_buy_its_estimate_and_still_pay(gas_left_over, ending) -> None:
+    stage = wallet(gas_left_over + 400 * (ending == calling(WORKER)), ending)
+    gas = estimate(stage, SENDER, **FEES)
+    assert gas < 60_000
+    stage.execute(SENDER, gas_limit=gas, **FEES)
+    assert stage.entry(PAYEE).balance
+
+
+def test_a_wallet_that_cannot_afford_gas_and_payment_is_estimated_without_the_payment() -> None:
+    stage = wallet(50_000, "ISZERO 0 SSTORE")  # noting the failure costs more than paying
+    gas = estimate(stage, SENDER, **FEES)
+    assert gas < 80_000
+    assert stage.execute(SENDER, gas_limit=gas, **FEES).status == stage.slot(SENDER, 0) == 1
+    with pytest.raises(AlwaysFails):
+        estimate(wallet(50_000, STRICT), SENDER, **FEES)
+
+
+@pytest.mark.parametrize("program", PROGRAMS.values(), ids=PROGRAMS)
+def test_fees_add_no_run_to_an_ordinary_estimate(monkeypatch, program) -> None:
+    made = spy(monkeypatch, estimating, "call_with_effects")
+    free, runs = estimate(scene(program)), len(made)
+    assert (estimate(scene(program), **FEES), len(made)) == (free, 2 * runs)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Awaitable, Sequence
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fees import base_fee_after
@@ -17,8 +17,10 @@ from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import parse_number
 from quarkparsec.jsonrpc.methods.development.sending import (
+    can_buy,
     estimate_after,
     fees_of,
+    is_wallet,
     sender_of,
     signer_of,
 )
@@ -68,7 +70,7 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
     """The raw transactions. Nonces go on from the last kept block.
 
     An estimate can't see the earlier transactions of the reorg. So one without a gas limit gets at least an equal
-    share of its block, if its sender can pay for that.
+    share of its block, if its sender can pay for that and is no wallet with code.
     """
     (parent,) = await dev_api.root_blocks([kept])
     rules = next_rules(parent, dev_api.first_rules, NextBlock())
@@ -87,9 +89,11 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
             if gas_limit is None:
                 share = rules.block_gas_limit(parent.shard_count) // counts[block_index]
                 share = min(share, rules.transaction_gas_limit)
-                cost = share * fee_cap + given.call.request.value
-                can_pay = account is not None and cost <= account.balance
-                gas_limit = await _gas_limit(dev_api, given, kept, share if can_pay else 0)
+                share = share if can_buy(given, account, share * fee_cap) else 0
+                estimate = estimate_after(dev_api, given, kept, (tip, fee_cap))
+                gas_limit = await _gas_limit(
+                    estimate, share, may_pad=not is_wallet(given, account)
+                )
             raw = signer(nonce, tip, fee_cap, gas_limit)
         else:
             raw = given
@@ -99,10 +103,10 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
     return raws
 
 
-async def _gas_limit(dev_api: DevApi, sending: Sending, kept: Epoch, share: int) -> int:
-    """The estimate, but at least `share`. Raises Rejected if there is neither."""
+async def _gas_limit(estimate: Awaitable[int], share: int, *, may_pad: bool) -> int:
+    """The estimate, or else `share`; if `may_pad`, the higher of them. Raises Rejected if there is neither."""
     try:
-        return max(share, await estimate_after(dev_api, sending, kept))
+        return max(share if may_pad else 0, await estimate)
     except Rejected:
         if not share:
             raise

@@ -56,7 +56,7 @@ async def sign_transaction(dev_api: DevApi, sending: Sending) -> dict[str, Any]:
 
 
 async def estimate_gas(dev_api: DevApi, client: Client, *arguments: Any) -> str:
-    """The lowest gas limit with which a transaction would succeed in the next block."""
+    """The lowest gas limit with which a transaction would do all its work in the next block."""
     with _out_of_gas_with_data():
         return await call.estimate_gas(dev_api, client, *arguments)
 
@@ -106,15 +106,26 @@ async def _complete(
     if gas_limit is None:
         # A block of its own has room for the most gas. That saves an estimate, which costs several runs.
         gas_limit = rules_in_force(plan.rules, dev_api.first_rules).transaction_gas_limit
-        cost = gas_limit * fee_cap + sending.call.request.value
-        can_pay = account is not None and cost <= account.balance
+        can_pay = can_buy(sending, account, gas_limit * fee_cap) and not is_wallet(
+            sending, account
+        )
         skips = may_skip_estimate and can_pay and (await dev_api.settings()).at_once
         if not skips:
             epoch = await resolve_state(dev_api, Tag.PENDING)
-            gas_limit = await estimate_after(dev_api, sending, epoch)
+            gas_limit = await estimate_after(dev_api, sending, epoch, (tip, fee_cap))
     if nonce is None:
         nonce = await dev_api.request(ReadPendingNonce(sender))
     return signer(nonce, tip, fee_cap, gas_limit), skips
+
+
+def can_buy(sending: Sending, account: Account | None, fee: int) -> bool:
+    """Whether the sender can pay a fee beside the transaction's value."""
+    return account is not None and fee + sending.call.request.value <= account.balance
+
+
+def is_wallet(sending: Sending, account: Account | None) -> bool:
+    """Whether code may spend the sender's ether, so that buying spare gas could make a payment fail."""
+    return bool(sending.call.request.authorizations) or (account is not None and account.has_code)
 
 
 def sender_of(sending: Sending) -> Recipient:
@@ -137,14 +148,18 @@ async def signer_of(
     return signed
 
 
-async def estimate_after(dev_api: DevApi, sending: Sending, epoch: Epoch) -> Gas:
-    """The gas that a transaction object needs after a block. Raises Rejected."""
+async def estimate_after(
+    dev_api: DevApi, sending: Sending, epoch: Epoch, fees: tuple[int, int]
+) -> Gas:
+    """The gas that a transaction object needs after a block, with a priority fee and a fee cap. Raises Rejected."""
     free = sending.call.request._replace(
         sender=sender_of(sending), max_fee_per_gas=Wei(0), max_priority_fee_per_gas=Wei(0)
     )
+    tip, fee_cap = fees
+    priced = free._replace(max_fee_per_gas=Wei(fee_cap), max_priority_fee_per_gas=Wei(tip))
     try:
         with _out_of_gas_with_data():
-            return await dev_api.estimate_gas(free, epoch)
+            return await fill.estimate_regardless_of_funds(dev_api, priced, epoch)
     except (CallFailed, ExecutionReverted):
         with suppress(Rejected):  # only a call prints what the contract tells console.log
             await dev_api.call(free, epoch, is_next=True)

@@ -62,7 +62,7 @@ async def calls(
 async def estimate_gas(
     node: Node, client: Client, wanted: CallObject, block: BlockReference, *overrides: Any
 ) -> str:
-    """The lowest gas limit with which a transaction would succeed in the next block."""
+    """The lowest gas limit with which a transaction would do all its work in the next block."""
     request = check_call(node, client, wanted, *overrides)
     block_gas_limit = request.overrides.block.gas_limit
     if wanted.gas_limit is None and block_gas_limit is not None:

@@ -14,6 +14,7 @@ from tests.jsonrpc.methods.development.asking import (
     refusal,
     send,
 )
+from tests.runners.assembler import assemble
 
 
 def test_a_transaction_gets_what_its_sender_left_out(chain):
@@ -128,3 +129,57 @@ def test_an_impersonated_account_keeps_its_authorizations(chain):
 def test_a_tip_without_a_fee_cap_is_kept(chain):
     signed = chain.request("eth_signTransaction", {"to": FIRST, "maxPriorityFeePerGas": "0x7"})
     assert signed["tx"]["maxPriorityFeePerGas"] == "0x7"
+
+
+def set_code(chain, address, program):
+    chain.request("hardhat_setCode", address, "0x" + assemble(program).hex())
+
+
+@pytest.fixture
+def payment(chain):
+    """A delegated wallet's call, which pays nearly all its ether to a contract, and ignores a failure."""
+    payee, code = STRANGERS[:2]
+    set_code(chain, payee, "1 7 SSTORE")
+    set_code(chain, code, f"0 0 0 0 {10**18 - 10**15} {payee} GAS CALL")
+    chain.request("hardhat_setCode", FIRST, "0xef0100" + code[2:])
+    chain.request("hardhat_setBalance", FIRST, hex(10**18))
+    return {"from": FIRST, "to": FIRST, "gasPrice": hex(2 * GWEI)}
+
+
+@pytest.mark.parametrize("way", ["sent", "filled", "in a reorg"])
+def test_the_gas_that_the_node_chooses_leaves_a_wallet_its_payment(chain, payment, way):
+    if way == "filled":
+        payment = chain.request("eth_fillTransaction", payment | {"gasPrice": None})["tx"]
+    if way == "in a reorg":
+        chain.request("hardhat_mine", 2)
+        chain.request("anvil_reorg", 1, [[payment, 0]])
+    else:
+        chain.request("eth_sendTransaction", payment)
+    assert chain.request("eth_getBalance", STRANGERS[0]) != "0x0"
+
+
+def test_an_access_list_covers_a_wallets_payment(chain, payment):
+    listed = chain.request("eth_createAccessList", payment)["accessList"]
+    assert {"address": STRANGERS[0], "storageKeys": [f"0x{7:064x}"]} in listed
+
+
+@pytest.mark.parametrize("ending", ["", "ISZERO 99 JUMPI"])
+@pytest.mark.parametrize("affordable_gas", [0, 30_000, 10**6])
+def test_fees_that_the_node_chooses_do_not_limit_the_filled_gas(chain, affordable_gas, ending):
+    set_code(chain, STRANGERS[0], f"0 0 0 0 0 {STRANGERS[1]} GAS CALL {ending}")
+    set_code(chain, STRANGERS[1], "1 0 SSTORE")
+    call = {"from": FIRST, "to": STRANGERS[0]}
+    rich = chain.request("eth_fillTransaction", call)["tx"]
+    chain.request("hardhat_setBalance", FIRST, hex(affordable_gas * int(rich["maxFeePerGas"], 16)))
+    assert chain.request("eth_fillTransaction", call)["tx"] == rich
+
+
+def test_filling_refuses_a_given_price_that_the_sender_cannot_pay(chain):
+    call = {"from": STRANGERS[0], "to": FIRST, "gasPrice": hex(2 * GWEI)}
+    assert "exceeds allowance (0)" in str(refusal(chain, "eth_fillTransaction", call))
+
+
+@pytest.mark.parametrize("method", ["eth_fillTransaction", "eth_signTransaction"])
+def test_the_gas_that_the_node_chooses_covers_work_that_depends_on_the_price(chain, method):
+    set_code(chain, STRANGERS[0], "GASPRICE 0 SSTORE")
+    assert int(chain.request(method, {"to": STRANGERS[0]})["tx"]["gas"], 16) > 43_000
