@@ -221,6 +221,12 @@ class RemoteCalls:
             earliest = earliest_timestamp(self._router, block)
             plan = await next_plan(self._router, block)
             after = _after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)
+            if (
+                plan.timestamp == block.header.timestamp
+            ):  # that second may end before the block comes
+                return replace(
+                    after, timestamp=plan.timestamp + 1, earlier_timestamp=plan.timestamp
+                )
         is_sure = self._router.genesis.development or earliest >= after.timestamp
         return after if is_sure else replace(after, earlier_timestamp=earliest)
 

@@ -1,7 +1,8 @@
 """A development chain: takes transactions and its user's orders, and makes blocks at once.
 
 *Time.* The chain has a clock of its own, which differs from the one on the wall. Timestamps rise by at least a
-second. Ethereum's do, and tests rely on it. If the user chooses the time of a block, the clock goes on from there.
+second. Ethereum's do, and tests rely on it. Only while blocks come at a shorter interval do they share seconds, as
+in anvil. If the user chooses the time of a block, the clock goes on from there.
 A split or a change of rules makes blocks without transactions, which take no time.
 
 Every method that takes `clock_ms` gets the clock on the wall. If one raises Rejected, nothing has changed.
@@ -521,9 +522,11 @@ class DevChain:
 
     def _commit_next(self, clock_ms: int, sealed: Sealed, *, is_chosen: bool = False) -> None:
         """Commit a block that uses up what was chosen for the next one."""
-        record = self._record
-        if is_chosen or self.settings.next_time is not None:
-            record = record.at(1_000 * sealed.root.header.timestamp, clock_ms)
+        record, time_ms = self._record, 1_000 * sealed.root.header.timestamp
+        # Quick blocks may have run ahead of the clock. Time must not stand still until the clock is there.
+        is_ahead = self.settings.shares_seconds and time_ms > clock_ms + self.settings.ahead_ms
+        if is_chosen or is_ahead or self.settings.next_time is not None:
+            record = record.at(time_ms, clock_ms)
         if self.settings.next_block != NextBlock():
             record = replace(record, settings=replace(record.settings, next_block=NextBlock()))
         self._commit(sealed, record)

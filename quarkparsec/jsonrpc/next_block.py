@@ -41,8 +41,9 @@ def plan_after(
 ) -> EpochPlan:
     """What would be decided for the next epoch now, if no shard had work. `clock_ms` is the clock on the wall.
 
-    Its time is at least a second after the parent's. Some contracts do something once per second, such as storing a
-    price. If the latest block has already done that, an estimate with its timestamp would be too low.
+    Its time is at least a second after the parent's, unless the settings let blocks share seconds. Some contracts do
+    something once per second, such as storing a price. If the latest block has already done that, an estimate with
+    its timestamp would be too low.
     """
     time_ms, chosen = settings.next_time_ms(clock_ms, parent.header.timestamp), settings.next_block
     plan = plan_epoch(parent, Round(Epoch(parent.number + 1), 0, 0), (), {}, time_ms)

@@ -210,10 +210,15 @@ class Settings(BusMessage, frozen=True):
     is_logging: bool = True
     """Whether the launcher prints a line for each block."""
 
+    @property
+    def shares_seconds(self) -> bool:
+        """Whether a block may have its parent's timestamp, because several are mined in each second."""
+        return 0 < self.interval_ms < 1_000
+
     def next_time_ms(self, clock_ms: int, last_s: int) -> int:
         """The time of a block made now, after one at `last_s`. `clock_ms` is the clock on the wall."""
         wanted_ms = clock_ms + self.ahead_ms if self.next_time is None else 1_000 * self.next_time
-        return max(wanted_ms, 1_000 * (last_s + 1))
+        return max(wanted_ms, 1_000 * (last_s if self.shares_seconds else last_s + 1))
 
 
 class CarriedOut(BusMessage, frozen=True):
