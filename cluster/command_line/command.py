@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
+from copy import copy
 from textwrap import indent
 from typing import Any, Final
 
@@ -112,7 +113,14 @@ class Command(click.Command):
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         for option in self.params:
             args = option.with_values(args) if isinstance(option, Switch) else args
-        return super().parse_args(ctx, args)
+        if not ctx.resilient_parsing:
+            return super().parse_args(ctx, args)
+        # While it completes a line, click still runs callbacks and converters. Some read files, which may be pipes.
+        inert = copy(self)
+        inert.params = [*map(copy, self.params)]
+        for parameter in inert.params:
+            parameter.callback, parameter.type = None, click.UNPROCESSED
+        return super(Command, inert).parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:
         try:

@@ -14,11 +14,21 @@ from click.shell_completion import ShellComplete, split_arg_string
 from cluster.command_line.command import Command
 
 _BASH: Final = r"""_quarkparsec() {
-    local word rest has_paths=
+    local word rest has_paths= program=$1 seen=' ' line=${COMP_LINE:0:COMP_POINT}
+    local with_arguments='^(([^ ]*python[^ /]* +)?[^ ]*quarkparsec[^ /]?)( .*)$'
+    line=${line#*"$1"}
+    while word=${program%% *}; [[ $seen != *" $word "* ]] && alias -- "$word" &>/dev/null; do
+        seen+="$word " program=${BASH_ALIASES[$word]}${program#"$word"}
+    done
+    if [[ $seen == ' ' ]]; then
+        printf -v program %q "${1/#\~/$HOME}"
+    elif [[ $program =~ $with_arguments ]]; then
+        program=${BASH_REMATCH[1]} line=${BASH_REMATCH[3]}$line
+    fi
     COMPREPLY=()
     while IFS=$'\t' read -r word rest; do
         if [[ $word == :paths ]]; then has_paths=1; else COMPREPLY+=("$word"); fi
-    done < <("${1/#\~/$HOME}" __complete "${COMP_LINE:0:COMP_POINT}" 2>/dev/null </dev/null)
+    done < <(unalias -a; eval "$program"' __complete "quarkparsec$line"' 2>/dev/null </dev/null)
     if [[ ! $has_paths ]]; then
         compopt +o default 2>/dev/null
     elif ((${#COMPREPLY[@]})); then
@@ -26,13 +36,22 @@ _BASH: Final = r"""_quarkparsec() {
         while IFS= read -r word; do COMPREPLY+=("$word"); done < <(compgen -f -- "$2")
     fi
 }
-complete -o default -F _quarkparsec quarkparsec"""
+complete -o default -F _quarkparsec quarkparsec $(
+    alias -p | sed -nE "s#^alias ([^ =]+)='([^ ]*python[^ /]* +)?([^ ]*/)?quarkparsec[\"' ].*#\1#p"
+)"""
 
 _ZSH: Final = r"""#compdef quarkparsec
 _quarkparsec() {
-    local program=${(Q)words[1]/#\~/$HOME} result=1
-    local -a found named
-    found=(${(f)"$($program __complete "${words[1,CURRENT-1]} $QIPREFIX$PREFIX" 2>/dev/null </dev/null)"})
+    local result=1 last=1
+    local -a found named seen typed=(${words[1,CURRENT-1]})
+    # Without this option, zsh has expanded the aliases already.
+    while [[ -o complete_aliases ]] && (( $+aliases[$typed[1]] && ! ${seen[(Ie)$typed[1]]} )); do
+        seen+=($typed[1])
+        typed[1]=(${(z)aliases[$typed[1]]})
+    done
+    [[ $typed[1] == *quarkparsec(|?) ]] || last=$(( $#typed - CURRENT + 2 ))
+    local line="quarkparsec ${typed[last+1,-1]} $QIPREFIX$PREFIX"
+    found=(${(f)"$(eval "${typed[1,last]}" '__complete "$line"' 2>/dev/null </dev/null)"})
     named=(${${found:#:paths}/$'\t'/:})
     compset -P 1 '--*='
     _describe quarkparsec named && result=0
@@ -75,7 +94,7 @@ def main(shell: str) -> None:
     """Print a script with which Tab completes commands, options, choices and paths.
 
     Add the line for your shell to its file, and open a new terminal. In a checkout, write the whole path of
-    scripts/quarkparsec there.
+    scripts/quarkparsec there. Aliases of the command are completed, too; in bash, define them before that line.
 
     \b
     eval "$(quarkparsec completion bash)"    # ~/.bashrc

@@ -8,7 +8,9 @@ import shutil
 import subprocess
 import sys
 from contextlib import contextmanager
+from unittest.mock import Mock
 
+import click
 import pytest
 from click.testing import CliRunner
 
@@ -41,6 +43,8 @@ def terminal(shell, folder):
         pytest.skip(f"needs {shell} and setsid")
     # Without this folder, fish starts a program that reads all manual pages.
     (folder / ".local/share/fish/generated_completions").mkdir(parents=True)
+    (folder / "show").write_text('#!/bin/sh\necho "<<$*>>"\n')
+    (folder / "show").chmod(0o755)
     ours, theirs = pty.openpty()
     path = os.pathsep.join([str(folder), os.path.dirname(sys.executable), os.environ["PATH"]])
     process = subprocess.Popen(
@@ -76,8 +80,6 @@ def test_tab_completes_commands_options_choices_and_paths(shell, program, tmp_pa
     (tmp_path / "folder").mkdir()
     for name in ("my file.lua", "folder/inner.json"):
         (tmp_path / name).touch()
-    (tmp_path / "show").write_text('#!/bin/sh\necho "<<$*>>"\n')
-    (tmp_path / "show").chmod(0o755)
     setup = re.search(rf"(.*completion {shell}.*)#", completion.main.help)[1]
     with terminal(shell, tmp_path) as enter:
         enter(f"{setup.replace('quarkparsec', program)}; show")
@@ -106,3 +108,47 @@ def test_the_candidates_of_a_line(line, words):
         main, ["__complete", f"quarkparsec {line}"], catch_exceptions=False
     )
     assert [each.split("\t")[0] for each in result.output.splitlines()] == words.split()
+
+
+@pytest.mark.parametrize("program", ["~/bin/quarkparsec", "python3 $HOME/scripts/quarkparsec"])
+@pytest.mark.parametrize("shell", SHELLS)
+def test_tab_completes_behind_aliases(shell, program, tmp_path):
+    (tmp_path / "bin").mkdir()
+    install_command(tmp_path / "bin")
+    (tmp_path / "scripts").symlink_to(ROOT / "scripts")
+    aliases = {"quarkparsec": program, "qp": "quarkparsec", "qlua": "quarkparsec compile-lua"}
+    setup = re.search(rf"(.*completion {shell}.*)#", completion.main.help)[1]
+    with terminal(shell, tmp_path) as enter:
+        for name, meaning in aliases.items():
+            enter(f"alias {name}='{meaning}'; show")
+        enter(f"{setup}; show")
+        assert enter("quarkparsec resh\t\x01show ") == "quarkparsec reshard"
+        assert enter("qp completion f\t\x01show ") == "qp completion fish"
+        assert enter("qlua --list\t\x01show ") == "qlua --list-examples"
+        if shell == "zsh":
+            enter("setopt complete_aliases; show")
+            assert enter("quarkparsec completion f\t\x01show ") == "quarkparsec completion fish"
+
+
+def commands_below(group, line):
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        command = group.get_command(context, name)
+        yield f"{line} {name}", command
+        if isinstance(command, click.Group):
+            yield from commands_below(command, f"{line} {name}")
+
+
+def test_completing_runs_no_callback_or_converter_of_any_option(monkeypatch):
+    """Some read a file, and a named pipe would block the shell."""
+    called = Mock()
+    for line, command in commands_below(main, "quarkparsec"):
+        options = [option for option in command.params if isinstance(option, click.Option)]
+        for option in options:
+            monkeypatch.setattr(option, "callback", called)
+            monkeypatch.setattr(
+                option, "type", click.types.FuncParamType(lambda text: called(text))
+            )
+        given = " ".join(f"{option.opts[0]}=1" for option in options if not option.is_flag)
+        result = CliRunner().invoke(main, ["__complete", f"{line} {given} --hel"])
+        assert ("--help" in result.output, called.call_count) == (True, 0), line
