@@ -11,6 +11,7 @@ from typing import Final, NoReturn
 
 from cluster.bus.tls import piped
 from cluster.configuration.cluster_file import Tls
+from cluster.disk import bounded
 from cluster.disk.watched import Watched
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput
@@ -97,7 +98,7 @@ def fingerprint(cert: Path) -> str:
 
 def _read(path: Path) -> bytes:
     try:
-        text = plain_text(path.read_bytes())
+        text = plain_text(bounded.read_file(path, bounded.PEM))
     except OSError as error:
         raise InvalidInput(f"can't read {path}: {error.strerror}") from error
     if len(text) > PEM_BYTES_MAX:

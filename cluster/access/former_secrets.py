@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from quarkparsec.codec.text import plain_text
 
@@ -21,7 +22,11 @@ def cluster_mark(secret: bytes) -> str:
 def former_marks(folder: Path) -> list[str]:
     """The marks of the secrets that were removed from a data directory. Raises InvalidInput, OSError."""
     path = folder / FORMER_SECRETS
-    return plain_text(path.read_bytes()).decode(errors="replace").split() if path.exists() else []
+    return (
+        plain_text(bounded.read_file(path, bounded.NOTE)).decode(errors="replace").split()
+        if path.exists()
+        else []
+    )
 
 
 def remember(folder: Path, removed: Iterable[bytes]) -> None:

@@ -22,6 +22,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
 from cluster.configuration.cluster_file import Authentication
+from cluster.disk import bounded
 from cluster.disk.durable import is_private, write_file
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.text import plain_text
@@ -178,7 +179,7 @@ def load_public_key(path: Path, algorithm: str) -> Issuer:
 def load_withdrawals(path: Path) -> Withdrawals:
     """The list of withdrawn tokens, which is empty without its file. Raises InvalidInput."""
     try:
-        return parse_withdrawals(path.read_bytes())
+        return parse_withdrawals(bounded.read_file(path, bounded.WITHDRAWALS))
     except FileNotFoundError:
         return Withdrawals()
     except OSError as error:
@@ -207,6 +208,6 @@ def load_own_key(path: Path) -> ec.EllipticCurvePrivateKey:
 
 def _read(path: Path) -> bytes:
     try:
-        return plain_text(path.read_bytes())
+        return plain_text(bounded.read_file(path, bounded.SECRET))
     except OSError as error:
         raise InvalidInput(f"can't read {path}: {error.strerror}") from error

@@ -11,14 +11,27 @@ from functools import cache
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from cluster.disk import bounded
 from quarkparsec.jsonrpc.policy import is_loopback
 
 
 def client_context(authorities: Path | str | None) -> ssl.SSLContext:
     """New settings that trust the certificates in a PEM file, or else the system's. Raises OSError."""
-    context = ssl.create_default_context(cafile=authorities)
+    path = bounded.checked_path(authorities, bounded.PEM) if authorities else None
+    context = ssl.create_default_context(cafile=path)
     context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
     return context
+
+
+def load_client_certificate(
+    context: ssl.SSLContext,
+    cert: Path | str,
+    key: Path | str | None,
+    password: bytes | None = None,
+) -> None:
+    """Let a client show the certificate in a PEM file. Without `key`, that file has the key, too. Raises OSError."""
+    key_path = None if key is None else bounded.checked_path(key, bounded.PEM)
+    context.load_cert_chain(bounded.checked_path(cert, bounded.PEM), key_path, password)
 
 
 def usual_trust(url: str) -> ssl.SSLContext | bool:

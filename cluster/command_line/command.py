@@ -135,6 +135,8 @@ class Command(click.Command):
             raise NotTried(str(error)) from error
         except OSError as error:
             raise NotTried(explain(error, ctx.params.get("data_dir"))) from error
+        except MemoryError:  # input within its limits may still be too much for this machine
+            raise click.ClickException("this command has run out of memory") from None
 
 
 class Group(Command, click.Group):

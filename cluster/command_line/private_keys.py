@@ -14,13 +14,14 @@ import click
 
 from cluster.command_line.keystore import decrypt
 from cluster.command_line.options import UserPath
+from cluster.disk import bounded
 from cluster.disk.durable import is_private
 from quarkparsec.codec.text import plain_text
 from quarkparsec.crypto.signatures import is_private_key
 from quarkparsec.errors import InvalidInput
 
-SECRET_FILE_BYTES_MAX: Final = 2**20
-"""A keystore has 500 bytes. A wrong path may name a file without an end."""
+NORMALIZED_BYTES_MAX: Final = 4_096
+"""Nobody types a longer password, and normalizing a run of accents takes quadratic time."""
 
 _DIGITS: Final = re.compile(r"\s*(?:0x)?([0-9a-f]{64})\s*", re.IGNORECASE)
 
@@ -39,8 +40,10 @@ class Password(NamedTuple):
         # geth takes a file's first line, and cast all of it without the white space at its end.
         found = [text.partition(b"\n")[0], text.rstrip()]
         # Systems spell accents in two ways, and ethers normalizes a password to NFKC.
-        for each in map(_decoded, found.copy()):
-            found += [unicodedata.normalize(it, each).encode() for it in ("NFC", "NFD", "NFKC")]
+        for typed in [_decoded(given) for given in found if len(given) <= NORMALIZED_BYTES_MAX]:
+            found += [
+                unicodedata.normalize(form, typed).encode() for form in ("NFC", "NFD", "NFKC")
+            ]
         yield from dict.fromkeys(found)
 
 
@@ -79,12 +82,9 @@ def read_key(path: Path, password: Password) -> bytes:
 def read_secret(path: Path) -> bytes:
     """A key file or a password file as `plain_text`. Warns if others can read it. Raises InvalidInput."""
     try:
-        with path.open("rb") as file:
-            text = file.read(SECRET_FILE_BYTES_MAX + 1)
+        text = bounded.read_file(path, bounded.SECRET)
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
-    if len(text) > SECRET_FILE_BYTES_MAX:
-        raise InvalidInput(f"{path} is too large for a key or a password")
     if warning := exposure_of(path):
         click.echo(f"Warning: {warning}", err=True)
     return plain_text(text)

@@ -10,6 +10,7 @@ from typing import Any, Final
 import click
 
 from cluster.command_line.options import ValueType
+from cluster.disk import bounded
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.list_edits import LISTS, carried, withdrawn_by
 from quarkparsec.codec.quantities import data
@@ -141,7 +142,11 @@ def withdrawals(
 
 def _read(path: Path) -> str:
     try:
-        lines = as_utf8(path.read_bytes()).decode(errors="replace").splitlines()
+        lines = (
+            as_utf8(bounded.read_file(path, bounded.ADDRESS_LIST))
+            .decode(errors="replace")
+            .splitlines()
+        )
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
     return "\n".join(line.partition("#")[0] for line in lines)

@@ -12,6 +12,7 @@ import orjson
 from cluster import ROOT
 from cluster.command_line.command import Command
 from cluster.command_line.options import UserPath
+from cluster.disk import bounded
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput, Rejected
@@ -45,7 +46,7 @@ def main(file: Path | None, example: str | None, list_examples: bool) -> None:
 
 
 def _compile(file: Path) -> None:
-    source = plain_text(file.read_bytes())
+    source = plain_text(bounded.read_file(file, bounded.LUA_SOURCE))
     try:
         interface = check(source)
     except InvalidInput as mistake:

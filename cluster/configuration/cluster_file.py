@@ -22,9 +22,9 @@ from typing import Final, Literal, TypeVar
 
 import msgspec
 
+from cluster.disk import bounded
 from cluster.disk.checkpoint import is_database
 from cluster.disk.durable import write_file
-from cluster.disk.json_files import read_json_text
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import parse_data
@@ -395,7 +395,7 @@ def load_config(path: Path) -> ClusterConfig:
     """Read and check a cluster file. Raises InvalidInput, Incompatible."""
     text = b""
     try:
-        text = current_config(plain_json(read_json_text(path)))
+        text = current_config(plain_json(bounded.read_file(path, bounded.JSON_TEXT)))
         check_format(str(path), b"%d" % read_typed_json(text, _AnyConfig, strict=False).format)
         config = read_typed_json(text, ClusterConfig, strict=False)
         _check_names(config, path.parent)
@@ -530,7 +530,7 @@ def load_secrets(path: Path) -> list[bytes]:
     try:
         if path.stat().st_mode & 0o077:
             raise InvalidInput(f"{path} is readable by others; run `chmod 600 {path}`")
-        held = path.read_bytes()
+        held = bounded.read_file(path, bounded.SECRET)
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
     if len(held) % SECRET_BYTES or not 1 <= len(held) // SECRET_BYTES <= SECRETS_MAX:

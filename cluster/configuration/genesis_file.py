@@ -19,8 +19,8 @@ import msgspec
 
 from cluster import GENESIS_FILES
 from cluster.configuration.cluster_file import GatewayConfig
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
-from cluster.disk.json_files import read_json_text
 from quarkparsec.chain.genesis import (
     Alloc,
     AllocSummary,
@@ -37,7 +37,7 @@ from quarkparsec.chain.genesis.file import (
     without_producer,
 )
 from quarkparsec.chain.genesis.importing import Imported, import_genesis
-from quarkparsec.codec.json_text import GENESIS_LIMITS, JsonPastLimit, read_typed_json
+from quarkparsec.codec.json_text import GENESIS_LIMITS, read_typed_json
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.interfaces.progress import Track, untracked
 from quarkparsec.limits import MINED_BLOCKS_MAX, START_BLOCK_MAX
@@ -127,9 +127,7 @@ def save_genesis(path: Path, text: bytes, genesis: Genesis) -> None:
 def read_genesis(path: Path) -> bytes:
     """The text of a genesis file. Raises InvalidInput."""
     try:
-        return read_json_text(path, GENESIS_LIMITS)
-    except JsonPastLimit as error:
-        raise InvalidInput(f"cannot read {path}: {error}") from error
+        return bounded.read_file(path, bounded.GENESIS_TEXT)
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
 
@@ -216,8 +214,11 @@ def load_summary(path: Path) -> Summary | None:
     """The summary of the genesis file at `path`; None if there is none for its present contents."""
     with contextlib.suppress(OSError, *MALFORMED), path.open("rb") as file:
         held = read_typed_json(
-            read_json_text(path.with_suffix(".summary"), GENESIS_LIMITS), Summary, GENESIS_LIMITS
+            bounded.read_file(path.with_suffix(".summary"), bounded.GENESIS_TEXT),
+            Summary,
+            GENESIS_LIMITS,
         )
+        bounded.checked_path(path, bounded.GENESIS_TEXT)
         if held.sha256 == hashlib.file_digest(file, "sha256").digest():
             return held
     return None

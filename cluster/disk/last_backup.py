@@ -7,6 +7,7 @@ import time
 from pathlib import Path
 from typing import Final
 
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
 
 LAST_BACKUP_FILE: Final = "last-backup.txt"
@@ -21,7 +22,7 @@ def note_backup(data_dir: Path) -> None:
 def last_backup_s(data_dir: Path) -> int:
     """The time of the last backup, in seconds since 1970; 0 if there was none."""
     try:
-        noted_s = int((data_dir / LAST_BACKUP_FILE).read_bytes())
+        noted_s = int(bounded.read_file(data_dir / LAST_BACKUP_FILE, bounded.NOTE))
     except (OSError, ValueError):
         return 0
     return noted_s if 0 < noted_s <= time.time() else 0

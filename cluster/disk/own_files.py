@@ -13,8 +13,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final
 
+from cluster.disk import bounded
 from cluster.disk.checkpoint import is_database
-from cluster.disk.json_files import read_json_text
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.codec.text import plain_json
 from quarkparsec.errors import MALFORMED, InvalidInput
@@ -66,7 +66,7 @@ def configured_names(folder: Path) -> set[str]:
     with contextlib.suppress(
         OSError, InvalidInput, ValueError, TypeError, AttributeError, *MALFORMED
     ):
-        config: Any = read_json(plain_json(read_json_text(folder / _CONFIG)))
+        config: Any = read_json(plain_json(bounded.read_file(folder / _CONFIG, bounded.JSON_TEXT)))
         if {"genesis", "secret", "slaves"} <= config.keys():
             kinds = (config.get(kind, ()) for kind in ("masters", "slaves", "gateways"))
             return {str(each.get("name")) for kind in kinds for each in kind}
@@ -139,7 +139,7 @@ def _within(folder: Path, ours: Iterable[Path]) -> list[Path]:
 
 def _configures_member(path: Path) -> bool:
     """Whether the node has written a configuration file of etcd. Its name is only an address."""
-    return path.is_file() and b"\ndata-dir: etcd/member\n" in path.read_bytes()
+    return path.is_file() and b"\ndata-dir: etcd/member\n" in bounded.read_file(path, bounded.NOTE)
 
 
 def _is_lock(path: Path) -> bool:

@@ -11,6 +11,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
+from cluster.disk import bounded
 from cluster.disk.checkpoint import copy_database
 from cluster.disk.durable import rename, sync_folder, write_file
 from cluster.disk.leveldb import ALONE, LevelDBStore, Sharers
@@ -50,5 +51,8 @@ def open_database(path: Path, shard_id: ShardId, sharers: Sharers = ALONE) -> Le
         if read_place(store).shard_id == shard_id:
             born.unlink()
         else:
-            store.write(half_batch(store, Epoch(int(born.read_text()))), sync=False)
+            store.write(
+                half_batch(store, Epoch(int(bounded.read_file(born, bounded.NOTE).decode()))),
+                sync=False,
+            )
     return store

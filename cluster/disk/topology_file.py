@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Corrupt
@@ -18,7 +19,7 @@ def load_topology(path: Path) -> Topology | None:
     """The saved topology, or None if there is none. Raises Corrupt."""
     if not path.exists():
         return None
-    saved = path.read_bytes()
+    saved = bounded.read_file(path, bounded.NOTE)
     digest, encoded = saved[:_DIGEST_BYTES], saved[_DIGEST_BYTES:]
     if keccak(encoded)[:_DIGEST_BYTES] != digest:
         raise Corrupt("the saved topology is damaged")

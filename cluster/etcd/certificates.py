@@ -21,6 +21,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA256
 
 from cluster.bus.certificate import VALID_FROM, VALID_UNTIL
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from quarkparsec.errors import InvalidInput
 
@@ -47,9 +48,13 @@ def certify(folder: Path, host: str) -> tuple[str, str]:
     """
     own = f"etcd/member-{host}.pem"
     try:
-        authority = x509.load_pem_x509_certificate((folder / AUTHORITY).read_bytes())
+        authority = x509.load_pem_x509_certificate(
+            bounded.read_file(folder / AUTHORITY, bounded.PEM)
+        )
         named = authority.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-        signer = serialization.load_pem_private_key((folder / AUTHORITY_KEY).read_bytes(), None)
+        signer = serialization.load_pem_private_key(
+            bounded.read_file(folder / AUTHORITY_KEY, bounded.PEM), None
+        )
     except (ValueError, TypeError, x509.ExtensionNotFound) as error:
         raise InvalidInput(f"{folder / AUTHORITY} or its key is damaged: {error}") from error
     if certified_name(host) in named:

@@ -12,8 +12,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.disk import bounded
 from cluster.disk.durable import make_folder, write_file
-from cluster.disk.json_files import read_json_text
 from quarkparsec.errors import InvalidInput
 from quarkparsec.following.evidence import Evidence
 from quarkparsec.following.member_evidence import MemberEvidence
@@ -68,6 +68,6 @@ class EvidenceFiles:
 
 def _read(path: Path) -> Evidence | None:
     try:
-        return replace(Evidence.decode(read_json_text(path)), batch=b"")
+        return replace(Evidence.decode(bounded.read_file(path, bounded.JSON_TEXT)), batch=b"")
     except (InvalidInput, OSError):
         return None

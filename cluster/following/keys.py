@@ -16,6 +16,7 @@ import msgspec
 
 from cluster.command_line.keystore import is_keystore
 from cluster.command_line.private_keys import exposure_of, plain_key
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from cluster.disk.watched import version_of
 from cluster.following.remote_signer import RemoteKey, SignerSettings
@@ -47,7 +48,7 @@ def key_beside(genesis: Path) -> Path:
 def read_keys(path: Path) -> dict[Recipient, StoredKey]:
     """The keys in a file; none if it doesn't exist. Raises InvalidInput."""
     try:
-        text = as_utf8(path.read_bytes())
+        text = as_utf8(bounded.read_file(path, bounded.SECRET))
     except FileNotFoundError:
         return {}
     except OSError as error:

@@ -12,7 +12,8 @@ from typing import Final
 
 import msgspec
 
-from cluster.access.trust import client_context
+from cluster.access.trust import client_context, load_client_certificate
+from cluster.disk import bounded
 from cluster.following.source_client import SourceClient
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import signer_of_text, with_usual_parity
@@ -120,7 +121,9 @@ class RemoteKey:
             context = client_context(path)
             if (path := settings.client_cert) is not None:
                 # With a password, OpenSSL never asks for one in the terminal.
-                context.load_cert_chain(path, settings.client_private_key, password=b"")
+                load_client_certificate(context, path, settings.client_private_key, password=b"")
+        except bounded.UnfitFile as error:
+            raise InvalidInput(str(error)) from error
         except OSError as error:
             what = (
                 "is no certificate in PEM, or its key doesn't fit"

@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 from typing import Final
 
+from cluster.disk import bounded
 from cluster.disk.watched import Watched
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.errors import InvalidInput, Unavailable
@@ -36,7 +37,9 @@ class TokenFile:
         """Errors don't name the path, because the follower's clients see them."""
         try:
             is_short = self._path.stat().st_size <= TOKEN_BYTES_MAX and self._path.is_file()
-            token = as_utf8(self._path.read_bytes()).strip() if is_short else b""
+            token = (
+                as_utf8(bounded.read_file(self._path, bounded.TOKEN)).strip() if is_short else b""
+            )
         except OSError as error:
             raise InvalidInput(
                 f"the source's token file can't be read: {error.strerror}"

@@ -6,6 +6,7 @@ unpack it, and an archive that `tar` has made of a data directory is a bundle, t
 
 from __future__ import annotations
 
+import gzip
 import io
 import re
 import tarfile
@@ -16,6 +17,7 @@ from typing import Final
 
 from cluster.access.former_secrets import cluster_mark, former_marks
 from cluster.configuration.cluster_file import CONFIG_FILE, load_secrets
+from cluster.disk import bounded
 from cluster.disk.durable import is_private, make_folder, write_file
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
@@ -26,6 +28,28 @@ _PUBLIC: Final = r"genesis\.(json|summary)|withdrawn-tokens\.txt|etcd/(cert\.pem
 _FILES: Final = re.compile(
     rf"{_PUBLIC}|cluster\.json|secret|jwt\.hex|(producer|faucet|token)\.key|etcd/(key\.pem|password)"
 )
+
+INFLATED_BYTES_MAX: Final = 64 * 2**30
+"""An archive of a whole data directory has its databases, too. Passing over so much takes minutes."""
+ENTRIES_MAX: Final = 200_000
+"""Databases of that size have some 30,000 files."""
+HEADER_BYTES_MAX: Final = 2**16
+"""The names and attributes of one entry. tarfile reads as many of them into memory as the archive announces."""
+_SMALL_FILES: Final = bounded.FileKind("a bundle's files beside its genesis file", 128 * 2**20)
+"""Twice the longest list of withdrawn tokens."""
+
+
+class _Inflater(gzip.GzipFile):
+    """The tar archive inside a bundle, which raises TarError instead of inflating past a limit."""
+
+    allowance = HEADER_BYTES_MAX
+    """How many more bytes may be read into memory."""
+
+    def read(self, size: int | None = -1) -> bytes:
+        if size is None or not 0 <= size <= self.allowance:
+            raise tarfile.ReadError("a header or the padding is too long")
+        self.allowance -= size
+        return super().read(size)
 
 
 def pack(directory: DataDirectory, path: Path, *, replace: bool = False) -> None:
@@ -39,7 +63,10 @@ def pack(directory: DataDirectory, path: Path, *, replace: bool = False) -> None
 
 def repack(directory: DataDirectory, path: Path) -> None:
     """Write a bundle again, unless it has what the data directory has. Raises OSError."""
-    files = {name: (directory.path / name).read_bytes() for name in _names(directory)}
+    files = {
+        name: bounded.read_file(directory.path / name, _kind_of(name))
+        for name in _names(directory)
+    }
     with suppress(InvalidInput, FileNotFoundError):
         if _read(path) == files:
             return
@@ -57,7 +84,9 @@ def unpack(path: Path, directory: DataDirectory, rollback: Rollback) -> None:
             )
         return
     for name, contents in files.items():  # an interrupted start has left the same ones
-        if (directory.path / name).exists() and (directory.path / name).read_bytes() != contents:
+        if (directory.path / name).exists() and bounded.read_file(
+            directory.path / name, _kind_of(name)
+        ) != contents:
             raise Rejected(f"{directory.path} already holds {name}; choose another --data-dir")
     for name in sorted(files, key=lambda name: name == CONFIG_FILE):
         target = directory.path / name
@@ -89,18 +118,50 @@ def _read(path: Path) -> dict[str, bytes]:
         raise InvalidInput(
             f"{path} holds every secret, but is readable by others; run `chmod 600 {path}`"
         )
-    files = {}
     try:
-        with tarfile.open(path, "r:gz") as archive:
-            for entry in archive:
-                name = entry.name.removeprefix("./").partition("/")[2]
-                file = archive.extractfile(entry) if entry.isfile() else None
-                if file is not None and _FILES.fullmatch(name):
-                    files[name] = file.read()
-            while archive.fileobj and archive.fileobj.read(io.DEFAULT_BUFFER_SIZE):
-                pass  # gzip's checksum is at the end
-    except (tarfile.TarError, EOFError, zlib.error, OSError) as error:
+        with _Inflater(path) as stream:
+            files = _extract(stream)
+    except (
+        tarfile.TarError,
+        EOFError,
+        zlib.error,
+        OSError,
+        ValueError,
+        IndexError,
+        RecursionError,
+    ) as error:
         raise InvalidInput(f"{path} is damaged, or not a cluster's bundle: {error}") from error
     if missing := {CONFIG_FILE, "genesis.json", "secret", "jwt.hex"} - files.keys():
         raise InvalidInput(f"{path} is not a cluster's bundle: it has no {min(missing)}")
     return files
+
+
+def _extract(stream: _Inflater) -> dict[str, bytes]:
+    """Read the cluster's files from an archive, and pass over all others. Raises TarError, OSError."""
+    files, small_bytes, all_bytes = {}, 0, 0
+    with tarfile.open(fileobj=stream, mode="r:") as archive:
+        for count, entry in enumerate(iter(archive.next, None), 1):
+            all_bytes += entry.size
+            if count > ENTRIES_MAX or max(all_bytes, archive.offset) > INFLATED_BYTES_MAX:
+                raise tarfile.ReadError(
+                    f"it has more than {ENTRIES_MAX:,} entries, or {INFLATED_BYTES_MAX:,} bytes"
+                )
+            if entry.size < 0:
+                raise tarfile.ReadError("an entry has a negative size")
+            name = entry.name.removeprefix("./").partition("/")[2]
+            file = archive.extractfile(entry) if entry.isfile() else None
+            if file is not None and _FILES.fullmatch(name):
+                kind, stream.allowance = _kind_of(name), entry.size
+                small_bytes += (entry.size + len(name)) * (kind is _SMALL_FILES)
+                bounded.check_size(name, small_bytes if kind is _SMALL_FILES else entry.size, kind)
+                files[name] = bounded.read_stream(file, name, kind)
+            archive.members.clear()  # type: ignore[attr-defined]  # tarfile would keep every header
+            stream.allowance = HEADER_BYTES_MAX
+    stream.allowance = _SMALL_FILES.bytes_max
+    while stream.read(io.DEFAULT_BUFFER_SIZE):
+        pass  # gzip's checksum is at the end
+    return files
+
+
+def _kind_of(name: str) -> bounded.FileKind:
+    return bounded.GENESIS_TEXT if name.startswith("genesis.") else _SMALL_FILES

@@ -20,9 +20,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple, NoReturn
 
-from cluster.access.trust import client_context
+from cluster.access.trust import client_context, load_client_certificate
 from cluster.bus.address_book import Place
 from cluster.configuration.cluster_file import EtcdConfig
+from cluster.disk import bounded
 from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
@@ -90,7 +91,11 @@ def load_access(folder: Path, config: EtcdConfig) -> Access:
     """Read the files that the configuration names; their paths are relative to `folder`. Raises InvalidInput."""
     try:
         tls = _load_tls(folder, config)
-        password = (folder / config.password).read_text().strip() if config.password else ""
+        password = (
+            bounded.read_file(folder / config.password, bounded.SECRET).decode().strip()
+            if config.password
+            else ""
+        )
     except (OSError, ssl.SSLError) as error:
         raise InvalidInput(f"etcd's certificates or password can't be read: {error}") from error
     login = {"name": config.user, "password": password} if config.user else None
@@ -103,7 +108,7 @@ def _load_tls(folder: Path, config: EtcdConfig) -> ssl.SSLContext | None:
     context = client_context(folder / config.ca)
     if config.cert is not None:
         key = None if config.key is None else str(folder / config.key)
-        context.load_cert_chain(str(folder / config.cert), key)
+        load_client_certificate(context, str(folder / config.cert), key)
     return context
 
 

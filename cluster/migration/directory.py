@@ -24,8 +24,8 @@ import msgspec
 from cluster.command_line.progress import progress_bars
 from cluster.configuration.cluster_file import CONFIG_FILE, ClusterConfig, load_config, save_config
 from cluster.configuration.genesis_file import read_genesis
+from cluster.disk import bounded
 from cluster.disk.durable import make_folder, rename, sync_folder, sync_tree, write_file
-from cluster.disk.json_files import read_json_text
 from cluster.disk.own_files import process_paths
 from cluster.disk.topology_file import TOPOLOGY_FILE
 from quarkparsec.codec.json_text import read_typed_json
@@ -80,11 +80,13 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
             return
         verified = folder / _DRAFT / _VERIFIED
         config = load_config(config_path)
-        if not verified.exists() or is_old_config(read_json_text(config_path)):
+        if not verified.exists() or is_old_config(
+            bounded.read_file(config_path, bounded.JSON_TEXT)
+        ):
             say(f"{folder} has data format 2, from an older release. Migrating it…")
             _prepare(config_path, config)
             save_config(config_path, msgspec.structs.replace(config, genesis=GENESIS_FILE))
-        text = verified.read_text()
+        text = bounded.read_file(verified, bounded.NOTE).decode()
         _switch(folder)
         say(text)
 
@@ -92,12 +94,12 @@ def migrate(config_path: Path, say: Callable[[str], None]) -> None:
 def _check_has_no_old_slaves(config_path: Path) -> None:
     """Raise Incompatible if the slaves' old data is here without the master's, which would begin a new chain."""
     folder = config_path.parent
-    if is_old_config(read_json_text(config_path)):
+    if is_old_config(bounded.read_file(config_path, bounded.JSON_TEXT)):
         from quarkparsec.migration.databases import is_old_topology
 
         for slave in load_config(config_path).slaves:
             path = folder / slave.name / TOPOLOGY_FILE
-            if path.exists() and is_old_topology(path.read_bytes()):
+            if path.exists() and is_old_topology(bounded.read_file(path, bounded.NOTE)):
                 check_format(str(path.parent), MIGRATED_MARK)
 
 
@@ -130,10 +132,15 @@ def _prepare(config_path: Path, config: ClusterConfig) -> None:
         write_file(draft / REPORT_FILE, details(result).encode())
         sync_tree(draft)
         make_folder(original)
-        write_file(original / CONFIG_FILE, _with_plain_names(read_json_text(config_path)))
+        write_file(
+            original / CONFIG_FILE,
+            _with_plain_names(bounded.read_file(config_path, bounded.JSON_TEXT)),
+        )
         write_file(original / GENESIS_FILE, text)
         for name, path in (("secret", config.secret), ("jwt.hex", config.token)):
-            write_file(original / name, (folder / path).read_bytes(), private=True)
+            write_file(
+                original / name, bounded.read_file(folder / path, bounded.SECRET), private=True
+            )
         write_file(draft / _VERIFIED, summary(result, original, folder / REPORT_FILE).encode())
     except InvalidInput as error:
         raise InvalidInput(f"{folder} can't be migrated: {error}") from error

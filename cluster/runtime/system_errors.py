@@ -6,6 +6,8 @@ import errno
 from pathlib import Path
 from typing import Final
 
+from cluster.disk.bounded import UnfitFile
+
 _MESSAGES: Final = {
     errno.ENOSPC: "the disk is full; free some space or use another disk",
     errno.EDQUOT: "your disk quota is used up; free some space or use another disk",
@@ -22,6 +24,8 @@ _MESSAGES: Final = {
 
 def explain(error: OSError, path: Path | None) -> str:
     """One line. It names `path` if the error does not say which file it is about."""
+    if isinstance(error, UnfitFile):
+        return str(error)
     named = error.filename or path
     is_folder = error.errno == errno.EEXIST and named is not None and Path(named).is_dir()
     message = _MESSAGES.get(errno.EISDIR if is_folder else error.errno or 0)

@@ -47,6 +47,35 @@ SCRATCH_WRITERS: Final = {
     "cluster/local/supervisor/watchdog.py": {"open", "write_text"},  # logs and process ids
 }
 """The calls that may write without syncing, by file."""
+OWN_READERS: Final = {
+    "cluster/disk/bounded.py": {"open"},
+    # Texts and paths that cluster.disk.bounded has checked, or that the process has made itself.
+    "cluster/access/certificates.py": {"load_cert_chain"},
+    "cluster/access/trust.py": {"load_cert_chain", "create_default_context"},
+    "cluster/bus/tls.py": {"load_cert_chain", "load_verify_locations"},
+    # Files that are read in pieces, or not at all.
+    "cluster/commands/backups/backup.py": {"open"},
+    "cluster/commands/backups/backup_file.py": {"open"},
+    "cluster/configuration/genesis_file.py": {"open"},
+    "cluster/disk/data_lock.py": {"open"},
+    "cluster/hosts/bundle.py": {"open", "GzipFile"},
+    "cluster/local/supervisor/log_files.py": {"open"},
+    # Parts of databases, which are as large as the node has written them.
+    "cluster/disk/manifest.py": {"read_bytes", "read_text"},
+    "cluster/disk/recovery.py": {"read_bytes"},
+    "cluster/slave/journal_file.py": {"read_bytes"},
+    # Files of the kernel and of this package, and the code that is compiled from them.
+    "cluster/commands/loadtest/token.py": {"read_bytes"},
+    "cluster/gateway/page/files.py": {"read_bytes"},
+    "cluster/local/sizing/huge_pages.py": {"open", "read_bytes", "read_text"},
+    "cluster/runtime/cores.py": {"read_text"},
+    "cluster/runtime/engine.py": {"read_bytes", "fdopen"},
+}
+"""The ways of reading that a file may use beside cluster.disk.bounded."""
+READING_NAMES: Final = {
+    *("read_bytes", "read_text", "File", "open_file", "GzipFile", "ZipFile"),
+    *("load_cert_chain", "load_verify_locations", "create_default_context"),
+}
 WRITING_METHODS: Final = {
     *("write_text", "write_bytes", "touch", "mkdir", "rename", "hardlink_to", "symlink_to"),
 }
@@ -91,6 +120,7 @@ def complaints(source: Source) -> Iterator[str]:
             yield from _asserts(source, node)
             yield from _excepts(source, node)
             yield from _writes(source, node)
+            yield from _reads(source, node)
             yield from _forks(source, node)
     if source.is_pure and not ast.get_docstring(tree):
         yield f"{source.path}: a module of quarkparsec opens with prose"
@@ -195,6 +225,28 @@ def _writes(source: Source, node: ast.AST) -> Iterator[str]:
     )
     if writes and name not in SCRATCH_WRITERS.get(path, ()):
         yield f"{path}:{node.lineno}: {name}() may not survive a power cut; use cluster.disk.durable"
+
+
+def _reads(source: Source, node: ast.AST) -> Iterator[str]:
+    if source.path.parts[0] != "cluster":
+        return
+    name = ""
+    if isinstance(node, ast.Attribute):
+        is_input = node.attr.startswith("read") and "stdin" in ast.unparse(node.value)
+        name = node.attr if is_input or node.attr in READING_NAMES else ""
+    elif isinstance(node, ast.Call):
+        receiver, _, called = ast.unparse(node.func).rpartition(".")
+        given = [
+            ast.unparse(value) for value in (*node.args, *(word.value for word in node.keywords))
+        ]
+        has_mode = any(re.fullmatch(r"'r[bt]?([:|].*)?'", value) for value in given)
+        is_file = re.search(r"^(|gzip|tarfile|io)$|path|file|/", receiver, re.IGNORECASE)
+        reads = has_mode or (
+            is_file and not any(re.search(r"'[wax]b?'|\+", value) for value in given)
+        )
+        name = called if called in ("open", "fdopen") and reads else ""
+    if name and name not in OWN_READERS.get(str(source.path), ()):
+        yield f"{source.path}:{node.lineno}: {name}() reads without a limit; use cluster.disk.bounded"
 
 
 def shared_class_names(sources: Iterable[Source]) -> dict[str, list[PurePath]]:

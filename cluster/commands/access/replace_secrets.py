@@ -28,6 +28,7 @@ from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command
 from cluster.command_line.options import UserPath, data_dir_option
 from cluster.configuration.cluster_file import SECRETS_MAX, SlaveConfig, load_secrets
+from cluster.disk import bounded
 from cluster.disk.durable import is_private, write_file
 from cluster.gateway.port.admin import load_token_secrets
 from cluster.local.directory.hosts import is_ours, other_hosts
@@ -174,7 +175,7 @@ def _write_new(file: Path, new: NewSecrets) -> None:
 
 def _read_new(file: Path) -> NewSecrets:
     try:
-        found = _FILE.fullmatch(plain_text(file.read_bytes()))
+        found = _FILE.fullmatch(plain_text(bounded.read_file(file, bounded.SECRET)))
     except InvalidInput:  # random bytes, such as those of `secret`, may begin like UTF-16
         found = None
     if found is None:

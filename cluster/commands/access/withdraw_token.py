@@ -15,6 +15,7 @@ from cluster.access.tokens import load_issuers, load_withdrawals, verify
 from cluster.command_line.command import Command
 from cluster.command_line.options import data_dir_option
 from cluster.configuration.cluster_file import Authentication, load_config
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from cluster.local.directory.hosts import other_hosts
 from cluster.local.directory.layout import DataDirectory
@@ -62,7 +63,7 @@ def main(token: str | None, user: str | None, until: datetime | None, data_dir: 
         until_s = max(int(time.time()) + ahead_s, asked_s, withdrawn.users.get(user, 0) + 1)
         line, done = user_withdrawal(user, until_s), f"All tokens that {user} has so far are"
     else:
-        text = plain_text(sys.stdin.buffer.read()).decode("latin-1") if token == "-" else token  # noqa: S105 - no secret
+        text = _standard_input() if token == "-" else token  # noqa: S105 - no secret
         try:
             issuers = load_issuers(directory.path, settings)
             grant = verify((text or "").strip(), issuers)
@@ -78,12 +79,24 @@ def main(token: str | None, user: str | None, until: datetime | None, data_dir: 
         click.echo(f"That holds only for this host. Run the same command on {', '.join(others)}.")
 
 
+def _standard_input() -> str:
+    given = bounded.read_stream(sys.stdin.buffer, "standard input", bounded.TOKEN)
+    return plain_text(given).decode("latin-1")
+
+
 def _add_line(path: Path, line: str) -> None:
     """Commands that run at the same time lose no line."""
     folder = os.open(path.parent, os.O_RDONLY)
     try:
         fcntl.flock(folder, fcntl.LOCK_EX)
-        before = plain_text(path.read_bytes()).rstrip() if path.exists() else b""
-        write_file(path, (before + f"\n{line}\n".encode()).lstrip())
+        before = (
+            plain_text(bounded.read_file(path, bounded.WITHDRAWALS)).rstrip()
+            if path.exists()
+            else b""
+        )
+        after = (before + f"\n{line}\n".encode()).lstrip()
+        if len(after) > bounded.WITHDRAWALS.bytes_max:  # gateways would ignore the file
+            raise InvalidInput(f"{path} is full; delete the lines of tokens that have expired")
+        write_file(path, after)
     finally:
         os.close(folder)

@@ -11,6 +11,7 @@ import click
 from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import data_dir_option
+from cluster.disk import bounded
 from cluster.disk.checkpoint import is_database
 from cluster.disk.data_lock import DataLock, slave_lock
 from cluster.disk.durable import sync_folder, write_file
@@ -49,7 +50,7 @@ def main(block: int | None, dry_run: bool, yes: bool, data_dir: Path) -> None:
     with ExitStack() as opened:
         root, shards = _open(directory, identity, opened)
         if is_interrupted:
-            block = int(marker.read_text())
+            block = int(bounded.read_file(marker, bounded.NOTE).decode())
             click.echo(f"An interrupted rewind to block {block:,} has to be completed.")
         if not is_interrupted or RootStore(root).head_number() != block:
             keys = read_keys(directory.path / KEY_FILE)

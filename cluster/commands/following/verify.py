@@ -32,8 +32,8 @@ from cluster.commands.following.proofs import (
     SavedReceipt,
     is_history_contract,
 )
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
-from cluster.disk.json_files import read_json_text
 from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.shard_folders import shard_folder
 from cluster.disk.workspace import interruptible
@@ -189,7 +189,7 @@ class _Kind(msgspec.Struct):
 def _check_file(path: Path, data_dir: Path, options: dict[str, Any]) -> list[str]:
     """What a file proves. Raises InvalidInput, Rejected, Unavailable."""
     try:
-        text = read_json_text(path)
+        text = bounded.read_file(path, bounded.JSON_TEXT)
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error
     with malformed_as(InvalidInput, "this is no file of evidence, and no saved receipt"):

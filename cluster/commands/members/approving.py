@@ -14,6 +14,7 @@ from typing import Any, Final
 import click
 
 from cluster.command_line.options import ValueType
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from quarkparsec.chain.members.proposals import SIGNABLE_BYTES, Proposal, expiry_fault
 from quarkparsec.chain.revisions import SUMMARIES
@@ -63,7 +64,7 @@ def _time_of(text: str, now_s: int) -> int:
 
 def read_signature(value: str) -> str:
     """A wallet's signature in hexadecimal, or for `@file`, the one in that file. Raises InvalidInput."""
-    text = _read(Path(value[1:]).expanduser()) if value.startswith("@") else value
+    text = _read(Path(value[1:]).expanduser(), bounded.TOKEN) if value.startswith("@") else value
     try:
         return data(parse_data(text.strip(), size=SIGNATURE_BYTES))
     except InvalidInput as error:
@@ -110,8 +111,9 @@ def write_proposal(
 
 def read_proposal(path: Path, status: Mapping[str, Any]) -> Proposal:
     """The proposal in a file, if the chain with this `admin_status` can record it. Raises InvalidInput, Rejected."""
+    text = _read(path)
     try:
-        proposal = Proposal.read(_read(path))
+        proposal = Proposal.read(text)
     except InvalidInput as error:
         raise InvalidInput(f"{path}: {error}") from error
     ours = status["network"]["genesisHash"]
@@ -134,8 +136,8 @@ def read_proposal(path: Path, status: Mapping[str, Any]) -> Proposal:
     return proposal
 
 
-def _read(path: Path) -> str:
+def _read(path: Path, kind: bounded.FileKind = bounded.PROPOSAL) -> str:
     try:
-        return as_utf8(path.read_bytes()).decode(errors="replace")
+        return as_utf8(bounded.read_file(path, kind)).decode(errors="replace")
     except OSError as error:
         raise InvalidInput(f"cannot read {path}: {error.strerror}") from error

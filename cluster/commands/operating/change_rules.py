@@ -43,6 +43,7 @@ from cluster.commands.rule_options import (
     rule_options,
     shown_fee_rule,
 )
+from cluster.disk import bounded
 from cluster.following.keys import KEY_FILE, add_key, read_keys
 from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.rollback import Rollback
@@ -292,7 +293,8 @@ def _submit(
         if signatures:
             _ask_running(data_dir, "admin_changeRules", wanted | {"dryRun": True})
     except Rejected as error:
-        if "another text" not in str(error) or b"\r" not in path.read_bytes():
+        may_read = "another text" in str(error) and path.is_file()  # a pipe can't be read again
+        if not (may_read and b"\r" in bounded.read_file(path, bounded.PROPOSAL)):
             raise
         raise Rejected(
             f"{error}. {path} has Windows line ends, and must be signed without them: "

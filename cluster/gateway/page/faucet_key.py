@@ -8,6 +8,7 @@ from typing import Final
 from cluster.bus.identity import Identity
 from cluster.command_line.private_keys import plain_key
 from cluster.configuration.cluster_file import GatewayConfig
+from cluster.disk import bounded
 from quarkparsec.codec.text import as_utf8
 from quarkparsec.errors import InvalidInput
 
@@ -24,6 +25,8 @@ def load_faucet_key(identity: Identity, gateway: GatewayConfig) -> bytes | None:
     path = identity.folder / FAUCET_FILE
     if not (gateway.has_page and gateway == identity.config.gateways[0] and path.exists()):
         return None
-    if (key := plain_key(as_utf8(path.read_bytes()).decode(errors="replace"))) is None:
+    if (
+        key := plain_key(as_utf8(bounded.read_file(path, bounded.SECRET)).decode(errors="replace"))
+    ) is None:
         raise InvalidInput(f"{path} must hold a valid private key of 64 hexadecimal digits")
     return key

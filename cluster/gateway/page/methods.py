@@ -16,8 +16,8 @@ from typing import Any, Final
 import msgspec
 import orjson
 
+from cluster.disk import bounded
 from cluster.disk.durable import make_folder, write_file
-from cluster.disk.json_files import read_json_text
 from cluster.gateway.port.observation import LiveNode, read_activity
 from cluster.limits import (
     HISTORY_GLANCED_BLOCKS,
@@ -51,7 +51,7 @@ class SourceShelf:
     def read(self, named: bytes) -> Any:
         """The sources for the hash of some metadata. None if they are missing or damaged."""
         try:
-            return read_json(read_json_text(self._path(named)))
+            return read_json(bounded.read_file(self._path(named), bounded.JSON_TEXT))
         except (OSError, ValueError):
             return None
 

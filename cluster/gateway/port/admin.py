@@ -18,6 +18,7 @@ from typing import Final
 
 from aiohttp import web
 
+from cluster.disk import bounded
 from cluster.disk.watched import Watched
 from quarkparsec.codec.text import plain_text
 from quarkparsec.crypto.json_web_token import WRONG_SIGNATURE, check_token
@@ -73,7 +74,10 @@ def load_token_secrets(path: Path) -> list[bytes]:
     try:
         if path.stat().st_mode & 0o077:
             raise InvalidInput(f"{path} is readable by others; run chmod 600 on it")
-        lines = [each.removeprefix(b"0x") for each in plain_text(path.read_bytes()).split()]
+        lines = [
+            each.removeprefix(b"0x")
+            for each in plain_text(bounded.read_file(path, bounded.SECRET)).split()
+        ]
     except OSError as error:
         raise InvalidInput(f"can't read {path}: {error.strerror}") from error
     # Above all, with an empty secret anyone could make tokens.

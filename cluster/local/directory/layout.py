@@ -50,6 +50,7 @@ from cluster.configuration.cluster_file import (
     save_config,
 )
 from cluster.configuration.genesis_file import DEVNET, load_genesis, save_genesis
+from cluster.disk import bounded
 from cluster.disk.checkpoint import is_database
 from cluster.disk.data_lock import LOCK_FILE, SLAVE_LOCK_PREFIX, DataLock
 from cluster.disk.durable import is_private, make_folder, write_file
@@ -341,13 +342,13 @@ class DataDirectory:
         slave = SlaveConfig(name, host, port or ports.next_free(host, max(taken) + 1, 1, taken)[0])
         check_config(replace(config, slaves=[*config.slaves, slave]), has_begun=bool(self.chains))
         check_can_listen(slave)
-        before = self.config.read_bytes()
+        before = bounded.read_file(self.config, bounded.JSON_TEXT)
         self._set_slaves(config, [*config.slaves, slave])
-        after = self.config.read_bytes()
+        after = bounded.read_file(self.config, bounded.JSON_TEXT)
 
         def take_back() -> None:
             """Another slave may have been added meanwhile."""
-            if self.config.read_bytes() == after:
+            if bounded.read_file(self.config, bounded.JSON_TEXT) == after:
                 write_file(self.config, before, private=is_private(self.config))
             else:
                 with contextlib.suppress(QuarkparsecError):
@@ -376,7 +377,10 @@ class DataDirectory:
         """Raise InvalidInput if a new cluster would write over files that no cluster has written."""
         if not has_cluster(self.path) and (
             keys_in(self.path)
-            or (self.genesis.exists() and self.genesis.read_bytes() != plan.text)
+            or (
+                self.genesis.exists()
+                and bounded.read_file(self.genesis, bounded.GENESIS_TEXT) != plan.text
+            )
         ):
             raise self._foreign()
 

@@ -14,7 +14,11 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
+from cluster.disk import bounded
 from cluster.disk.durable import delete_file, is_private, write_file
+
+_WATCHED: Final = bounded.FileKind("a file of a data directory", bounded.GENESIS_TEXT.bytes_max)
+"""The genesis file is the largest that a start may replace."""
 
 
 class Rollback:
@@ -63,10 +67,10 @@ class Rollback:
                 self.on_failure(path.rmdir)
 
     def _watch_file(self, path: Path) -> None:
-        contents, private = path.read_bytes(), is_private(path)
+        contents, private = bounded.read_file(path, _WATCHED), is_private(path)
 
         def restore() -> None:
-            if not path.is_file() or path.read_bytes() != contents:
+            if not path.is_file() or bounded.read_file(path, _WATCHED) != contents:
                 write_file(path, contents, private=private)
 
         self.on_failure(restore)

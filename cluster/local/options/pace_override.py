@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from cluster.disk import bounded
 from cluster.disk.durable import delete_file, write_file
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.codec.json_text import read_typed_json
@@ -30,7 +31,7 @@ class Override(NamedTuple):
 def own_pace(folder: Path, configured_ms: int | None) -> int | None:
     """The operator's value of `min_epoch_ms`: the configured one, unless the last start's flag has put it there."""
     with suppress(OSError, InvalidInput, *MALFORMED):
-        last = read_typed_json((folder / OVERRIDE_FILE).read_bytes(), Override)
+        last = read_typed_json(bounded.read_file(folder / OVERRIDE_FILE, bounded.NOTE), Override)
         return last.own_ms if last.flag_ms == configured_ms else configured_ms
     return configured_ms
 

@@ -17,6 +17,7 @@ from click.core import ParameterSource
 
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.configuration.genesis_file import load_genesis
+from cluster.disk import bounded
 from cluster.disk.data_lock import DataLock
 from cluster.disk.durable import write_file
 from cluster.local.directory.layout import DataDirectory
@@ -67,7 +68,7 @@ def record_path(directory: DataDirectory, slave: str = "") -> Path:
 def read_start(path: Path) -> Start:
     """A record. It is empty if the file is missing or damaged."""
     with suppress(OSError, InvalidInput, *MALFORMED):
-        return read_typed_json(path.read_bytes(), Start)
+        return read_typed_json(bounded.read_file(path, bounded.NOTE), Start)
     return Start()
 
 

@@ -156,3 +156,8 @@ def test_the_key_for_approvals_is_not_copied_to_a_node(monkeypatch):
         True,
         False,
     )
+
+
+def test_a_very_long_password_is_only_tried_as_it_is():
+    text = ("\u0301\u0316" * 2_000).encode()
+    assert [*Password(text).spellings("keystore")] == [text]

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import gzip
 import tarfile
 
 import pytest
 
 from cluster.configuration.cluster_file import create_secret
 from cluster.disk.durable import is_private
+from cluster.hosts import bundle as bundles
 from cluster.hosts.bundle import unpack
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
@@ -77,3 +79,26 @@ def test_a_torn_bundle_is_refused(made, tmp_path, length):
 def test_a_folder_is_no_bundle(tmp_path):
     with pytest.raises(InvalidInput, match="is a folder"):
         unpack(tmp_path, DataDirectory(tmp_path / "data"), Rollback())
+
+
+@pytest.mark.parametrize(
+    ("name", "kind", "size", "reason"),
+    [
+        ("data/secret", tarfile.REGTYPE, 2**31, "too large for a bundle's files"),
+        ("data/genesis.json", tarfile.REGTYPE, 2**33, "too large for a genesis file"),
+        ("data/other", tarfile.REGTYPE, 2**40, "68,719,476,736 bytes"),
+        ("data/other", tarfile.REGTYPE, 0, "more than 200 entries"),
+        ("long name", tarfile.GNUTYPE_LONGNAME, 2**31, "header or the padding is too long"),
+        ("attributes", tarfile.XHDTYPE, 0, "header or the padding is too long"),
+    ],
+)
+def test_a_small_bundle_cannot_ask_for_unlimited_work(
+    tmp_path, monkeypatch, name, kind, size, reason
+):
+    monkeypatch.setattr(bundles, "ENTRIES_MAX", 200)
+    entry = tarfile.TarInfo(name)
+    entry.type, entry.size = kind, size
+    (path := tmp_path / "bundle").write_bytes(gzip.compress(entry.tobuf(tarfile.GNU_FORMAT) * 300))
+    path.chmod(0o600)
+    with pytest.raises(InvalidInput, match=reason):
+        bundles.unpack(path, DataDirectory(tmp_path / "new"), Rollback())
