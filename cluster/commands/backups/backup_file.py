@@ -48,6 +48,9 @@ BACKUP_LINE_BYTES_MAX: Final = 1_024
 BACKUP_GENESIS_BYTES_MAX: Final = 512 * 2**20
 """The genesis file in a backup, which an audit reads as a whole. This is enough for five million accounts."""
 
+GENESIS_INFLATION_MAX: Final = 32
+"""A larger genesis file may have so many times the backup's size. Real ones shrink far less."""
+
 SUMMARISED_BYTES_MIN: Final = 2**20
 """A smaller genesis file is read in a moment."""
 
@@ -151,6 +154,8 @@ class BackupReader:
     def __init__(self, file: BinaryIO) -> None:
         self._file: Final = file
         self._end: Final = os.fstat(file.fileno()).st_size - _CHECKSUM_BYTES
+        plausible = min(GENESIS_INFLATION_MAX * self._end, GENESIS_LIMITS.bytes_max)
+        self._genesis_bytes_max: Final = max(BACKUP_GENESIS_BYTES_MAX, plausible)
         version = self._read_version()
         self._check_sum()
         self.description: Final = self._read_description()
@@ -166,7 +171,7 @@ class BackupReader:
         self._file.seek(self._genesis_at)
         for piece in self._section():
             size_bytes += len(piece)
-            if size_bytes > BACKUP_GENESIS_BYTES_MAX:
+            if size_bytes > self._genesis_bytes_max:
                 raise self._damage("its genesis file is too large")
             yield piece
         self._file.seek(place)
@@ -227,7 +232,7 @@ class BackupReader:
         text, checksum = bytearray(), hashlib.sha256()
         for piece in self._section():
             text += piece
-            if len(text) > BACKUP_GENESIS_BYTES_MAX:
+            if len(text) > self._genesis_bytes_max:
                 raise self._damage("the summary of its genesis file is too large")
         for piece in self.genesis_pieces():
             checksum.update(piece)

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from cluster.commands.backups import backup_file
 from cluster.commands.backups.backup_file import Description, open_backup, write_backup
 from quarkparsec.errors import Corrupt, Incompatible
 from quarkparsec.limits import FRAME_BYTES_MAX
@@ -89,3 +90,15 @@ def test_memory_does_not_grow_with_the_file(tmp_path: Path) -> None:
     finally:
         tracemalloc.stop()
     assert peak_bytes < (tmp_path / "large").stat().st_size / 2
+
+
+def test_a_large_genesis_file_is_read_unless_it_inflates_implausibly(
+    tmp_path, monkeypatch
+) -> None:
+    monkeypatch.setattr(backup_file, "BACKUP_GENESIS_BYTES_MAX", 1_000)
+    text = hashlib.shake_128().hexdigest(50_000).encode()
+    write_backup(tmp_path / "real", SAID, [text], DATABASES)
+    assert read(tmp_path / "real")[1] == text
+    write_backup(tmp_path / "bomb", SAID, [bytes(len(text))], DATABASES)
+    with pytest.raises(Corrupt, match="its genesis file is too large"):
+        read(tmp_path / "bomb")
