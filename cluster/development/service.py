@@ -20,6 +20,7 @@ from cluster.development.placing import Placing
 from cluster.development.status import Status
 from cluster.master.root_reads import read_root
 from cluster.runtime.driver import now_ms
+from cluster.slave.crash_file import CrashFile
 from cluster.slave.journal_file import JournalFile
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import RuleChange
@@ -37,6 +38,7 @@ from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.shard.txpool.stranded import in_nonce_order
 from quarkparsec.structures.cache import Cache
 from quarkparsec.types import Epoch, Hash32, Stage
+from quarkparsec.waiting.crash_guard import RETURNING_SUSPECT_MS, CrashGuard, calls_among
 from quarkparsec.wire import development as wire
 from quarkparsec.wire import queries
 from quarkparsec.wire.envelope import Message
@@ -109,6 +111,7 @@ class ChainService:
         self._timer: asyncio.TimerHandle | None = None
         self._chain.finish_sweep()
         self._chain.reach_start(_clock_ms())
+        self._crash_file: CrashFile | None = None
         self._journal: Final = (
             self._open_journal(identity) if isinstance(disks, FolderDisks) else None
         )
@@ -126,6 +129,8 @@ class ChainService:
             self._timer.cancel()
         if self._journal is not None:
             self._journal.close()
+        if self._crash_file is not None:
+            self._crash_file.close()
         if not self._has_failed:
             self._chain.databases.sync()
 
@@ -205,7 +210,12 @@ class ChainService:
             identity.genesis,
             lambda: () if self._has_failed else self._chain.pools,
         )
-        self._chain.take_over(each.candidate for each in in_nonce_order(journal.load()))
+        guard, saved = CrashGuard(), in_nonce_order(journal.load())
+        self._crash_file = CrashFile(identity.folder, guard, is_pooled=lambda _: False)
+        allowed = [stranded.candidate for stranded in saved if not guard.is_banned(stranded.hash)]
+        guard.suspect(now_ms(), calls_among(allowed), RETURNING_SUSPECT_MS)
+        self._crash_file.start()
+        self._chain.take_over(allowed)
         journal.start()
         return journal
 

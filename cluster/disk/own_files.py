@@ -29,14 +29,14 @@ _DRAFT: Final = r"(\.\d+\.new)?"
 _FILES: Final = (
     r"cluster\.json|last-valid\.json|genesis\.(json|summary)|secret|jwt\.hex|(producer|member|faucet|token)\.key"
     r"|pace-override\.json|txpool\.journal|migration\.txt|rewound-\d+\.txt|unfinished-rewind|withdrawn-tokens\.txt"
-    r"|former-secrets\.txt|last-backup\.txt"
+    r"|former-secrets\.txt|last-backup\.txt|txpool\.crashes"
 )
 _DRAFT_FOLDERS: Final = r"unfinished-restore|(un)?finished-sync"
 _DATABASE_FOLDERS: Final = r"format-2|migration|(audit|repair)-[a-z0-9_]{8}"
 """Folders of databases, whose names people might choose, too."""
 _NUMBERED: Final = r"master|(master|slave|etcd|gateway)-\d+"
 _IN_PROCESS: Final = (
-    r"topology|txpool\.journal|member|new"
+    r"topology|txpool\.(journal|crashes)|member|new"
     r"|shard-\d+(\.(copy|whole)-\d+-\d+|\.gone|\.draft|\.damaged-\d+)?"
 )
 _IN_FOLDERS: Final = {

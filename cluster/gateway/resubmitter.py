@@ -51,7 +51,7 @@ class Resubmitter:
 
     def on_new_pools(self, shards: Sequence[ShardId]) -> None:
         self._local.forget_expired(now_ms(), self._router.limits.pool_lifetime_ms)
-        self.offer(self._local.of(shards))
+        self.offer(self._local.offer(now_ms(), shards))
 
     def on_new_role(self) -> None:
         self.on_new_pools(list(map(ShardId, range(SHARDS_MAX))))

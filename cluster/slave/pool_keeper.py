@@ -1,4 +1,4 @@
-"""Drives a slave's `WaitingMachine`: its messages, its journal, and who waits for it."""
+"""Drives a slave's `WaitingMachine`: its messages, its files, and who waits for it."""
 
 from __future__ import annotations
 
@@ -12,22 +12,34 @@ from pathlib import Path
 from typing import Final
 
 from cluster.runtime.driver import clock_ahead_ms, is_fault, now_ms
+from cluster.slave.crash_file import CrashFile
 from cluster.slave.earlier_pools import EarlierPools, PoolPeers
 from cluster.slave.journal_file import JournalFile
+from cluster.slave.lane_gate import LaneGate
 from cluster.slave.leader_shard import LeaderShard
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.errors import Elsewhere, QuarkparsecError, Rejected, Unavailable, answer_of
+from quarkparsec.errors import (
+    Corrupt,
+    DiskFull,
+    Elsewhere,
+    QuarkparsecError,
+    Rejected,
+    Unavailable,
+    answer_of,
+)
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS
 from quarkparsec.operator_limits import Limits
 from quarkparsec.queries.table import decode_query
 from quarkparsec.root.topology import Topology
+from quarkparsec.shard.candidate import candidates_of
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.stranded import copy_of
 from quarkparsec.types import ShardId
+from quarkparsec.waiting.crash_guard import BAN_MS, calls_among
 from quarkparsec.waiting.machine import PoolVersion, SyncRequest, WaitingMachine
 from quarkparsec.wire.operations import Cleared, ClearPools
 from quarkparsec.wire.pools import OpenSync, Synced, SyncPools, SyncWanted
-from quarkparsec.wire.queries import Nothing, QueryRequest, Response
+from quarkparsec.wire.queries import Nothing, QueryRequest, Response, Submission
 from quarkparsec.wire.replication import PoolPassedOn
 
 SYNC_MS: Final = 250
@@ -53,6 +65,7 @@ class PoolKeeper:
     ) -> None:
         """`led` are the open shards that the slave leads."""
         self._name: Final = name
+        self._chain_id: Final = genesis.chain_id
         self._led: Final = led
         self._peers: Final = peers
         self._loop: Final = asyncio.get_running_loop()
@@ -60,7 +73,10 @@ class PoolKeeper:
         self.machine: Final = WaitingMachine(name, led, now_ms(), incarnation)
         self._journal: Final = JournalFile(folder, genesis, lambda: self.machine.holdings)
         self.machine.load(list(map(copy_of, self._journal.load())))
-        self.machine.ban(self._journal.suspects)
+        self.guard: Final = self.machine.guard
+        self._crash_file: Final = CrashFile(folder, self.guard, self.machine.holdings.is_pooled)
+        self._needs_record: Final = asyncio.Event()
+        self.lane_gate: Final = LaneGate(self.guard, self._ask_for_record)
         self.earlier: Final = EarlierPools(name, genesis.chain_id, self.machine, peers, limits)
         self._failed_ms: Final[dict[ShardId, int]] = {}
         self._unconfirmed: Final = Counter[PoolVersion]()
@@ -68,8 +84,12 @@ class PoolKeeper:
         self._stepped = asyncio.Event()
         self._next_fill: asyncio.Handle | None = None
         self._is_closed = False
-        self._tasks: Final = {self._loop.create_task(self._keep_ticking())}
+        self._tasks: Final = {
+            self._loop.create_task(self._keep_ticking()),
+            self._loop.create_task(self._keep_recording()),
+        }
         self._journal.start()
+        self._crash_file.start()
 
     # --- events
 
@@ -81,14 +101,18 @@ class PoolKeeper:
     def take_pool(self, shard: LeaderShard, error: BaseException | None = None) -> None:
         """Keep the transactions of a shard that is being closed, perhaps because of an `error`."""
         self.take(shard.pool.waiting())
-        if error is not None and is_fault(error) and self._relapses(shard.shard_id):
+        if isinstance(error, DiskFull | Corrupt | OSError):
+            self.guard.forget_crashes()
+        elif error is not None and is_fault(error) and self._relapses(shard.shard_id):
             log.warning(
                 "shard %d has failed again, so its %d waiting transactions are dropped, in case one is the cause; "
-                "send them again",
+                "they can be sent again in %d minutes",
                 shard.shard_id,
                 len(shard.pool),
+                BAN_MS // 60_000,
             )
-            self.machine.ban(set(self.machine.holdings.copies[shard.shard_id]))
+            dropped = self.machine.holdings.copies[shard.shard_id]
+            self.machine.ban(now_ms(), [(banned, BAN_MS) for banned in dropped])
 
     def follow(self, topology: Topology) -> None:
         """Adopt a topology."""
@@ -140,6 +164,7 @@ class PoolKeeper:
         for task in self._tasks:
             task.cancel()
         self.earlier.close()
+        self._crash_file.close()
         self._journal.close()
 
     # --- waiting
@@ -153,6 +178,12 @@ class PoolKeeper:
         )
         if self._led.get(shard_id) is not shard:
             raise Elsewhere(f"shard {shard_id} has moved")
+
+    async def record(self, submissions: Iterable[Submission]) -> None:
+        """Wait until the crash guard lets new transactions into the pools."""
+        candidates = candidates_of(submissions, self._chain_id) if self.guard.is_watching else ()
+        if self.guard.suspect(now_ms(), calls_among(candidates)) > self.guard.recorded:
+            await self._crash_file.save()
 
     async def confirm(self, admitted: Sequence[PoolVersion]) -> list[bool]:
         """Wait for the second copies of transactions. Returns for each pool whether they exist."""
@@ -218,7 +249,11 @@ class PoolKeeper:
             raise Unavailable(f"{otherwise}, try again in a moment") from error
 
     def _go_on(self) -> None:
-        for request in () if self._is_closed else self.machine.requests(now_ms()):
+        self._ask_for_record()
+        can_save = self._journal.works
+        for request in (
+            () if self._is_closed else self.machine.requests(now_ms(), can_save=can_save)
+        ):
             task = self._loop.create_task(self._ask(request))
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
@@ -243,6 +278,18 @@ class PoolKeeper:
                 answer = answer_of(slave, await self._peers.request(slave, message), Synced)
         self.machine.answered(now_ms(), request, answer)
         self._go_on()
+
+    def _ask_for_record(self) -> None:
+        if self.guard.recorded < self.guard.version:
+            self._needs_record.set()
+
+    async def _keep_recording(self) -> None:
+        while await self._needs_record.wait():
+            self._needs_record.clear()
+            await self._crash_file.save()
+            self._loop.call_soon(self.lane_gate.release)
+            if not all(map(self.machine.is_complete, self._led)):
+                self._loop.call_soon(self.deliver)
 
     async def _keep_ticking(self) -> None:
         while True:

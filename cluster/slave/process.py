@@ -59,6 +59,7 @@ from quarkparsec.shard.candidate import candidates_of
 from quarkparsec.shard.transaction_status import acknowledge
 from quarkparsec.shard.txpool.arrivals import Arrivals
 from quarkparsec.types import ShardId
+from quarkparsec.waiting.holdings import admit
 from quarkparsec.wire import queries
 from quarkparsec.wire.copies import BuildFirstStates, CopyQuery
 from quarkparsec.wire.envelope import Message
@@ -104,7 +105,7 @@ class Slave:
         self._calls: Final = Calls(
             identity.genesis, self._ask_for_call, identity.config.limits_in_force
         )
-        self.lanes: Final = LaneLinks(identity.credentials(Role.SLAVE, name), self._step)
+        self.lanes: Final = LaneLinks(identity.credentials(Role.SLAVE, name), self._hear_lane)
         self.registry: Final = ShardRegistry(
             identity, name, self._send, self.lanes, self.request_master
         )
@@ -391,13 +392,14 @@ class Slave:
         shards = [await self._shard_for_some(each, message.shard_count) for each in by_shard]
         pools = self.registry.pools
         hindrance = await self._complete_pools(filter(None, shards))
+        await pools.record(submissions)
         verdicts: list[str | None] = [None] * len(submissions)
         acks, admitted, ahead_ms = [], [], clock_ahead_ms()
         for shard, positions in zip(shards, by_shard.values(), strict=True):
             if shard is None or not self._is_here(shard, message.shard_count):
                 continue
             candidates = candidates_of([submissions[each] for each in positions], self._chain_id)
-            refusals, hashes = shard.admit(candidates), []
+            refusals, hashes = admit(shard, candidates, pools.guard), []
             for position, candidate, refusal in zip(positions, candidates, refusals, strict=True):
                 verdicts[position] = refusal
                 if not refusal:
@@ -438,6 +440,9 @@ class Slave:
             and shard.shard_count == shard_count
             and not shard.is_shut
         )
+
+    def _hear_lane(self, message: LaneMessages) -> None:
+        self.registry.pools.lane_gate.take(message, self._step)
 
     def _step(self, message: FromMaster | LaneMessages) -> None:
         shard = self.registry.led.get(message.shard_id)

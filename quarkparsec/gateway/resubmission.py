@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
 from quarkparsec.types import Hash32, Recipient, ShardId
@@ -31,6 +32,8 @@ class _Local(Struct, frozen=True, gc=False):
     since_ms: int
     first_ms: int
     """Earlier than that if it has been offered again."""
+    offered_ms: int | None
+    """When it was first offered again."""
 
 
 class LocalTransactions:
@@ -45,8 +48,9 @@ class LocalTransactions:
         for transaction_hash, each in accepted.items():
             earlier = local.pop(transaction_hash, None)
             first_ms = now_ms if earlier is None else earlier.first_ms
+            offered_ms = None if earlier is None else earlier.offered_ms
             local[transaction_hash] = _Local(
-                each.raw, each.sender, each.shard_id, shard_count, now_ms, first_ms
+                each.raw, each.sender, each.shard_id, shard_count, now_ms, first_ms, offered_ms
             )
         for _ in range(len(local) - RESUBMISSIONS_MAX):
             local.popitem(last=False)
@@ -81,15 +85,22 @@ class LocalTransactions:
             if now_ms - local.first_ms >= lifetime_ms:
                 del self._local[transaction_hash]
 
-    def of(self, shards: Collection[ShardId]) -> list[bytes]:
-        """The transactions to offer to these shards again. A split may have moved some of them to a new half."""
+    def offer(self, now_ms: int, shards: Collection[ShardId]) -> list[bytes]:
+        """Return the transactions to offer to these shards again. A split may have moved some to a new half.
+
+        The offers of a transaction end RESUBMISSION_MS after the first, so they can't outlast a ban for crashes.
+        """
         counts = {local.shard_count for local in self._local.values()}
         wanted = {count: {shard_id % count for shard_id in shards} for count in counts}
-        return [
-            local.raw
-            for local in self._local.values()
-            if local.shard_id in wanted[local.shard_count]
-        ]
+        offers = []
+        for transaction_hash, local in list(self._local.items()):
+            if local.shard_id not in wanted[local.shard_count]:
+                continue
+            if local.offered_ms is None:
+                self._local[transaction_hash] = replace(local, offered_ms=now_ms)
+            if local.offered_ms is None or now_ms - local.offered_ms < RESUBMISSION_MS:
+                offers.append(local.raw)
+        return offers
 
 
 class Clearings:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Final, Protocol
 
+from quarkparsec.errors import Unavailable
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -19,6 +20,7 @@ from quarkparsec.shard.txpool.stranded import (
     stranded_of,
 )
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId, shard_of
+from quarkparsec.waiting.crash_guard import BANNED, RETURNING_SUSPECT_MS, CrashGuard, calls_among
 from quarkparsec.wire.pools import TransactionCopy
 
 
@@ -92,6 +94,10 @@ class Holdings:
             lacking = [each for each in lacking if pool.find(each) is None]
         return lacking
 
+    def is_pooled(self, transaction_hash: Hash32) -> bool:
+        """Whether a transaction is in the pool of an open shard."""
+        return any(shard.pool.find(transaction_hash) for shard in self._led.values())
+
     def _pools_of(self, shard_id: ShardId) -> list[Pool]:
         shard = self._led.get(shard_id)
         if shard is not None and shard.shard_count == self._shard_count:
@@ -103,7 +109,20 @@ class Holdings:
         ]
 
 
-def readmit(now_ms: int, shard: LedShard, copies: Iterable[TransactionCopy]) -> Iterator[None]:
+def admit(shard: LedShard, candidates: Sequence[Candidate], guard: CrashGuard) -> list[str]:
+    """Offer transactions to a pool, except banned ones. Returns each one's refusal, or "". Raises Unavailable."""
+    allowed = [offer for offer in candidates if not guard.is_banned(offer.transaction.hash)]
+    refusals = shard.admit(allowed)
+    if len(allowed) < len(candidates):
+        for position, offer in enumerate(candidates):
+            if guard.is_banned(offer.transaction.hash):
+                refusals.insert(position, BANNED)
+    return refusals
+
+
+def readmit(
+    now_ms: int, shard: LedShard, copies: Iterable[TransactionCopy], guard: CrashGuard
+) -> Iterator[None]:
     """Offer copies to a pool, which checks them like new transactions. Raises Unavailable.
 
     It yields after each small step. Transactions with one nonce share one, or a block could take the replaced one.
@@ -113,25 +132,28 @@ def readmit(now_ms: int, shard: LedShard, copies: Iterable[TransactionCopy]) -> 
         if is_new_to(pool, copy):
             new.append(stranded_of(copy, pool.rules.chain_id))
             yield
+    calls = calls_among(stranded.candidate for stranded in new)
+    if guard.suspect(now_ms, calls, RETURNING_SUSPECT_MS) > guard.recorded:
+        raise Unavailable("the calls aren't on record yet")
     by_nonce = defaultdict[tuple[Recipient, int], list[Stranded]](list)
     for each in in_nonce_order(new):
         transaction = each.candidate.transaction
         by_nonce[transaction.sender, transaction.nonce].append(each)
     for rivals in by_nonce.values():
         for each in [each for each in rivals if is_new_to(pool, each)]:
-            if (refusal := _refusal(now_ms, shard, each)) and shard.has_joined:
+            if (refusal := _refusal(now_ms, shard, each, guard)) and shard.has_joined:
                 pool.refusals.note_invalid(Epoch(shard.epoch + 1), [Invalid(each.hash, refusal)])
         yield
 
 
-def _refusal(now_ms: int, shard: LedShard, stranded: Stranded) -> str:
+def _refusal(now_ms: int, shard: LedShard, stranded: Stranded, guard: CrashGuard) -> str:
     """Why the pool refuses a transaction; "" if it doesn't, or a block may have it."""
     pool = shard.pool
     if stranded.arrived_ms <= now_ms - pool.limits.pool_lifetime_ms:
         return ""
     if is_superseded(stranded, pool):
         return "replaced by another transaction with the same nonce"
-    (refusal,) = shard.admit([stranded.candidate])
+    (refusal,) = admit(shard, [stranded.candidate], guard)
     if not refusal:
         pool.note_past(stranded.hash, stranded.arrived_ms, stranded.replaced)
     return "" if refusal.startswith("nonce too low") else refusal

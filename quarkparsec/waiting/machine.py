@@ -25,9 +25,10 @@ from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.shard.txpool.stranded import copy_of
 from quarkparsec.types import Hash32, Recipient, ShardId
 from quarkparsec.waiting import session as sessions
+from quarkparsec.waiting.crash_guard import BANNED, CrashGuard
 from quarkparsec.waiting.holdings import Holdings, LedShard, readmit
-from quarkparsec.waiting.session import SyncSession, by_own_clock
-from quarkparsec.wire.pools import Listed, OpenSync, Synced, SyncPools, TransactionCopy
+from quarkparsec.waiting.session import SyncSession, by_own_clock, take_bans
+from quarkparsec.wire.pools import Ban, Listed, OpenSync, Synced, SyncPools, TransactionCopy
 
 CONNECTING_MS: Final = 2_000
 """For so long after its start, a slave doesn't take another one for lost because there is no connection yet."""
@@ -59,6 +60,11 @@ class _Served(NamedTuple):
 
     number: int
     unlisted: list[Listed]
+    untold_bans: list[Hash32]
+
+    @property
+    def has_news(self) -> bool:
+        return bool(self.unlisted or self.untold_bans)
 
 
 class _Filling(NamedTuple):
@@ -96,7 +102,7 @@ class WaitingMachine:
         self._filling: Final[dict[ShardId, _Filling]] = {}
         self._saved: set[Hash32] = set()
         """Transactions from the journal whose shard has had no other leader since."""
-        self._unwanted: Collection[Hash32] = ()
+        self.guard: Final = CrashGuard()
 
     # --- what requests wait for
 
@@ -194,13 +200,18 @@ class WaitingMachine:
             if (served := self._served.get(self.topology.holder(shard_id))) is not None:
                 served.unlisted.append((shard_id, each.hash, each.arrived_ms))
 
-    def ban(self, hashes: Collection[Hash32]) -> None:
-        """Drop transactions that may have caused a crash, and don't collect them again."""
-        self._unwanted = hashes
-        self._filling.clear()
-        for some in self.holdings.copies.values():
-            for each in some.keys() & hashes:
-                del some[each]
+    def ban(self, now_ms: int, bans: Iterable[Ban]) -> None:
+        """Drop transactions from the pools, and tell the other slaves. Copies end when their pool refuses them."""
+        if not (new := self.guard.ban(now_ms, bans)):
+            return
+        for session in self._sessions.values():
+            session.untold_bans.extend(new)
+        for served in self._served.values():
+            served.untold_bans.extend(new)
+        for shard in self._led.values():
+            for item in [item for item in shard.pool if self.guard.is_banned(item.hash)]:
+                shard.pool.drop(item.hash)
+                shard.pool.refusals.note(item, BANNED)
 
     def clear(self, sender: Recipient | None) -> int:
         """Drop what waits in this slave's shards, of one sender or of all. Returns their number."""
@@ -217,8 +228,8 @@ class WaitingMachine:
 
     # --- as a leader
 
-    def requests(self, now_ms: int) -> list[SyncRequest]:
-        """What to ask other slaves now."""
+    def requests(self, now_ms: int, *, can_save: bool = True) -> list[SyncRequest]:
+        """Return what to ask other slaves now. Unless the journal `can_save`, they keep all that still waits."""
         requests = [
             self._open(now_ms, slave) for slave in self._due if slave not in self._sessions
         ]
@@ -228,7 +239,8 @@ class WaitingMachine:
             for each in {group.replicas for group in self._groups.values()}
         }
         for slave, session in self._sessions.items():
-            safe = [each for each in session.surplus if self._is_copied(each, session.heard_at)]
+            surplus = session.surplus if can_save else ()
+            safe = [each for each in surplus if self._is_copied(each, session.heard_at)]
             message = session.request(now_ms, self._version, safe, is_awaited=session in quickest)
             if message is not None:
                 requests.append(SyncRequest(slave, message, saves_first=bool(safe)))
@@ -243,7 +255,8 @@ class WaitingMachine:
             del self._sessions[request.slave]
             return
         is_news = not session.is_collected or session.wanted != [] or answer.listed != []
-        session.hear(now_ms, answer, self._unwanted)
+        self.ban(now_ms, answer.bans)
+        session.hear(now_ms, answer)
         if is_news:
             self.holdings.keep(copies := by_own_clock(answer.wanted, now_ms - answer.now_ms))
             self._spread(copies)
@@ -258,7 +271,7 @@ class WaitingMachine:
     def _open(self, now_ms: int, slave: str) -> SyncRequest:
         replicated = [each for each, group in self._groups.items() if slave in group.replicas]
         opening = OpenSync(self.topology.encode())
-        self._sessions[slave] = SyncSession(now_ms, self.holdings, replicated, opening)
+        self._sessions[slave] = SyncSession(now_ms, self.holdings, self.guard, replicated, opening)
         return SyncRequest(slave, opening)
 
     def _spread(self, copies: Iterable[TransactionCopy]) -> None:
@@ -319,10 +332,10 @@ class WaitingMachine:
         """The steps that give a pool its copies, and those that come meanwhile. The last one shows it."""
         copies, offered = self.holdings.copies[shard_id], set[Hash32]()
         has_joined = shard.has_joined
-        with contextlib.suppress(Unavailable):  # the shard has stopped
+        with contextlib.suppress(Unavailable):  # the shard has stopped, or the guard isn't ready
             while new := copies.keys() - offered:
                 offered |= new
-                yield from readmit(now_ms, shard, self._renewed(shard_id, shard))
+                yield from readmit(now_ms, shard, self._renewed(shard_id, shard), self.guard)
             self._shown[shard_id] = shard
             if has_joined:  # until then, it may refuse what its last block has paid for
                 self._saved -= copies.keys()
@@ -369,21 +382,23 @@ class WaitingMachine:
         elif leader not in self._served or self._served[leader].number != request.session:
             raise Elsewhere(f"{self._name} has no such session with {leader}")
         else:
+            self.ban(now_ms, request.bans)
             holdings.keep(by_own_clock(request.keep, now_ms - request.now_ms))
             for shard_id, transaction_hash in request.forget:
                 holdings.copies[shard_id].pop(transaction_hash, None)
             wanted += filter(None, (holdings.find(*each) for each in request.wanted))
-        number, unlisted = self._served[leader]
+        number, unlisted, untold_bans = served = self._served[leader]
         listed = unlisted[: sessions.HASHES_MAX]
         del unlisted[: len(listed)]
         # What a leader is told of, it doesn't send.
         listed = [each for each in listed if holdings.find(*each[:2]) is not None]
-        return Synced(number, now_ms, self._started_ms, listed, bool(unlisted), wanted)
+        bans = take_bans(now_ms, self.guard, untold_bans)
+        return Synced(number, now_ms, self._started_ms, listed, served.has_news, wanted, bans)
 
     def leaders_to_remind(self) -> list[str]:
         """The leaders that should be sent `SyncWanted` at a tick."""
         others = (each for each in dict.fromkeys(self.topology.holders) if each != self._name)
-        return [each for each in others if each not in self._served or self._served[each].unlisted]
+        return [each for each in others if each not in self._served or self._served[each].has_news]
 
     def _begin_serving(self, leader: str, topology: Topology) -> None:
         self.follow(topology)
@@ -395,7 +410,7 @@ class WaitingMachine:
             for shard_id in topology.shards_of(leader)
             for each in self.holdings.of(shard_id).values()
         ]
-        self._served[leader] = _Served(self._last_session, unlisted)
+        self._served[leader] = _Served(self._last_session, unlisted, self.guard.banned)
 
 
 def _groups_of(topology: Topology, leader: str) -> dict[ShardId, ShardGroup]:

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Container, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
 
 from quarkparsec.types import Hash32, ShardId
+from quarkparsec.waiting.crash_guard import CrashGuard
 from quarkparsec.waiting.holdings import Holdings
 from quarkparsec.wire.pools import (
     NO_SESSION,
+    Ban,
     OpenSync,
     Placed,
     Synced,
@@ -39,14 +41,30 @@ def by_own_clock(copies: Iterable[TransactionCopy], ahead_ms: int) -> list[Trans
     return [replace(each, arrived_ms=each.arrived_ms + ahead_ms) for each in copies]
 
 
+def take_bans(now_ms: int, guard: CrashGuard, untold: list[Hash32]) -> tuple[Ban, ...]:
+    """Remove as many hashes from `untold` as fit into a message, and return their bans."""
+    if not untold:
+        return ()
+    bans = guard.bans_to_tell(now_ms, untold[:HASHES_MAX])
+    del untold[:HASHES_MAX]
+    return bans
+
+
 class SyncSession:
     """A leader's end of its session with one slave."""
 
     def __init__(
-        self, now_ms: int, holdings: Holdings, replicated: Iterable[ShardId], opening: OpenSync
+        self,
+        now_ms: int,
+        holdings: Holdings,
+        guard: CrashGuard,
+        replicated: Iterable[ShardId],
+        opening: OpenSync,
     ) -> None:
         """`replicated`: those of the leader's shards of which the slave has a replica."""
         self._holdings: Final = holdings
+        self._guard: Final = guard
+        self.untold_bans: Final = guard.banned
         self.asked: OpenSync | SyncPools | None = opening
         """The open request."""
         self._asked_ms, self._round_trip_ms = now_ms, 0
@@ -88,7 +106,7 @@ class SyncSession:
         if (unsent := self._unsent.get(shard_id)) is not None:
             unsent.update(copies)
 
-    def hear(self, now_ms: int, answer: Synced, unwanted: Container[Hash32]) -> None:
+    def hear(self, now_ms: int, answer: Synced) -> None:
         """Take the answer to the open request."""
         ahead_ms, self._round_trip_ms = now_ms - answer.now_ms, now_ms - self._asked_ms
         if isinstance(self.asked, SyncPools):
@@ -97,8 +115,7 @@ class SyncSession:
         self.asked, self.confirmed, self.must_ask = None, self._sent, answer.lists_more
         for shard_id, transaction_hash, arrived_ms in answer.listed:
             self._has[shard_id][transaction_hash] = None
-            if transaction_hash not in unwanted:
-                self._compare(shard_id, transaction_hash, arrived_ms + ahead_ms)
+            self._compare(shard_id, transaction_hash, arrived_ms + ahead_ms)
         self.is_collected |= not (self.must_ask or self.wanted)
         if not self.keeps_copies:
             self._unsent.clear()
@@ -120,8 +137,10 @@ class SyncSession:
             self._sent = version
             if self.is_collected and not self.wanted:
                 forget = self._take_unneeded(safe)
-        if keep or forget or self.wanted or self.must_ask:
-            self.asked = SyncPools(self._number, now_ms, keep, forget, self.wanted[:WANTED_MAX])
+        bans = take_bans(now_ms, self._guard, self.untold_bans)
+        if keep or forget or self.wanted or self.must_ask or (bans and self.keeps_copies):
+            wanted = self.wanted[:WANTED_MAX]
+            self.asked = SyncPools(self._number, now_ms, keep, forget, wanted, bans)
             self._asked_ms = now_ms
             return self.asked
         self.confirmed = self._sent

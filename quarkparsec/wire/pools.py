@@ -44,6 +44,8 @@ class TransactionCopy(Struct, frozen=True, array_like=True, gc=False):
 Placed = tuple[ShardId, Hash32]
 Listed = tuple[ShardId, Hash32, int]
 """A transaction's shard, its hash, and when it has arrived."""
+Ban = tuple[Hash32, int]
+"""A transaction that may crash slaves, and for how many more milliseconds pools refuse it."""
 
 
 class SyncWanted(BusMessage, frozen=True):
@@ -64,6 +66,7 @@ class SyncPools(BusMessage, frozen=True):
     keep: list[TransactionCopy]
     forget: list[Placed]
     wanted: list[Placed]
+    bans: tuple[Ban, ...] = ()
 
 
 class Synced(BusMessage, frozen=True):
@@ -77,6 +80,7 @@ class Synced(BusMessage, frozen=True):
     """Transactions that it has, and of which the leader hasn't heard in this session."""
     lists_more: bool
     wanted: list[TransactionCopy]
+    bans: tuple[Ban, ...] = ()
 
 
 class AwaitCollected(BusMessage, frozen=True):

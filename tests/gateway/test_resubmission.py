@@ -9,6 +9,7 @@ from quarkparsec.gateway.resubmission import (
 )
 from quarkparsec.limits import RESUBMISSION_MS, RESUBMISSIONS_MAX
 from quarkparsec.types import Hash32, Recipient, ShardId, ShardKey
+from quarkparsec.waiting.crash_guard import BAN_MS
 from quarkparsec.wire.queries import Submission
 
 
@@ -21,23 +22,23 @@ def test_a_new_leader_is_offered_only_its_own_shards_transactions_in_order() -> 
     local = LocalTransactions()
     for number in range(6):
         local.note(0, accepted(number, bytes((number,)), number % 2), 2)
-    assert local.of([ShardId(1)]) == [b"\x01", b"\x03", b"\x05"]
+    assert local.offer(0, [ShardId(1)]) == [b"\x01", b"\x03", b"\x05"]
 
 
 def test_a_new_half_is_offered_what_its_whole_had() -> None:
     local = LocalTransactions()
     for number in range(4):
         local.note(0, accepted(number, bytes((number,)), number % 2), 2)
-    assert local.of([ShardId(2), ShardId(4)]) == [b"\x00", b"\x02"]
+    assert local.offer(0, [ShardId(2), ShardId(4)]) == [b"\x00", b"\x02"]
 
 
 def test_only_the_latest_are_remembered_and_not_for_ever() -> None:
     local = LocalTransactions()
     for number in range(RESUBMISSIONS_MAX + 1):
         local.note(0, accepted(number, number.to_bytes(3, "big"), 0), 1)
-    assert len(local.of([ShardId(0)])) == RESUBMISSIONS_MAX
+    assert len(local.offer(0, [ShardId(0)])) == RESUBMISSIONS_MAX
     local.note(RESUBMISSION_MS + 1, accepted(0, b"new", 0), 1)
-    assert local.of([ShardId(0)]) == [b"new"]
+    assert local.offer(0, [ShardId(0)]) == [b"new"]
 
 
 def test_any_shard_may_have_been_away_while_the_gateway_heard_nothing() -> None:
@@ -54,7 +55,7 @@ def test_a_gateway_that_was_away_forgets_only_what_was_cleared() -> None:
     clearings.note(54_000, Recipient(b"\x01" * 20))
     for missed in clearings.missed(55_000):
         local.forget_cleared(5_000, missed)
-    assert local.of([ShardId(0)]) == [b"after"]
+    assert local.offer(0, [ShardId(0)]) == [b"after"]
     assert clearings.missed(54_001 + RESUBMISSION_MS) == []
 
 
@@ -63,4 +64,13 @@ def test_what_has_expired_is_not_offered_again() -> None:
     local.note(0, accepted(1, b"old", 0), 1)
     local.note(3_000, accepted(2, b"new", 0) | accepted(1, b"old", 0), 1)
     local.forget_expired(5_000, 5_000)
-    assert local.of([ShardId(0)]) == [b"new"]
+    assert local.offer(0, [ShardId(0)]) == [b"new"]
+
+
+def test_the_offers_of_a_transaction_end_before_a_ban_that_follows_the_first() -> None:
+    local, shards, first_ms = LocalTransactions(), [ShardId(0)], 3 * RESUBMISSION_MS
+    local.note(0, accepted(0, b"call", 0), 1)
+    for now_ms in (first_ms, first_ms + RESUBMISSION_MS - 1):
+        assert local.offer(now_ms, shards) == [b"call"]
+        local.note(now_ms, accepted(0, b"call", 0), 1)
+    assert local.offer(first_ms + BAN_MS, shards) == []

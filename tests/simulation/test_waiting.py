@@ -8,11 +8,13 @@ import textwrap
 
 import pytest
 
-from quarkparsec.waiting import holdings
+from quarkparsec.waiting import holdings, machine
+from quarkparsec.waiting.crash_guard import CRASHES_MAX
 from quarkparsec.waiting.machine import WaitingMachine
 from quarkparsec.waiting.session import SyncSession
 from tests import plants
 from tests.settings import amount
+from tests.simulation.waiting.poison import PoisonedWorld
 from tests.simulation.waiting.world import LAYOUTS, World
 
 LOST, EARLY = "an accepted transaction is lost", "a hash is returned too early"
@@ -97,6 +99,34 @@ SEEDS = {
 """The first seed to try, where 0 takes long or has another symptom."""
 
 
+BACK = "a banned transaction is back"
+
+GUARD_BUGS = {
+    "runs a call before its record": (
+        machine,
+        "readmit",
+        "> guard.recorded",
+        "< 0",
+        "a transaction goes on crashing slaves",
+    ),
+    "ignores the bans of a secondary": (WaitingMachine, "answered", "answer.bans", "()", BACK),
+    "leaves a banned call in its pool": (
+        WaitingMachine,
+        "ban",
+        "shard.pool.drop(item.hash)",
+        "pass",
+        BACK,
+    ),
+    "readmits a banned copy": (
+        holdings,
+        "_refusal",
+        "admit(shard, [stranded.candidate], guard)",
+        "shard.admit([stranded.candidate])",
+        BACK,
+    ),
+}
+
+
 def plant(monkeypatch, owner, name, right, wrong):
     function = getattr(owner, name)
     source, made = textwrap.dedent(inspect.getsource(function)), {}
@@ -117,3 +147,15 @@ def test_a_planted_bug_is_found(monkeypatch, bug):
     plants.expect(
         plants.Symptom(symptom), lambda seed: World(seed).run(), range(SEEDS.get(bug, 0), 50)
     )
+
+
+@pytest.mark.parametrize("seed", range(amount("SIMULATION_SEEDS", len(LAYOUTS))))
+def test_a_call_that_kills_each_leader_in_turn_is_banned_everywhere(seed):
+    assert max(PoisonedWorld(seed).run().crashes.values()) == CRASHES_MAX
+
+
+@pytest.mark.parametrize("bug", GUARD_BUGS)
+def test_a_planted_bug_of_the_crash_guard_is_found(monkeypatch, bug):
+    *change, symptom = GUARD_BUGS[bug]
+    plant(monkeypatch, *change)
+    plants.expect(plants.Symptom(symptom), lambda seed: PoisonedWorld(seed).run(), range(50))

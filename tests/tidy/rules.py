@@ -45,6 +45,7 @@ SCRATCH_WRITERS: Final = {
     "cluster/local/directory/layout.py": {"mkdir"},  # the folders for logs and process ids
     "cluster/local/supervisor/log_files.py": {"copyfile"},  # an old log
     "cluster/local/supervisor/watchdog.py": {"open", "write_text"},  # logs and process ids
+    "cluster/slave/crash_file.py": {"write_bytes", "replace"},  # a power cut is no crash
 }
 """The calls that may write without syncing, by file."""
 OWN_READERS: Final = {

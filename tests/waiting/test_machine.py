@@ -9,6 +9,7 @@ from quarkparsec.root.topology import ShardGroup, SlavePlace, Topology
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.stranded import Stranded
 from quarkparsec.waiting import holdings
+from quarkparsec.waiting.crash_guard import CrashGuard
 from quarkparsec.waiting.machine import WaitingMachine
 from tests.shard.txpool.senders import KEY, signed
 from tests.simulation.waiting.slave import Shard
@@ -90,5 +91,8 @@ def test_no_pause_of_a_readmission_leaves_a_replaced_transaction_in_the_pool(mon
     for order in ((old, new), (new, old)):
         shard = Group().shard
         copies = [Stranded(Candidate(each, KEY), 0, ()) for each in order]
-        seen = [[each.hash for each in shard.pool] for _ in holdings.readmit(0, shard, copies)]
+        seen = [
+            [each.hash for each in shard.pool]
+            for _ in holdings.readmit(0, shard, copies, CrashGuard())
+        ]
         assert seen == [[], [], [new.hash]]

@@ -56,7 +56,8 @@ class _Saved(Struct, frozen=True, array_like=True, gc=False):
 class _Change(Struct, frozen=True, array_like=True):
     come: list[_Saved]
     left: Sequence[bytes]
-    crashes: int
+    crashes: int = 0
+    """Unused, but releases up to 0.10.0 can't read a frame without it."""
 
 
 _decoder: Final = msgpack.Decoder(_Change)
@@ -75,8 +76,6 @@ class JournalContents(NamedTuple):
     """What was found in a journal."""
 
     stranded: list[Stranded]
-    crashes: int
-    """The number that `Journal.update` was given last."""
     is_damaged: bool
 
 
@@ -91,10 +90,9 @@ class Journal:
         self._waiting_bytes = 0
         self._file_bytes: int | None = None
         """None if the contents of the file aren't known."""
-        self._crashes = 0
 
     def update(
-        self, waiting: Iterable[Waiting], due_ms: float, clock_ahead_ms: int, crashes: int = 0
+        self, waiting: Iterable[Waiting], due_ms: float, clock_ahead_ms: int
     ) -> JournalWrite | None:
         """The write after which the file has what is `waiting`; None if it has that already.
 
@@ -107,10 +105,8 @@ class Journal:
         }
         come = [each for key, each in due.items() if key not in saved]
         left = list(saved.keys() - due.keys()) if len(due) - len(come) < len(saved) else []
-        is_same = not (come or left or (saved and crashes != self._crashes))
-        if is_same and self._file_bytes is not None:
+        if not (come or left) and self._file_bytes is not None:
             return None
-        self._crashes = crashes
         come_bytes = self._note(come, left)
         if (
             due
@@ -118,9 +114,9 @@ class Journal:
             and self._file_bytes <= 2 * self._waiting_bytes + JOURNAL_SLACK_BYTES
         ):
             self._file_bytes += come_bytes
-            return JournalWrite(_frames(b"", come, left, clock_ahead_ms, crashes), is_whole=False)
+            return JournalWrite(_frames(b"", come, left, clock_ahead_ms), is_whole=False)
         self._file_bytes = self._waiting_bytes
-        whole = _frames(self._header, list(due.values()), (), clock_ahead_ms, crashes)
+        whole = _frames(self._header, list(due.values()), (), clock_ahead_ms)
         return JournalWrite(whole if due else None, is_whole=True)
 
     def write_failed(self) -> None:
@@ -133,9 +129,9 @@ class Journal:
         `is_signed` is False for a development chain, whose accounts can be impersonated.
         """
         if not file.startswith(self._header):
-            return JournalContents([], 0, is_damaged=True)
+            return JournalContents([], is_damaged=True)
         found: dict[bytes, _Saved] = {}
-        crashes, is_damaged = 0, False
+        is_damaged = False
         for change in _changes(memoryview(file)[len(self._header) :]):
             if change is None:
                 is_damaged = True
@@ -143,14 +139,13 @@ class Journal:
             for key in change.left:
                 found.pop(key, None)
             found.update((each.hash, each) for each in change.come)
-            crashes = change.crashes
         stranded = []
         for each in found.values():
             try:
                 stranded.append(self._stranded(each, clock_ahead_ms, is_signed=is_signed))
             except (InvalidInput, Rejected):
                 is_damaged = True
-        return JournalContents(stranded, crashes, is_damaged)
+        return JournalContents(stranded, is_damaged)
 
     def _stranded(self, saved: _Saved, clock_ahead_ms: int, *, is_signed: bool) -> Stranded:
         sender = None if is_signed else Recipient(saved.sender)
@@ -173,18 +168,14 @@ class Journal:
 
 
 def _frames(
-    header: bytes,
-    come: Sequence[Waiting],
-    left: Sequence[Hash32],
-    clock_ahead_ms: int,
-    crashes: int,
+    header: bytes, come: Sequence[Waiting], left: Sequence[Hash32], clock_ahead_ms: int
 ) -> Iterator[bytes]:
     yield header
     for start in range(0, len(come) or 1, FRAME_TRANSACTIONS_MAX):
         some = [
             _saved(each, clock_ahead_ms) for each in come[start : start + FRAME_TRANSACTIONS_MAX]
         ]
-        encoded = msgpack.encode(_Change(some, () if start else left, crashes))
+        encoded = msgpack.encode(_Change(some, () if start else left))
         yield _FRAME.pack(len(encoded), crc32(encoded)) + encoded
 
 

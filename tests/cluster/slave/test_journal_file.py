@@ -34,3 +34,23 @@ def test_saving_at_once_waits_for_the_write_under_way(tmp_path, monkeypatch):
 
     with closing(JournalFile(tmp_path, load_genesis(DEVNET), tuple)) as journal:
         run_steadily(scene(journal))
+
+
+def test_a_stop_does_not_wait_for_a_disk_that_hangs(tmp_path, monkeypatch):
+    may_end, ended = threading.Event(), []
+    monkeypatch.setattr(journal_file, "JOURNAL_WAIT_MS", 10)
+
+    async def scene():
+        (
+            tmp_path / journal_file.JOURNAL_FILE
+        ).mkdir()  # the first write fails, so another one is due
+        journal = JournalFile(tmp_path, load_genesis(DEVNET), tuple)
+        journal.start()
+        monkeypatch.setattr(
+            journal_file, "delete_file", lambda _: ended.append(may_end.wait(PATIENCE_S))
+        )
+        journal.close()
+
+    run_steadily(scene())
+    assert ended == []
+    may_end.set()

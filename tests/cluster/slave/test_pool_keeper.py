@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import errno
-from contextlib import ExitStack, closing
+import threading
+from contextlib import ExitStack
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -12,8 +13,7 @@ import pytest
 
 from cluster.runtime import driver
 from cluster.slave import journal_file, pool_keeper, replicas
-from cluster.slave.journal_file import CRASHES_MAX, JOURNAL_FILE
-from cluster.slave.process import Slave
+from cluster.slave.journal_file import JOURNAL_FILE
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import DiskFull, Elsewhere, InvariantBroken, Rejected, Unavailable
@@ -21,121 +21,27 @@ from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.queries.pool import ReadPoolSize, ReadWaiting
 from quarkparsec.queries.table import encode_query, read_response
-from quarkparsec.root.topology import Move, first_topology
 from quarkparsec.shard import failure
-from quarkparsec.types import ShardId
-from quarkparsec.versions import PROTOCOL
+from quarkparsec.waiting.crash_guard import BANNED
 from quarkparsec.wire.operations import Cleared, ClearPools
-from quarkparsec.wire.pools import SYNC_PROTOCOL, AwaitCollected, SyncWanted
+from quarkparsec.wire.pools import SYNC_PROTOCOL, AwaitCollected
 from quarkparsec.wire.queries import Admit, FindTransaction, Nothing, QueryRequest, Submission
 from quarkparsec.wire.replication import AwaitPool, PoolPassedOn
-from quarkparsec.wire.session import Peer, Role
 from tests.cluster.moving_cluster import until
-from tests.cluster.one_loop import ALICE, make_identity
-from tests.cluster.slave.first_slave import GATEWAY, Asker
-from tests.cluster.steady_loop import run_steadily
-from tests.system.attacks.forging import typed
-
-SHARD = ShardId(2)
-"""Alice's. The first slave leads it."""
-
-
-class Scene:
-    """Slaves without a master. Their messages about pools go straight to each other."""
-
-    def __init__(self, folder, patch, **chain):
-        self.identity, self.patch = make_identity(folder, **chain), patch
-        self.topology = first_topology(self.identity.config.places(), 4)
-        self.journal = folder / "slave-0" / JOURNAL_FILE
-        self.slaves, self.open = {}, ExitStack()
-
-    async def start(self, name="slave-0"):
-        slave = self.slaves[name] = self.open.enter_context(closing(Slave(self.identity, name)))
-        me = Asker(Peer(Role.SLAVE, name))
-
-        async def request(other, message):
-            if other not in self.slaves:
-                raise Unavailable(f"{other} is away")
-            return await self.slaves[other].handle(me, message)
-
-        def tell(other, message):
-            if isinstance(message, SyncWanted) and other in self.slaves:
-                self.slaves[other].notice(me, message)
-
-        slave.lanes.request, slave.lanes.tell = request, tell
-        slave.lanes.protocols = lambda: {
-            each: getattr(other, "protocol", PROTOCOL)
-            for each, other in self.slaves.items()
-            if each != name
-        }
-        slave.lanes.follow = lambda _: None
-        slave.follow(self.topology)
-        await asyncio.sleep(0)
-        return slave
-
-    def stop(self, name="slave-0"):
-        self.slaves.pop(name).close()
-
-    def crash(self):
-        """The journal stays as it is now."""
-        left = self.journal.read_bytes()
-        self.stop()
-        self.journal.write_bytes(left)
-
-    def follow(self, topology):
-        self.topology = topology
-        for slave in self.slaves.values():
-            slave.follow(topology)
-
-    async def send(self, *raws, to="slave-0"):
-        submissions = [Submission(SHARD, each, recipient_of(ALICE), 0, False) for each in raws]
-        return (await self.slaves[to].handle(GATEWAY, Admit(4, submissions))).verdicts
-
-    def shard(self, name="slave-0"):
-        return self.slaves[name].registry.led.get(SHARD)
-
-    def pool(self, name="slave-0"):
-        shard = self.shard(name)
-        return shard and {each.transaction.raw for each in shard.machine.pool}
-
-    async def saved(self, raw):
-        await until(lambda: self.journal.exists() and raw in self.journal.read_bytes())
-
-    def moved(self):
-        """The shard is the other slave's now."""
-        folder = self.identity.folder
-        (folder / "slave-1" / "shard-0002").mkdir(parents=True, exist_ok=True)
-        return self.topology.moved(Move(SHARD, "slave-1"))
-
-
-def played(**chain):
-    def decorate(story):
-        def test(tmp_path, monkeypatch, caplog):
-            monkeypatch.setattr(journal_file, "JOURNAL_MS", 10)
-            monkeypatch.setattr(journal_file, "JOURNAL_RETRY_MS", 10)
-            monkeypatch.setattr(journal_file, "STEADY_MS", 10**9)
-            monkeypatch.setattr(pool_keeper, "SYNC_MS", 10)
-
-            async def play():
-                scene = Scene(tmp_path, monkeypatch, **chain)
-                scene.log = caplog
-                with scene.open:
-                    await scene.start()
-                    await story(scene)
-
-            run_steadily(play())
-
-        return test
-
-    return decorate
-
-
-def payment(nonce, **changes):
-    return typed(key=ALICE, nonce=nonce, **changes)
-
-
-FIRST, LATER = payment(0), payment(5)
-CALL = payment(1, gas=100_000)
+from tests.cluster.one_loop import ALICE
+from tests.cluster.slave.first_slave import GATEWAY
+from tests.cluster.slave.pool_scene import (
+    CALL,
+    FIRST,
+    LATER,
+    SHARD,
+    copies,
+    payment,
+    played,
+    start_as_leader,
+    with_replica,
+)
+from tests.patience import PATIENCE_S
 
 
 @pytest.mark.slow
@@ -232,20 +138,6 @@ async def test_a_full_disk_is_warned_of_once_and_the_journal_recovers(scene):
 
 
 @played()
-async def test_a_call_that_may_crash_its_process_is_not_loaded_for_ever(scene):
-    await scene.send(FIRST, CALL)
-    for _ in range(CRASHES_MAX):  # orderly stops don't count
-        scene.stop()
-        await scene.start()
-    for _ in range(CRASHES_MAX):
-        assert scene.pool() == {FIRST, CALL}
-        scene.crash()
-        await scene.start()
-    assert scene.pool() == {FIRST}
-    assert f"crashed {CRASHES_MAX} times in a row" in scene.log.text
-
-
-@played()
 async def test_a_failed_shard_keeps_its_pool_unless_a_bug_repeats(scene):
     scene.patch.setattr(replicas, "DISK_LOOK_MS", 10)
     scene.patch.setattr(failure, "SHARD_RESTART_DELAY_MS", 1)
@@ -257,6 +149,7 @@ async def test_a_failed_shard_keeps_its_pool_unless_a_bug_repeats(scene):
         await asyncio.sleep(0)
         pools.append(scene.pool())
     assert pools == [{FIRST}, {FIRST}, {FIRST}, set()]
+    assert await scene.send(FIRST) == [BANNED]
 
 
 @played()
@@ -325,43 +218,11 @@ async def test_a_leader_of_an_earlier_release_is_sent_the_pool_and_may_send_it_b
     assert got == [[LATER], [LATER]]
 
 
-async def with_replica(scene):
-    """The other slave gets a replica of the shard."""
-    await scene.start("slave-1")
-    before, _ = scene.shard(), scene.moved()
-    scene.follow(scene.topology.moved(Move(SHARD, "slave-1", is_more=True)))
-    await until(lambda: scene.shard() not in (None, before))
-    scene.shard().has_joined = True  # there is no master
-    assert await scene.send(LATER) == [""]
-
-
 @played()
 async def test_a_shard_that_gets_a_second_replica_keeps_and_copies_its_transactions(scene):
     await scene.send(FIRST)
     await with_replica(scene)
     assert scene.pool() == copies(scene) == {FIRST, LATER}
-
-
-def copies(scene):
-    return {each.raw for each in scene.slaves["slave-1"].registry.pools.machine.holdings}
-
-
-async def start_as_leader(scene):
-    slave = await scene.start()
-    scene.shard().has_joined = True
-    await slave.registry.pools.complete(scene.shard())
-
-
-@played()
-async def test_a_replica_does_not_bring_back_a_call_that_may_crash_its_leader(scene):
-    await with_replica(scene)
-    await scene.send(CALL)
-    await scene.saved(CALL)
-    scene.patch.setattr(journal_file, "CRASHES_MAX", 1)
-    scene.crash()
-    await start_as_leader(scene)
-    await until(lambda: copies(scene) == {LATER})
-    assert scene.pool() == {LATER}
 
 
 @played()
@@ -500,3 +361,37 @@ async def test_a_pool_is_filled_in_steps_and_shown_only_after_the_last(scene):
         await asyncio.sleep(0)
     assert sizes == set(range(0, 21, 2))
     assert machine.is_complete(SHARD)
+
+
+@played()
+async def test_a_hanging_journal_holds_nothing_up_and_is_written_again_afterwards(scene):
+    scene.stop()
+    scene.patch.setattr(journal_file, "JOURNAL_WAIT_MS", 20)
+    slave, thaws, writes = await scene.start(), threading.Event(), []
+
+    def hang(path, _):
+        writes.append(path)
+        thaws.wait(PATIENCE_S)
+        raise OSError(errno.EIO, "Input/output error")
+
+    with pytest.MonkeyPatch.context() as patch, ExitStack() as frozen:
+        frozen.callback(thaws.set)
+        patch.setattr(journal_file, "write_file", hang)
+        await scene.send(FIRST)
+        await until(lambda: writes)
+        for raw in (LATER, CALL):
+            assert await scene.send(raw) == [""]
+            with pytest.raises(Unavailable, match="can't write its journal"):
+                await slave.handle(GATEWAY, ClearPools(bytes(20)))
+        assert (len(writes), scene.log.text) == (1, "")
+    for raw in (FIRST, LATER, CALL):
+        await scene.saved(raw)
+
+
+@played()
+async def test_a_journal_is_read_although_its_draft_cannot_be_deleted(scene):
+    await scene.send(FIRST)
+    scene.stop()
+    scene.journal.with_name(f"{JOURNAL_FILE}.0.new").mkdir()
+    await scene.start()
+    assert scene.pool() == {FIRST}

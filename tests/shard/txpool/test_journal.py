@@ -36,8 +36,8 @@ class File:
     def __init__(self):
         self.journal, self.contents, self.written_bytes = Journal(GENESIS), b"", 0
 
-    def update(self, pool, due_ms=math.inf, crashes=0):
-        write = self.journal.update(pool, due_ms, 0, crashes)
+    def update(self, pool, due_ms=math.inf):
+        write = self.journal.update(pool, due_ms, 0)
         if write is not None:
             pieces = b"".join(write.pieces or ())
             self.contents = pieces if write.is_whole else self.contents + pieces
@@ -66,7 +66,7 @@ def test_the_age_and_the_replacements_outlive_a_clock_that_begins_anew():
     saved = waiting(0, arrived_ms=500)._replace(replaced=(Hash32(bytes(32)),))
     write = Journal(GENESIS).update([saved], math.inf, clock_ahead_ms=10_000)
     found = Journal(GENESIS).read(b"".join(write.pieces), clock_ahead_ms=12_000)
-    assert found == ([saved._replace(arrived_ms=-1_500)], 0, False)
+    assert found == ([saved._replace(arrived_ms=-1_500)], False)
 
 
 def test_a_transaction_that_leaves_before_it_is_due_is_never_written():
@@ -105,13 +105,7 @@ def test_after_a_failed_write_the_next_one_is_whole():
     file = File().update([waiting(0)])
     file.contents += b"torn"
     file.journal.write_failed()
-    assert read(file.update([waiting(0)]).contents) == ([waiting(0)], 0, False)
-
-
-def test_the_last_number_of_crashes_counts():
-    file = File().update([waiting(0)], crashes=3)
-    assert read(file.contents).crashes == 3
-    assert read(file.update([waiting(0)], crashes=0).contents).crashes == 0
+    assert read(file.update([waiting(0)]).contents) == ([waiting(0)], False)
 
 
 def test_a_truncated_file_has_its_whole_frames():
@@ -119,26 +113,26 @@ def test_a_truncated_file_has_its_whole_frames():
     first_bytes = len(file.contents)
     whole = file.update([waiting(0), waiting(1)]).contents
     for end in range(first_bytes + 1, len(whole)):
-        assert read(whole[:end]) == ([waiting(0)], 0, True)
+        assert read(whole[:end]) == ([waiting(0)], True)
     assert all(read(whole[:end]).stranded == [] for end in range(first_bytes))
-    assert read(whole + bytes(100)) == ([waiting(0), waiting(1)], 0, True)
+    assert read(whole + bytes(100)) == ([waiting(0), waiting(1)], True)
 
 
 def test_any_flipped_bit_is_noticed():
     whole = File().update([waiting(0)]).contents
     for at in range(len(whole)):
-        assert read(whole[:at] + bytes((whole[at] ^ 1,)) + whole[at + 1 :]) == ([], 0, True)
+        assert read(whole[:at] + bytes((whole[at] ^ 1,)) + whole[at + 1 :]) == ([], True)
 
 
 def test_a_damaged_frame_costs_only_its_own_transactions():
     pool = [waiting(each) for each in range(FRAME_TRANSACTIONS_MAX + 2)]
     damaged = File().update(pool).contents.replace(pool[3].hash, bytes(32))
-    assert read(damaged) == (pool[FRAME_TRANSACTIONS_MAX:], 0, True)
+    assert read(damaged) == (pool[FRAME_TRANSACTIONS_MAX:], True)
 
 
 def test_the_journal_of_another_chain_has_nothing():
     other = parse_genesis(text(timestamp="0x7"))
-    assert Journal(other).read(File().update([waiting(0)]).contents, 0) == ([], 0, True)
+    assert Journal(other).read(File().update([waiting(0)]).contents, 0) == ([], True)
 
 
 def test_only_a_development_chain_believes_a_sender_who_has_not_signed():
@@ -147,5 +141,5 @@ def test_only_a_development_chain_believes_a_sender_who_has_not_signed():
     claimed = decode_transaction(raw, Recipient(b"\7" * 20), cluster=GENESIS.chain_id)
     forged = honest._replace(candidate=replace(honest.candidate, transaction=claimed))
     contents = File().update([waiting(0), forged]).contents
-    assert read(contents) == ([waiting(0)], 0, True)
-    assert read(contents, is_signed=False) == ([waiting(0), forged], 0, False)
+    assert read(contents) == ([waiting(0)], True)
+    assert read(contents, is_signed=False) == ([waiting(0), forged], False)

@@ -10,6 +10,8 @@ from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.stranded import copy_of
 from quarkparsec.state.account import Account
+from quarkparsec.waiting import holdings
+from quarkparsec.waiting.crash_guard import CrashRecord, calls_among
 from quarkparsec.waiting.machine import WaitingMachine
 from quarkparsec.waiting.session import by_own_clock
 from tests.shard.txpool.senders import KEY, RICH, RULES
@@ -31,26 +33,31 @@ class Shard:
             self.pool.update(sender, nonce, RICH)
 
     def admit(self, candidates):
-        (candidate,) = candidates
+        return list(map(self.refusal, candidates))
+
+    def refusal(self, candidate):
         nonce = self.nonces[candidate.transaction.sender]
         account = Account(nonce, RICH, EMPTY_TRIE_ROOT, EMPTY_HASH, KEY)
         try:
             self.pool.add(candidate, account, self.slave.now_ms, 1)
         except Rejected as refusal:
-            return [str(refusal)]
-        return [""]
+            return str(refusal)
+        return ""
 
 
 class Slave:
     """One process, with a clock of its own."""
 
-    def __init__(self, world, name, topology, journal=()):
+    def __init__(self, world, name, topology, journal=(), record=None):
         self.world, self.name, self.topology, self.journal = world, name, topology, journal
         self.ahead_ms = world.random.randrange(10**6)
         self.led, self.reachable, self.unconfirmed = {}, set(), []
-        self.will_fill = False
+        self.will_fill, self.is_recording, self.last_refusal = False, False, ""
         self.machine = WaitingMachine(name, self.led, self.now_ms, 1_000 * world.now_ms + 1)
         self.machine.load(by_own_clock(journal, self.ahead_ms))
+        self.guard = self.machine.guard
+        self.guard.load(self.now_ms, -self.ahead_ms, record or CrashRecord())
+        self.guard.recorded, self.record = self.guard.version, self.guard.record(-self.ahead_ms)
         self.machine.follow(topology)
         self.later(0, self.reconcile)
         self.later(250, self.keep_ticking)
@@ -105,6 +112,7 @@ class Slave:
     def keep_ticking(self):
         for shard in self.led.values():
             shard.pool.expire(self.now_ms)
+        self.guard.tick(self.now_ms, self.machine.holdings.is_pooled)
         self.tick()
         for name in self.machine.leaders_to_remind():
             if leader := self.world.slaves.get(name):
@@ -122,7 +130,13 @@ class Slave:
         self.journal = by_own_clock(self.held(), -self.ahead_ms)
 
     def admit(self, shard_id, candidate):
-        if self.machine.is_complete(shard_id) and self.led[shard_id].admit([candidate]) == [""]:
+        if not self.machine.is_complete(shard_id):
+            return
+        if self.guard.suspect(self.now_ms, calls_among([candidate])) > self.guard.recorded:
+            self.later(20, self.admit, shard_id, candidate)
+            return
+        (self.last_refusal,) = holdings.admit(self.led[shard_id], [candidate], self.guard)
+        if not self.last_refusal:
             admitted = self.machine.admitted(shard_id, [candidate.transaction.hash])
             self.unconfirmed.append((admitted, candidate.transaction))
             self.go_on()
@@ -131,7 +145,14 @@ class Slave:
         self.will_fill = False
         self.machine.go_on_filling(self.now_ms)
 
+    def recorded(self, version, record):
+        self.guard.recorded, self.record, self.is_recording = version, record, False
+        self.tick()
+
     def go_on(self):
+        if self.guard.recorded < self.guard.version and not self.is_recording:
+            self.is_recording = True
+            self.later(100, self.recorded, self.guard.version, self.guard.record(-self.ahead_ms))
         if self.machine.is_filling and not self.will_fill:
             self.will_fill = True
             self.later(10, self.fill)

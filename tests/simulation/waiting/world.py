@@ -67,19 +67,22 @@ class World:
             ),
             patch.object(stranded, "decode_transaction", lambda raw, *_, **__: self.signed[raw]),
         ):
-            self.heal()
-            for _ in range(5):
-                self.work(1_500)
-                if self.replicas > 1:
-                    self.lose_host()
-                self.heal()
-                if not self.lost and self.random.random() < 0.3:
-                    self.clear()
-            self.revive()
-            self.heal()
-            self.wait(LIFETIME_MS + SLACK_MS)
-            require(not any(each.held() for each in self.slaves.values()), "a copy stays for ever")
+            self.play()
         return self
+
+    def play(self):
+        self.heal()
+        for _ in range(5):
+            self.work(1_500)
+            if self.replicas > 1:
+                self.lose_host()
+            self.heal()
+            if not self.lost and self.random.random() < 0.3:
+                self.clear()
+        self.revive()
+        self.heal()
+        self.wait(LIFETIME_MS + SLACK_MS)
+        require(not any(each.held() for each in self.slaves.values()), "a copy stays for ever")
 
     # --- time and the network
 
