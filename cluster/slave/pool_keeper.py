@@ -35,7 +35,7 @@ from quarkparsec.shard.candidate import candidates_of
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.shard.txpool.stranded import copy_of
 from quarkparsec.types import ShardId
-from quarkparsec.waiting.crash_guard import BAN_MS, calls_among
+from quarkparsec.waiting.crash_guard import BAN_MS, RETURNING_SUSPECT_MS, calls_among
 from quarkparsec.waiting.machine import PoolVersion, SyncRequest, WaitingMachine
 from quarkparsec.wire.operations import Cleared, ClearPools
 from quarkparsec.wire.pools import OpenSync, Synced, SyncPools, SyncWanted
@@ -72,7 +72,10 @@ class PoolKeeper:
         incarnation = 1_000 * (now_ms() + clock_ahead_ms())
         self.machine: Final = WaitingMachine(name, led, now_ms(), incarnation)
         self._journal: Final = JournalFile(folder, genesis, lambda: self.machine.holdings)
-        self.machine.load(list(map(copy_of, self._journal.load())))
+        saved = self._journal.load()
+        self.machine.load(list(map(copy_of, saved)))
+        self._saved_calls = set(calls_among(stranded.candidate for stranded in saved))
+        """The journal's calls, until the first topology says whose they are."""
         self.guard: Final = self.machine.guard
         self._crash_file: Final = CrashFile(folder, self.guard, self.machine.holdings.is_pooled)
         self._needs_record: Final = asyncio.Event()
@@ -115,8 +118,12 @@ class PoolKeeper:
             self.machine.ban(now_ms(), [(banned, BAN_MS) for banned in dropped])
 
     def follow(self, topology: Topology) -> None:
-        """Adopt a topology."""
+        """Adopt a topology. A slave that starts as a shard's leader suspects the shard's saved calls at once."""
         self.machine.follow(topology)
+        saved, self._saved_calls = self._saved_calls, set()
+        for shard_id in topology.shards_of(self._name) if saved else ():
+            own = saved.intersection(self.machine.holdings.copies[shard_id])
+            self.guard.suspect(now_ms(), own, RETURNING_SUSPECT_MS)
         self._loop.call_soon(self.deliver)
 
     def deliver(self) -> None:

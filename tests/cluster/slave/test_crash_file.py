@@ -112,3 +112,16 @@ async def test_a_disk_that_refuses_the_record_takes_the_blame(scene):
     scene.journal.with_name(f"{CRASH_FILE}.0.new").mkdir()
     await crash_leader(scene, 2)
     assert scene.pool() == {CALL}
+
+
+@played()
+async def test_a_leader_that_never_gets_as_far_as_its_pool_bans_its_saved_calls(scene):
+    await with_replica(scene)
+    await scene.send(CALL)
+    await scene.saved(CALL)
+    for _ in range(CRASHES_MAX):
+        scene.crash()
+        guard = (await scene.start()).registry.pools.guard
+        await until(lambda guard=guard: guard.recorded == guard.version)
+        assert scene.pool() == set()
+    assert guard.banned == [keccak(CALL)]
