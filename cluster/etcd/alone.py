@@ -10,6 +10,7 @@ from pathlib import Path
 from cluster.configuration.cluster_file import Endpoint
 from cluster.disk.durable import copy_file, make_folder
 from cluster.etcd.member import environment
+from cluster.etcd.wal import commit_tail
 from cluster.limits import ETCD_TIMEOUT_MS, HOST_CHANGE_MS
 from cluster.local.directory.etcd_member import check_installed
 from cluster.local.directory.ports import PortReservations
@@ -20,10 +21,13 @@ from quarkparsec.errors import Unavailable
 
 
 @contextmanager
-def copy_alone(member: Path, access: Access, folder: Path) -> Iterator[Etcd]:
+def copy_alone(
+    member: Path, access: Access, folder: Path, *, with_tail: bool = False
+) -> Iterator[Etcd]:
     """A client of a copy of the data in `member`, which is made in `folder`. Raises QuarkparsecError, OSError.
 
-    The copy listens on loopback, and has no certificate, so it can't reach the former members.
+    The copy listens on loopback, and has no certificate, so it can't reach the former members. `with_tail`: it
+    also shows the last writes, of which the member hasn't noted whether a majority has them.
     """
     check_installed()
     for part in ("member/snap", "member/wal"):  # the log mustn't be older than the database
@@ -31,6 +35,8 @@ def copy_alone(member: Path, access: Access, folder: Path) -> Iterator[Etcd]:
         for file in (member / part).iterdir():
             if file.suffix != ".tmp":
                 copy_file(file, folder / part / file.name)
+    if with_tail:
+        commit_tail(folder / "member/wal")
     with PortReservations() as ports:
         first = access.endpoints[0].port + 2
         client, peer = (

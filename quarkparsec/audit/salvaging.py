@@ -3,6 +3,10 @@
 A block counts once a majority has it, so on any one host the root chain and each shard may end at different blocks.
 A shard goes forward by its sealed record, if the root chain holds that, and back by its history. The transactions of
 what is left over can be sent again.
+
+The root chain may end with *doubtful* blocks: the host's etcd member has their entries, but hasn't noted whether a
+majority has. Clients may have their receipts, so they are kept, unless a replica shows that the chain went on without
+them. Keeping one that was never committed does what a new leader of etcd could have done.
 """
 
 from __future__ import annotations
@@ -31,22 +35,26 @@ class Salvaged(NamedTuple):
     """The last block that it had entirely."""
     shards: Mapping[ShardId, Store]
     committed: int
-    """The last block that it knows to be committed."""
+    """The last block that it knows to be committed. A later `head` is doubtful."""
     later: Sequence[bytes]
     """The signed transactions that it had of later blocks, committed or not, in the order of those blocks."""
 
 
 def salvage(
-    genesis: Genesis, root: Store, replicas: Mapping[ShardId, Sequence[Store]]
+    genesis: Genesis, root: Store, replicas: Mapping[ShardId, Sequence[Store]], doubtful: int = 0
 ) -> Salvaged:
-    """Cut copies of the root chain and of each shard's best replica to one block. Raises Rejected, Corrupt."""
+    """Cut copies of the root chain and of each shard's best replica to one block. Raises Rejected, Corrupt.
+
+    `doubtful`: the number of such blocks at the root chain's end.
+    """
     chain = RootStore(root)
     best = {
         shard_id: max(stores, key=lambda store: _last_committed(chain, store))
         for shard_id, stores in replicas.items()
     }
     ends = {shard_id: _last_committed(chain, store) for shard_id, store in best.items()}
-    committed, head = max(chain.head_number(), *ends.values()), _last_whole(chain, ends)
+    applied = [read_head(store).epoch for stores in replicas.values() for store in stores]
+    committed, head = max(chain.head_number() - doubtful, *applied), _last_whole(chain, ends)
     if (certificate := last_certificate(root)) is not None and certificate.number > head.number:
         raise Rejected(
             f"this host has all blocks only up to {head.number}, but the members have certified those up to "
@@ -59,6 +67,23 @@ def salvage(
     for shard_id, store in shards.items():
         _cut(genesis, chain, shard_id, store)
     return Salvaged(head, shards, committed, [*dict.fromkeys(raw for _, raw in later)])
+
+
+def is_overtaken(root: Store, replicas: Mapping[ShardId, Sequence[Store]]) -> bool:
+    """Whether a replica has applied another block in the place of the root chain's last one."""
+    head = RootStore(root).head()
+    for shard_id, summary in enumerate(head.summaries):
+        named = summary.shard_header()
+        for store in replicas[ShardId(shard_id)]:
+            blocks = BlockStore(store)
+            if blocks.root_hash(head.number) not in (None, head.hash):
+                return True
+            is_applied = read_head(store).epoch >= head.number
+            if is_applied and read_place(store).shard_count == head.shard_count:
+                own = blocks.header(head.number)
+                if (own and own.hash) != (named.hash if shard_id in head.participants else None):
+                    return True
+    return False
 
 
 def _last_committed(chain: RootStore, store: Store) -> int:

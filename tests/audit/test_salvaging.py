@@ -5,7 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from quarkparsec.audit.rewinding import Rewind
-from quarkparsec.audit.salvaging import salvage
+from quarkparsec.audit.salvaging import is_overtaken, salvage
 from quarkparsec.errors import Rejected
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.stored import read_head
@@ -56,3 +56,17 @@ def test_no_certified_block_is_dropped(monkeypatch):
     assert salvage(*databases()[:2], alone(databases(3)[2])).head.number == 3
     with pytest.raises(Rejected, match="back up a member's cluster"):
         salvage(*databases()[:2], alone(databases(2)[2]))
+
+
+def test_a_doubtful_block_is_kept_and_counts_as_committed_only_if_a_replica_has_applied_it():
+    for applied in (LAST - 1, LAST):
+        found = salvage(*databases()[:2], alone(databases(applied)[2]), doubtful=1)
+        assert (found.head.number, found.committed) == (applied, applied)
+
+
+@pytest.mark.parametrize("number", range(1, LAST + 1))
+def test_only_the_replicas_of_another_history_overtake_a_block(number):
+    root = databases(number)[1]
+    for applied in range(LAST + 1):
+        assert not is_overtaken(root, alone(databases(applied)[2]))
+    assert is_overtaken(root, {shard_id: [books().shard] for shard_id in databases()[2]})

@@ -24,7 +24,7 @@ from cluster.local.directory.etcd_member import has_data
 from cluster.local.directory.layout import DataDirectory
 from cluster.master.etcd import load_access
 from cluster.master.etcd_log import EtcdLog
-from quarkparsec.audit.salvaging import Salvaged, salvage
+from quarkparsec.audit.salvaging import Salvaged, is_overtaken, salvage
 from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected
 from quarkparsec.interfaces.store import Store
@@ -39,23 +39,19 @@ from quarkparsec.types import ShardId
 def salvaged(identity: Identity, folder: Path) -> Iterator[tuple[Store, Salvaged]]:
     """The root chain and the shards, in `folder` until the end. Raises QuarkparsecError, OSError."""
     with TemporaryDirectory(dir=folder) as name, ExitStack() as opened:
-        copies, data_dir = Path(name), identity.folder
-        chains = [*_copied(DataDirectory(data_dir).chains, copies, opened)]
-        if not chains:
-            raise Rejected(f"{data_dir} has no root chain; run this on a host with a master")
-        root = max(chains, key=lambda store: RootStore(store).head_number())
-        _apply_log(identity, root, copies / "etcd")
-        topology = RootStore(root).topology()
-        replicas = {
-            shard_id: _replicas(data_dir, topology, shard_id, copies, opened)
-            for shard_id in map(ShardId, range(topology.shard_count))
-        }
-        if lacking := [_holders(topology, it) for it, here in replicas.items() if not here]:
-            raise Rejected(
-                f"a backup needs every shard, and this host lacks {'; '.join(lacking)}. Copy the folder of such a "
-                f"slave into {data_dir}, and run this again. If all are lost, use an earlier backup or a follower"
-            )
-        yield root, salvage(identity.genesis, root, replicas)
+        copies = Path(name)
+        root = _root_chain(identity, copies, opened)
+        is_readable = _apply_log(identity, root, copies)
+        certain = RootStore(root).head_number()
+        if is_readable:
+            _apply_log(identity, root, copies, with_tail=True)
+        replicas = _all_replicas(identity.folder, root, copies, opened)
+        doubtful = RootStore(root).head_number() - certain
+        if doubtful and is_overtaken(root, replicas):
+            root, doubtful = _root_chain(identity, copies, opened), 0
+            _apply_log(identity, root, copies)
+            replicas = _all_replicas(identity.folder, root, copies, opened)
+        yield root, salvage(identity.genesis, root, replicas, doubtful)
 
 
 def what_may_be_missing(found: Salvaged, leftovers: Path) -> Iterator[str]:
@@ -64,12 +60,44 @@ def what_may_be_missing(found: Salvaged, leftovers: Path) -> Iterator[str]:
     made = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(found.head.header.timestamp))
     if found.committed > last:
         yield f"Missing: the blocks after {last:,} up to {found.committed:,}, of which this host has only parts."
+    if found.committed < last:
+        yield (
+            f"Block {last:,} was being committed when this host last heard of the others. It is kept, because "
+            "clients may have its receipts. If a follower has another block of that number, back up the follower."
+        )
     yield (
         f"May be missing: whatever the other hosts have committed after block {last:,}, of {made}, with its "
         "receipts, and all waiting transactions. A follower or another surviving host may have later blocks."
     )
     if found.later:
         yield f"{leftovers} has {counted(len(found.later), 'transaction')} of later blocks, to be sent again."
+
+
+def _root_chain(identity: Identity, copies: Path, opened: ExitStack) -> Store:
+    """Open a copy of the longest root chain. Raises Rejected."""
+    chains = [*_copied(DataDirectory(identity.folder).chains, copies, opened)]
+    if not chains:
+        raise Rejected(f"{identity.folder} has no root chain; run this on a host with a master")
+    return max(chains, key=lambda store: RootStore(store).head_number())
+
+
+def _all_replicas(
+    data_dir: Path, root: Store, copies: Path, opened: ExitStack
+) -> dict[ShardId, list[Store]]:
+    """Open copies of every shard's replicas. Raises Rejected if a shard has none here."""
+    topology = RootStore(root).topology()
+    replicas = {
+        shard_id: _replicas(data_dir, topology, shard_id, copies, opened)
+        for shard_id in map(ShardId, range(topology.shard_count))
+    }
+    if lacking := [
+        _holders(topology, shard_id) for shard_id, here in replicas.items() if not here
+    ]:
+        raise Rejected(
+            f"a backup needs every shard, and this host lacks {'; '.join(lacking)}. Copy the folder of such a "
+            f"slave into {data_dir}, and run this again. If all are lost, use an earlier backup or a follower"
+        )
+    return replicas
 
 
 def _copied(paths: list[Path], copies: Path, opened: ExitStack) -> Iterator[Store]:
@@ -101,12 +129,17 @@ def _holders(topology: Topology, shard_id: ShardId) -> str:
     return f"shard {shard_id} ({', '.join(f'{it.name} on {it.host}' for it in slaves)})"
 
 
-def _apply_log(identity: Identity, root: Store, folder: Path) -> None:
+def _apply_log(identity: Identity, root: Store, copies: Path, *, with_tail: bool = False) -> bool:
+    """Give a root chain the entries of this host's etcd member. Returns whether the member could be read."""
     config, member = identity.config.etcd, identity.folder / HOST_FOLDER
     if config is None or not is_of_new_cluster(config) or not has_data(member):
-        return
+        return False
     try:
-        with copy_alone(member, load_access(identity.folder, config), folder) as etcd:
+        access = load_access(identity.folder, config)
+        with (
+            TemporaryDirectory(dir=copies) as folder,
+            copy_alone(member, access, Path(folder), with_tail=with_tail) as etcd,
+        ):
             log = EtcdLog(etcd, identity.genesis.hash)
             position = read_position(root)
             while position is not None and (entries := [*log.batches_after(position)]):
@@ -117,3 +150,5 @@ def _apply_log(identity: Identity, root: Store, folder: Path) -> None:
         click.echo(
             f"Warning: {member} may have later blocks, but can't be read: {error}", err=True
         )
+        return False
+    return True
