@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 import ssl
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Final, NoReturn
@@ -27,7 +28,10 @@ class ServerContext(ssl.SSLContext):
     """The settings of a server, which know how long clients accept them."""
 
     valid_until_s: int | None = None
-    """The earliest expiry in the chain of certificates, in seconds since 1970."""
+    """When the server's own certificate expires, in seconds since 1970."""
+    issuer_expiry: tuple[int, str] | None = None
+    """The end and the subject of the further certificate that expires first, if that is earlier. Clients may not
+    need that certificate: they stop at the first authority that they trust."""
 
 
 def watch_certificate(folder: Path, settings: Tls) -> Watched[ServerContext]:
@@ -57,18 +61,19 @@ def server_context(cert: Path, key: Path) -> ServerContext:
             context.load_cert_chain(chain_path, key_path, refuse_password)
     except OSError as error:
         raise InvalidInput(f"TLS can't use {cert} and {key}: {_fault(chain, private)}") from error
-    context.valid_until_s = _valid_until_s(chain)
+    _note_expiries(context, chain)
     return context
 
 
-def _valid_until_s(chain: bytes) -> int | None:
+def _note_expiries(context: ServerContext, chain: bytes) -> None:
     from cryptography import x509
 
-    try:
+    with suppress(ValueError, x509.InvalidVersion):  # OpenSSL is more lenient
         certificates = x509.load_pem_x509_certificates(chain)
-    except (ValueError, x509.InvalidVersion):  # OpenSSL is more lenient
-        return None
-    return max(1, min(int(each.not_valid_after_utc.timestamp()) for each in certificates))
+        ends_s = [max(1, int(link.not_valid_after_utc.timestamp())) for link in certificates]
+        context.valid_until_s = ends_s[0]
+        if first := ends_s.index(min(ends_s)):
+            context.issuer_expiry = ends_s[first], certificates[first].subject.rfc4514_string()
 
 
 def _fault(chain: bytes, private: bytes) -> str:

@@ -272,8 +272,9 @@ async def _keep_reporting(
     identity: Identity, router: Router, tls: Callable[[], ServerContext] | None
 ) -> None:
     while True:
-        until_s = tls().valid_until_s if tls else None
-        router.root.report(read_upkeep(identity.folder, certificate_until_s=until_s))
+        until_s, issuer = (tls().valid_until_s, tls().issuer_expiry) if tls else (None, None)
+        upkeep = read_upkeep(identity.folder, certificate_until_s=until_s)
+        router.root.report(replace(upkeep, issuer_expiry=issuer))
         await asyncio.sleep(REPORT_MS / 1000)
 
 

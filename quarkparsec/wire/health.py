@@ -134,6 +134,8 @@ class Upkeep(Struct, frozen=True, tag=True):
     """For a master or a slave: the message for a disk that hangs or refuses writes."""
     log_fault: str = ""
     """Why its log isn't being written."""
+    issuer_expiry: tuple[int, str] | None = None
+    """For a gateway with TLS: the end and the subject of a certificate in its chain that expires before its own."""
 
 
 class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words"}):

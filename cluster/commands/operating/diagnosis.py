@@ -84,6 +84,7 @@ def warnings(view: View, now_s: float) -> list[str]:
         for until_s, names in _by_value(view, "certificateExpires").items()
         if 0 < until_s - now_s < CERTIFICATE_NOTICE_S
     ]
+    found += _expiring_issuers(view, now_s)
     if low := {it: free for it, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
         found.append(f"{_room_left(low)}. {_MAKE_ROOM}")
     if (backup := view.get("lastBackup")) and now_s - int(backup, 16) > BACKUP_AGE_S:
@@ -157,6 +158,17 @@ def _unwritten_logs(view: View) -> Iterator[str]:
             found.setdefault(process["logFault"], []).append(process["name"])
     for fault, names in found.items():
         yield f"The log of {joined(names)} isn't being written: {fault}. Check the log's disk."
+
+
+def _expiring_issuers(view: View, now_s: float) -> Iterator[str]:
+    for process in view["processes"]:
+        issuer = process.get("expiringIssuer")
+        if issuer and (left_s := int(issuer["expires"], 16) - int(now_s)) < CERTIFICATE_NOTICE_S:
+            end = f"expires in {_duration(left_s)}" if left_s > 0 else "has expired"
+            yield (
+                f"In the TLS chain of {process['name']}, the certificate of {issuer['subject']} {end}. "
+                "Some wallets may need it: get a new chain from your authority."
+            )
 
 
 def _expired_certificates(view: View, now_s: float) -> Iterator[str]:

@@ -100,6 +100,7 @@ _PROCESS: Final = record(
         "lossy": list_of(TEXT),
         "lowDiskBytes": or_null(QUANTITY),
         "certificateExpires": or_null(QUANTITY),
+        "expiringIssuer": or_null(record({"expires": QUANTITY, "subject": TEXT})),
         "lacksProducerKey": BOOLEAN,
         "fault": or_null(TEXT),
         "logFault": or_null(TEXT),

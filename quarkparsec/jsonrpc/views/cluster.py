@@ -193,6 +193,8 @@ def processes_view(status: ClusterHealth, producer: bytes | None) -> list[dict[s
             if (free := status.free_bytes(each)) is None or free >= DISK_LOW_BYTES
             else quantity(free),
             "certificateExpires": _moment(each.upkeep.certificate_until_s),
+            "expiringIssuer": (issuer := each.upkeep.issuer_expiry)
+            and {"expires": _moment(issuer[0]), "subject": issuer[1]},
             "lacksProducerKey": each.lacks_key(producer),
             "fault": each.fault or None,
             "logFault": each.upkeep.log_fault or None,

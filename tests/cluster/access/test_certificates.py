@@ -42,3 +42,14 @@ def test_a_wrong_file_is_explained(tmp_path, file, change, reason):
     (tmp_path / file).write_bytes(change((tmp_path / file).read_bytes()))
     with pytest.raises(InvalidInput, match=reason):
         watch_certificate(tmp_path, tls)
+
+
+@pytest.mark.parametrize(("days", "named"), [(-1, "CN=root"), (100, None)])
+def test_only_the_first_certificate_decides_about_the_expiry(tmp_path, days, named):
+    further = Path(write_certificate(tmp_path, "root", days).cert).read_text()
+    tls = write_certificate(tmp_path, days=90)
+    alone = watch_certificate(tmp_path, tls)()
+    Path(tls.cert).write_text(Path(tls.cert).read_text() + further)
+    context = watch_certificate(tmp_path, tls)()
+    assert context.valid_until_s == alone.valid_until_s
+    assert (context.issuer_expiry and context.issuer_expiry[1]) == named

@@ -296,6 +296,8 @@ def test_replicas_on_one_host_are_named_if_there_are_hosts_enough(hosts, host_co
         ("certificateExpires", hex(NOW_S + 15 * 86_400), "", ""),
         ("certificateExpires", hex(NOW_S + 13 * 86_400), "", "gateway-0 expires in 13 d"),
         ("certificateExpires", hex(NOW_S - 60), "gateway-0 expired 1 min ago", ""),
+        ("expiringIssuer", {"expires": hex(NOW_S + 15 * 86_400), "subject": "CN=R"}, "", ""),
+        ("expiringIssuer", {"expires": hex(NOW_S - 60), "subject": "CN=R"}, "", "R has expired"),
     ],
 )
 def test_what_runs_out_is_first_a_warning_and_then_a_problem(field, value, problem, warning):
