@@ -1,9 +1,10 @@
-"""Looks keys up in LevelDB with an iterator, so that reads cause no compactions.
+"""Looks keys up in LevelDB with an iterator, so that reads cause far fewer compactions.
 
 LevelDB's own lookup counts how often it has to ask more than one table. After about a hundred such reads, it merges
 that table into the next level, and no option turns this off. So a few reads a second are enough to rewrite the whole
-database for each new table. With ten million accounts, these merges cost more than executing the transactions. The
-seeks of an iterator aren't counted.
+database for each new table. With ten million accounts, these merges cost more than executing the transactions. An
+iterator is only charged about one such read for each MiB that it passes. So small rows hardly ever cause a merge,
+but a few thousand reads of a large contract's code can.
 
 LevelDB's own lookup is still used where an iterator would be worse:
 

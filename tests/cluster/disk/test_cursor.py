@@ -1,4 +1,4 @@
-"""Lookups with an iterator give the answers of LevelDB's own, and cause no compactions."""
+"""Lookups with an iterator give the answers of LevelDB's own, and cause fewer compactions."""
 
 from __future__ import annotations
 
