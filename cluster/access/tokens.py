@@ -86,9 +86,11 @@ def make_token(
     folder: Path, settings: Authentication, user: str, permissions: Sequence[str], lasts_s: int
 ) -> str:
     """A new token from the key of the cluster in a data directory. Raises InvalidInput."""
-    now_s = int(time.time())
+    now_s, withdrawn = int(time.time()), load_withdrawals(folder / settings.withdrawn)
+    if withdrawn.bars(user):
+        raise InvalidInput(f"{user} is barred; quarkparsec withdraw-token --unbar ends that")
     # A withdrawal covers its whole second, and this token comes after it.
-    issued_s = max(now_s, load_withdrawals(folder / settings.withdrawn).users.get(user, 0) + 1)
+    issued_s = max(now_s, withdrawn.users.get(user, 0) + 1)
     claims = {
         "sub": user,
         "permissions": list(permissions),

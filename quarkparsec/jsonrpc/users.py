@@ -28,6 +28,9 @@ USER_CHARACTERS_MAX: Final = 256
 ISSUED_AHEAD_S_MAX: Final = 5
 """How far an issuer's clock may be ahead. A token that is dated later would escape the withdrawal of its user."""
 
+BARRED_UNTIL_S: Final = 999_999_999_999
+"""A withdrawal until this time bars its user. It is the latest that a line can name, so earlier releases obey it."""
+
 _FOR_FOLLOWERS: Final = frozenset(
     ("debug_getRawHeader", "debug_getRawBlock", "debug_getRawReceipts")
 )
@@ -67,6 +70,8 @@ class Grant(NamedTuple):
             return "the token has expired"
         if now_s < self.begins_s:
             return "the token isn't valid yet"
+        if withdrawn.bars(self.user):
+            return "the token's user is barred"
         until_s = withdrawn.users.get(self.user)
         is_covered = until_s is not None and self.issued_s < until_s + 1  # iat may have a fraction
         if self.token_id in withdrawn.tokens or is_covered:
@@ -84,6 +89,10 @@ class Withdrawals(NamedTuple):
     """The ids of single tokens."""
     users: Mapping[str, int] = {}
     """For some users, the time until which all tokens that they were issued are withdrawn."""
+
+    def bars(self, user: str) -> bool:
+        """Whether all of a user's tokens are refused, whatever their dates."""
+        return self.users.get(user) == BARRED_UNTIL_S
 
 
 class Caller(NamedTuple):

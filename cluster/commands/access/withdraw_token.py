@@ -6,6 +6,8 @@ import fcntl
 import os
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -22,8 +24,10 @@ from cluster.local.directory.layout import DataDirectory
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.users import (
+    BARRED_UNTIL_S,
     ISSUED_AHEAD_S_MAX,
     check_user_name,
+    parse_withdrawals,
     token_withdrawal,
     user_withdrawal,
 )
@@ -38,30 +42,42 @@ from quarkparsec.jsonrpc.users import (
     metavar="DATE",
     help="With --user: also those that a wrong clock has dated up to this time in UTC, such as 2030-01-31T12:00:00.",
 )
+@click.option(
+    "--bar/--unbar",
+    "bars",
+    default=None,
+    help="With --user: also refuse all later tokens, whatever their dates, or stop doing so.",
+)
 @data_dir_option
-def main(token: str | None, user: str | None, until: datetime | None, data_dir: Path) -> None:
+def main(
+    token: str | None, user: str | None, until: datetime | None, bars: bool | None, data_dir: Path
+) -> None:
     """Withdraw TOKEN, or all tokens of a user. With - as TOKEN, it is read from standard input.
 
     Within a second, the gateways of this host refuse it, and close its WebSockets. Run this on every host.
     """
     if (token is None) == (user is None):
         raise click.UsageError("name either a TOKEN or a --user")
-    if until and user is None:
-        raise click.UsageError("--until belongs to --user")
+    if user is None and (until or bars is not None):
+        option = "--until" if until else "--bar" if bars else "--unbar"
+        raise click.UsageError(f"{option} belongs to --user")
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     config = load_config(directory.config)
     settings = config.authentication or Authentication()
     listed = directory.path / settings.withdrawn
-    withdrawn = load_withdrawals(listed)
+    was_barred = load_withdrawals(listed).bars(user or "")
     # Another issuer's valid tokens may be dated a little ahead.
     ahead_s = ISSUED_AHEAD_S_MAX if user and settings.public_key else 0
     if user is not None:
         check_user_name(user)
         asked_s = int(until.replace(tzinfo=UTC).timestamp()) if until else 0
-        # A token that follows a withdrawal at once is dated a second ahead.
-        until_s = max(int(time.time()) + ahead_s, asked_s, withdrawn.users.get(user, 0) + 1)
-        line, done = user_withdrawal(user, until_s), f"All tokens that {user} has so far are"
+        with _edited(listed) as lines:
+            _withdraw_user(lines, user, max(int(time.time()) + ahead_s, asked_s), bars=bars)
+        is_barred = was_barred if bars is None else bars
+        done = (
+            f"All tokens that {user} has {'or gets before --unbar' if is_barred else 'so far'} are"
+        )
     else:
         text = _standard_input() if token == "-" else token  # noqa: S105 - no secret
         try:
@@ -69,8 +85,9 @@ def main(token: str | None, user: str | None, until: datetime | None, data_dir: 
             grant = verify((text or "").strip(), issuers)
         except InvalidInput as error:
             raise InvalidInput(f"{error}; nothing was withdrawn") from error
-        line, done = token_withdrawal(grant.token_id), f"This token of {grant.user} is"
-    _add_line(listed, line)
+        with _edited(listed) as lines:
+            lines.append(token_withdrawal(grant.token_id).encode())
+        done = f"This token of {grant.user} is"
     time.sleep(ahead_s)  # so that a token which is issued after this command counts as a later one
     click.echo(f"{done} withdrawn.")
     if not config.authentication:
@@ -84,17 +101,26 @@ def _standard_input() -> str:
     return plain_text(given).decode("latin-1")
 
 
-def _add_line(path: Path, line: str) -> None:
-    """Commands that run at the same time lose no line."""
+def _withdraw_user(lines: list[bytes], user: str, until_s: int, *, bars: bool | None) -> None:
+    """Add a user's withdrawal to the list. `bars` is None to leave a bar as it is."""
+    bar = user_withdrawal(user, BARRED_UNTIL_S).encode()
+    others = [line for line in lines if line.strip() != bar]
+    is_barred = len(others) < len(lines) if bars is None else bars
+    # A token that follows a withdrawal at once is dated a second ahead.
+    until_s = max(until_s, parse_withdrawals(b"\n".join(others)).users.get(user, 0) + 1)
+    lines[:] = [*others, user_withdrawal(user, until_s).encode(), *[bar] * is_barred]
+
+
+@contextmanager
+def _edited(path: Path) -> Iterator[list[bytes]]:
+    """Yield a file's lines, and write them back. Commands that run at the same time lose no line."""
     folder = os.open(path.parent, os.O_RDONLY)
     try:
         fcntl.flock(folder, fcntl.LOCK_EX)
-        before = (
-            plain_text(bounded.read_file(path, bounded.WITHDRAWALS)).rstrip()
-            if path.exists()
-            else b""
-        )
-        after = (before + f"\n{line}\n".encode()).lstrip()
+        before = bounded.read_file(path, bounded.WITHDRAWALS) if path.exists() else b""
+        lines = plain_text(before).strip().splitlines()
+        yield lines
+        after = b"".join(line + b"\n" for line in lines)
         if len(after) > bounded.WITHDRAWALS.bytes_max:  # gateways would ignore the file
             raise InvalidInput(f"{path} is full; delete the lines of tokens that have expired")
         write_file(path, after)

@@ -132,3 +132,20 @@ def test_a_load_test_makes_its_own_token_from_the_data_directory(directory, comm
 
     monkeypatch.setattr("cluster.commands.loadtest.command.run", show_url)
     assert identify(directory, command("loadtest", status=2).split("/")[-2]).grant
+
+
+def test_a_barred_user_stays_out_whatever_a_token_is_dated(directory, command, monkeypatch):
+    def token_at(now_s, user="ann"):
+        monkeypatch.setattr(time, "time", lambda: now_s)
+        return command("new-token", user)
+
+    ahead, other = token_at(1_600), token_at(1_000, "bob")
+    command("withdraw-token", "--user", "ann", "--bar")
+    assert "before --unbar" in command("withdraw-token", "--user", "ann")
+    monkeypatch.setattr(time, "time", lambda: 2_000)
+    assert identify(directory, ahead).fault == "the token's user is barred"
+    assert identify(directory, other).grant
+    assert "ann is barred" in command("new-token", "ann", status=2)
+    command("withdraw-token", "--user", "ann", "--unbar")
+    assert identify(directory, ahead).fault == "the token was withdrawn"
+    assert identify(directory, token_at(2_000)).grant
