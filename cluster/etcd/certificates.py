@@ -2,7 +2,8 @@
 
 A cluster has one authority, whose key every host has. Its own certificate names the first hosts, and serves their
 members and all masters. etcd checks the address of each peer, so a member on a later host gets a certificate of its
-own from that authority. The running members trust it without any change.
+own from that authority. So does a member whose packets leave from another address than the one at which it listens.
+The running members trust such a certificate without any change.
 
 No certificate has a common name: beside a password, etcd accepts none that has.
 """
@@ -41,29 +42,31 @@ def create_authority(folder: Path, hosts: Sequence[str]) -> None:
     write_file(folder / AUTHORITY, _signed(draft, key))
 
 
-def certify(folder: Path, host: str) -> tuple[str, str]:
+def certify(folder: Path, host: str, sources: Sequence[str] = ()) -> tuple[str, str]:
     """The files with the certificate and the key of a host's member. Writes them if they are missing.
 
-    Raises InvalidInput, OSError.
+    `sources`: further addresses that the certificate must name. Raises InvalidInput, OSError.
     """
-    own = f"etcd/member-{host}.pem"
+    own, wanted = f"etcd/member-{host}.pem", set(map(certified_name, (host, *sources)))
     try:
         authority = x509.load_pem_x509_certificate(
             bounded.read_file(folder / AUTHORITY, bounded.PEM)
         )
-        named = authority.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        named = _names_in(authority)
         signer = serialization.load_pem_private_key(
             bounded.read_file(folder / AUTHORITY_KEY, bounded.PEM), None
         )
     except (ValueError, TypeError, x509.ExtensionNotFound) as error:
         raise InvalidInput(f"{folder / AUTHORITY} or its key is damaged: {error}") from error
-    if certified_name(host) in named:
+    if wanted <= named:
         return AUTHORITY, AUTHORITY_KEY
     if not isinstance(signer, ec.EllipticCurvePrivateKey):
         raise InvalidInput(f"{folder / AUTHORITY_KEY} isn't a key of quarkparsec new-cluster")
-    if not (folder / own).exists():
+    if not wanted <= _names_in_file(folder / own):
         key = ec.generate_private_key(ec.SECP256R1())
-        draft = _draft(x509.Name([_ORGANIZATION, _MEMBER]), authority.subject, key, [host])
+        draft = _draft(
+            x509.Name([_ORGANIZATION, _MEMBER]), authority.subject, key, [host, *sources]
+        )
         write_file(folder / own, _signed(draft, signer) + _private(key), private=True)
     return own, own
 
@@ -76,6 +79,17 @@ def certified_name(host: str) -> x509.GeneralName:
         if not _HOST_NAME.fullmatch(host):
             raise InvalidInput(f"{host!r} is neither an IP address nor a host's name") from None
         return x509.DNSName(host)
+
+
+def _names_in(certificate: x509.Certificate) -> set[x509.GeneralName]:
+    return set(certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value)
+
+
+def _names_in_file(path: Path) -> set[x509.GeneralName]:
+    try:
+        return _names_in(x509.load_pem_x509_certificate(path.read_bytes()))
+    except (FileNotFoundError, ValueError, x509.ExtensionNotFound):
+        return set()
 
 
 def _draft(

@@ -12,13 +12,14 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, NoReturn
 
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig, load_config
 from cluster.disk.durable import write_file
-from cluster.etcd.certificates import AUTHORITY, certify
+from cluster.etcd.certificates import AUTHORITY, AUTHORITY_KEY, certify
 from cluster.etcd.joining import join, remove
 from cluster.limits import REPORT_MS
 from cluster.local.directory.etcd_member import (
@@ -29,6 +30,7 @@ from cluster.local.directory.etcd_member import (
 )
 from cluster.local.directory.hosts import (
     address_of,
+    address_towards,
     answers,
     etcd_members_here,
     etcd_of_hosts,
@@ -81,6 +83,11 @@ class EtcdMember:
         return self._data_dir / (HOST_FOLDER if is_alone else self.name)
 
     @property
+    def configuration(self) -> Path:
+        """The file with which an operator starts the member."""
+        return self._data_dir / f"etcd/{self.endpoint.host}.yml"
+
+    @property
     def access(self) -> Access:
         """How to reach all members. Raises InvalidInput."""
         if self._is_on_host:
@@ -118,7 +125,7 @@ class EtcdMember:
             raise Unavailable(f"the host {self.endpoint.host} is unknown")
         is_lost = not (has_data(self.folder) or (self.folder / NEW_MARK).exists())
         options = self._options(self.folder, address, self.join() if is_lost else None)
-        for option, value in self._tls(self._data_dir).items():
+        for option, value in self._tls(self._data_dir, self._sources()).items():
             options |= {option: value, f"peer-{option}": value}
         return [f"--{option}={value}" for option, value in options.items()]
 
@@ -128,14 +135,35 @@ class EtcdMember:
         address = address_of(self.endpoint.host) or "0.0.0.0"  # noqa: S104 - it asks for certificates
         options = self._options(HOST_FOLDER, address, joined)
         lines = [f"{name}: {value}" for name, value in options.items()]
+        # A new cluster's files go into its bundle, which has no certificates of members.
+        tls = self._tls(Path(), () if joined is None else self._sources())
         for side in ("client", "peer"):
             lines.append(f"{side}-transport-security:")
-            lines += (f"  {name}: {value}" for name, value in self._tls(Path()).items())
-        path = self._data_dir / f"etcd/{self.endpoint.host}.yml"
-        write_file(path, "".join(f"{line}\n" for line in lines).encode())
-        return path
+            lines += (f"  {name}: {value}" for name, value in tls.items())
+        write_file(self.configuration, "".join(f"{line}\n" for line in lines).encode())
+        return self.configuration
+
+    def certify_sources(self) -> bool:
+        """Give the operator's file a certificate that the other members accept. Returns whether that changes it."""
+        if not ((sources := self._sources()) and self.configuration.exists()):
+            return False
+        certificate, key = certify(self._data_dir, self.endpoint.host, sources)
+        before = self.configuration.read_text()
+        text = before.replace(f" cert-file: {AUTHORITY}\n", f" cert-file: {certificate}\n")
+        text = text.replace(f" key-file: {AUTHORITY_KEY}\n", f" key-file: {key}\n")
+        if text != before:
+            write_file(self.configuration, text.encode())
+        return text != before
 
     # --- within
+
+    def _sources(self) -> list[str]:
+        """Return the addresses, besides the member's own, from which this machine reaches the other members."""
+        sources = set()
+        for peer in {*self._config.endpoints} - {self.endpoint}:
+            with suppress(OSError):  # a lost host may have neither an address nor a route
+                sources.add(address_towards(address_of(peer.host) or peer.host))
+        return sorted(sources - {address_of(self.endpoint.host)})
 
     def _options(
         self, folder: Path, address: str, joined: Mapping[str, str] | None
@@ -163,10 +191,10 @@ class EtcdMember:
             **_SETTINGS,
         }
 
-    def _tls(self, folder: Path) -> dict[str, str]:
+    def _tls(self, folder: Path, sources: Sequence[str]) -> dict[str, str]:
         if not self._is_on_host:
             return {}
-        certificate, key = certify(self._data_dir, self.endpoint.host)
+        certificate, key = certify(self._data_dir, self.endpoint.host, sources)
         files = {"trusted-ca-file": AUTHORITY, "cert-file": certificate, "key-file": key}
         paths = {option: str(folder / name) for option, name in files.items()}
         return {"client-cert-auth": "true", **paths}

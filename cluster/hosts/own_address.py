@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import socket
-
 from cluster.bus.address_book import hosts_of
 from cluster.configuration.cluster_file import ALL_ADDRESSES, ClusterConfig
 from cluster.etcd.certificates import certified_name
-from cluster.local.directory.hosts import address_of, is_ours
+from cluster.local.directory.hosts import address_of, address_towards, is_ours
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import is_loopback
 
@@ -20,18 +18,10 @@ def processes_here(config: ClusterConfig) -> dict[str, str]:
 def own_address(config: ClusterConfig, wanted: str | None) -> str:
     """The `wanted` address, or the one from which this machine reaches the hosts. Raises InvalidInput, OSError."""
     hosts = hosts_of(config).values()
-    own = wanted or _address_towards(next(filter(address_of, hosts), config.masters[0].host))
+    own = wanted or address_towards(next(filter(address_of, hosts), config.masters[0].host))
     certified_name(own)
     if not is_ours(own) or own in ALL_ADDRESSES:
         raise InvalidInput(f"{own} is not an address of this machine; choose another --host")
     if is_loopback(own) and not all(map(is_loopback, hosts)):
         raise InvalidInput(f"the other hosts can't reach {own}; choose another --host")
     return own
-
-
-def _address_towards(host: str) -> str:
-    """The address from which this machine reaches a host. No packet is sent."""
-    family, kind, _, _, address = socket.getaddrinfo(host, 1, type=socket.SOCK_DGRAM)[0]
-    with socket.socket(family, kind) as probe:
-        probe.connect(address)
-        return str(probe.getsockname()[0])

@@ -132,6 +132,18 @@ def warn_of_taken_ports(console: Console, members: Sequence[EtcdMember]) -> None
                 )
 
 
+def certify_for_operator(console: Console, members: Sequence[EtcdMember]) -> None:
+    """Mend the files of members that the operator runs, if the others would refuse their packets' address."""
+    for member in members:
+        if member.certify_sources():
+            console.print(
+                f"Warning: this machine reaches the others from another address than {member.endpoint.host}, "
+                f"so {member.configuration} names a new certificate now. Restart etcd",
+                style="yellow",
+                markup=False,
+            )
+
+
 async def until_protected(console: Console, members: Sequence[EtcdMember]) -> None:
     """Wait until a new etcd has a majority, and give it its password. Raises Rejected if it has another one."""
     marks = [path for each in members if (path := each.folder / NEW_MARK).exists()]

@@ -139,6 +139,7 @@ def main(
             )
         else:
             own_etcd.leave_to_operator(directory, rollback, is_wanted=declines_etcd)
+            own_etcd.certify_for_operator(console, own_etcd.own_members(directory, config))
         rollback.watch_folders(directory.logs)
         rollback.watch_folders(directory.run)
         directory.make_folders()

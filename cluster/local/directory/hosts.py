@@ -9,6 +9,9 @@ from __future__ import annotations
 import errno
 import socket
 from collections.abc import Sequence
+from contextlib import suppress
+from ipaddress import ip_address
+from pathlib import Path
 from typing import Final
 
 from cluster.configuration.cluster_file import (
@@ -128,7 +131,7 @@ def loopback_names(config: ClusterConfig) -> list[str]:
 
 
 def is_ours(host: str) -> bool:
-    """Whether a server on this machine can listen at an address."""
+    """Whether an address belongs to this machine, so that a server here can be reached at it."""
     try:
         found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
@@ -141,4 +144,34 @@ def is_ours(host: str) -> bool:
             if error.errno != errno.EADDRNOTAVAIL:
                 raise
             return False
-    return True
+    # Otherwise binding is the better test: it also knows addresses that only a local route gives to this machine.
+    return not _binds_any_address(family) or _is_on_an_interface(family, str(address[0]))
+
+
+def address_towards(host: str) -> str:
+    """Return the address from which this machine reaches a host. No packet is sent. Raises OSError."""
+    family, kind, _, _, address = socket.getaddrinfo(host, 1, type=socket.SOCK_DGRAM)[0]
+    with socket.socket(family, kind) as probe:
+        probe.connect(address)
+        return str(probe.getsockname()[0])
+
+
+def _binds_any_address(family: int) -> bool:
+    """Whether Linux lets servers listen at other machines' addresses, as proxies with a floating address need."""
+    version = "ipv6" if family == socket.AF_INET6 else "ipv4"
+    with suppress(OSError):
+        return Path(f"/proc/sys/net/{version}/ip_nonlocal_bind").read_text().strip() != "0"
+    return False
+
+
+def _is_on_an_interface(family: int, address: str) -> bool:
+    import psutil
+
+    wanted = ip_address(address.partition("%")[0])
+    assigned = {
+        ip_address(entry.address.partition("%")[0])
+        for entries in psutil.net_if_addrs().values()
+        for entry in entries
+        if entry.family == family
+    }
+    return wanted.is_loopback or wanted.is_unspecified or wanted in assigned

@@ -6,6 +6,7 @@ import socket
 import pytest
 import yaml
 from click.testing import CliRunner
+from cryptography import x509
 
 from cluster.commands.entry import main
 from cluster.configuration.cluster_file import load_config
@@ -29,6 +30,7 @@ def names(monkeypatch):
 
     monkeypatch.setattr(socket, "getaddrinfo", look_up)
     monkeypatch.setattr(member, "etcd_members_here", lambda _: ["etcd-0"])
+    monkeypatch.setattr(member, "address_towards", lambda _: known["node-a"][0])
     return known
 
 
@@ -86,3 +88,27 @@ def test_etcd_gets_no_proxy_and_no_settings_from_the_environment(folder, monkeyp
     for name in withheld | kept:
         monkeypatch.setenv(name, "1")
     assert start(folder, monkeypatch)[1].keys() & (withheld | kept) == kept
+
+
+def certified(path):
+    certificate = x509.load_pem_x509_certificate(path.read_bytes())
+    names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    return {str(name.value) for name in names}
+
+
+def test_a_members_certificate_names_the_address_from_which_its_packets_leave(folder, monkeypatch):
+    assert start(folder, monkeypatch)[0]["peer-cert-file"] == str(folder / "etcd/cert.pem")
+    for source in ("127.0.0.7", "127.0.0.8"):
+        monkeypatch.setattr(member, "address_towards", lambda _, source=source: source)
+        flags, _ = start(folder, monkeypatch)
+        assert certified(folder / flags["peer-cert-file"]) == {"node-a", source}
+
+
+def test_an_operators_file_gets_such_a_certificate_once(folder, monkeypatch):
+    own = member.EtcdMember(folder, load_config(folder / "cluster.json").etcd, "etcd-0")
+    assert not own.certify_sources()
+    monkeypatch.setattr(member, "address_towards", lambda _: "127.0.0.7")
+    assert [own.certify_sources(), own.certify_sources()] == [True, False]
+    files = yaml.safe_load(own.configuration.read_text())["peer-transport-security"]
+    assert certified(folder / files["cert-file"]) == {"node-a", "127.0.0.7"}
+    assert (files["key-file"], files["trusted-ca-file"]) == (files["cert-file"], "etcd/cert.pem")

@@ -9,7 +9,7 @@ import pytest
 
 from cluster.configuration.cluster_file import ClusterConfig, MasterConfig, save_config
 from cluster.local.directory.first_keys import first_keys
-from cluster.local.directory.hosts import config_of_hosts, names_here
+from cluster.local.directory.hosts import config_of_hosts, is_ours, names_here
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from cluster.local.directory.shape import RpcPorts
@@ -40,6 +40,14 @@ def test_a_host_runs_the_processes_with_its_address() -> None:
         with network.on(4):
             assert names_here(config()) == {"slave-3", "gateway-3"}
         assert names_here(config()) == set()
+
+
+def test_a_host_that_may_bind_any_address_still_knows_its_own() -> None:
+    with Network(2) as network, network.on(2):
+        for setting in Path("/proc/sys/net").glob("ipv?/ip_nonlocal_bind"):
+            setting.write_text("1")
+        assert names_here(config()) == {"master-1", "slave-1", "gateway-1"}
+        assert all(map(is_ours, ("127.0.0.9", "0.0.0.0")))  # noqa: S104 - nothing listens here
 
 
 def test_an_unknown_host_name_is_refused() -> None:
