@@ -20,7 +20,7 @@ x-container: &container
 services:
   node:
     <<: *container
-    command: [run-host, --etcd]
+    command: [run-host, --etcd, --bundle, cluster.tgz] # it keeps that file in the volume up to date
     healthcheck:
       test: for scheme in http https; do curl -sS --fail-with-body --insecure --noproxy '*' $$scheme://${ADDRESS:?set it to this host's address}:8545/health && exit 0; done; exit 1
 

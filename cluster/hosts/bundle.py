@@ -74,7 +74,12 @@ def repack(directory: DataDirectory, path: Path) -> None:
 
 
 def unpack(path: Path, directory: DataDirectory, rollback: Rollback) -> None:
-    """Fill a data directory, unless it has this cluster already. Raises InvalidInput, Rejected, OSError."""
+    """Fill a data directory, unless it has this cluster already. Raises InvalidInput, Rejected, OSError.
+
+    A directory with a cluster needs no bundle: `repack` writes a missing one.
+    """
+    if directory.config.exists() and not path.exists():
+        return
     files = _read(path)
     if directory.config.exists():
         if not _is_of_cluster(files[directory.secret.name], directory):

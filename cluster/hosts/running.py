@@ -122,7 +122,13 @@ async def _follow_roster(
     console: Console, host: Host, of_etcd: Watchdog, of_others: Watchdog
 ) -> None:
     """Keep this host's files and processes up to date, until it is retired. Raises Rejected if it is replaced."""
-    if host.roster.history or host.config.host_changes or former_marks(host.directory.path):
+    is_missing = host.bundle is not None and not host.bundle.exists()
+    if (
+        is_missing
+        or host.roster.history
+        or host.config.host_changes
+        or former_marks(host.directory.path)
+    ):
         await _repack(console, host)  # these may have changed while this host was off
     staying = host.names - {each.name for each in host.config.masters}
     before = hosts_of(host.config)
@@ -165,7 +171,9 @@ async def _repack(console: Console, host: Host) -> None:
         if host.bundle is not None:
             await asyncio.to_thread(repack, host.directory, host.bundle)
     except OSError as error:
-        warning = f"Warning: {host.bundle} keeps a former address or secret: {error.strerror}"
+        warning = (
+            f"Warning: {host.bundle} lacks the present addresses and secrets: {error.strerror}"
+        )
         console.print(warning, style="yellow", markup=False)
 
 

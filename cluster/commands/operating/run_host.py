@@ -45,7 +45,7 @@ from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
     "--bundle",
     type=UserPath(),
     help="File from quarkparsec new-cluster --bundle. The first start unpacks it into the data directory. "
-    "When hosts or secrets change, the file gets the new ones.",
+    "When hosts or secrets change, the file gets the new ones. A later start writes it if it is missing.",
 )
 @click.option(
     "--etcd/--no-etcd",

@@ -23,7 +23,7 @@ import yaml
 
 from cluster import ROOT
 from tests.needs import ROOT_USER
-from tests.patience import PATIENCE_S
+from tests.patience import PATIENCE_S, wait_for
 from tests.system.platforms import confined
 from tests.system.platforms.using import PAYEE, Run, ask, output_of, pay_and_call, wait_for_url
 
@@ -177,6 +177,7 @@ def test_compose_for_several_hosts(tmp_path: Path) -> None:
     with running(deployment, tmp_path) as node:
         use(node, LOOPBACK)
         assert node.has_mcl()
+        wait_for((tmp_path / "volume/cluster.tgz").exists, "the host keeps no bundle")
 
 
 def test_the_guides_docker_run_is_a_development_chain_at_its_published_port(
