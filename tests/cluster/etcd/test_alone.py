@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 
 from cluster.etcd.alone import copy_alone
+from cluster.etcd.wal import commit_tail
 from cluster.master.etcd import Etcd, get, put
 from tests.cluster.one_loop import make_identity
 from tests.cluster.running_etcd import ANSWER_MS, running_etcd
@@ -38,4 +39,7 @@ def test_a_power_cut_takes_no_write_that_was_confirmed(tmp_path):
 
         assert read("plain", log[:end]) != [LAST]
         assert read("whole", log[:end], with_tail=True) == [LAST]
-        assert read("torn", log[: (end - 1_024) // 512 * 512], with_tail=True) == [FIRST]
+        torn = log[: (end - 1_024) // 512 * 512]
+        assert read("torn", torn, with_tail=True) == [FIRST]
+        commit_tail(path.parent)
+        assert not any(path.read_bytes()[len(torn) :])  # etcd would ignore a mark there
