@@ -87,8 +87,8 @@ def read_stream(stream: IO[bytes], name: Path | str, kind: FileKind) -> bytes:
 def checked_path(path: Path | str, kind: FileKind) -> str:
     """Return a path for a library that reads the file itself, if the file is within its limit. Raises OSError."""
     status = Path(path).stat()
-    if not stat.S_ISREG(status.st_mode):
-        raise UnfitFile(path, "it is not a regular file")
+    if not (stat.S_ISREG(status.st_mode) or stat.S_ISFIFO(status.st_mode)):
+        raise UnfitFile(path, "it is neither a regular file nor a pipe")
     check_size(path, status.st_size, kind)
     return str(path)
 
