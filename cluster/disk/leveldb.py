@@ -48,7 +48,6 @@ from cluster.disk.range_cache import RangeCache
 from cluster.disk.recovery import recover
 from cluster.disk.short_rows import MARK, TABLES, expand, shorten
 from cluster.disk.write_log import WriteLog
-from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Damaged, DiskFault, Incompatible, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.structures.cache import share_of_room
@@ -184,12 +183,8 @@ class LevelDBStore(LevelDBReader):
                 writer.delete(key)
             else:
                 writer.put(key, shorten(value) if key.startswith(tables) else value)
-        with self._writing():
-            disk_monitor.writes_began_ms[self] = now_ms()
-            try:
-                self._log.append(writer, sync=sync)
-            finally:
-                del disk_monitor.writes_began_ms[self]
+        with self._writing(), disk_monitor.timing(self):
+            self._log.append(writer, sync=sync)
         if self._ranges is not None:
             self._ranges.follow(batch)
 

@@ -10,14 +10,14 @@ import asyncio
 import logging
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
 from cluster.disk.faults import probe
 from cluster.disk.free_space import check_room, shortage
 from cluster.limits import DISK_LOOK_MS
-from cluster.runtime.driver import now_ms
 from quarkparsec.errors import DiskFault
 from quarkparsec.root.failover.stalls import PROBE_MS, DiskWatch
 from quarkparsec.wire.health import DiskState
@@ -30,15 +30,24 @@ class DiskMonitor:
 
     def __init__(self) -> None:
         self.state = DiskState()
-        self.writes_began_ms: Final[dict[object, int]] = {}
+        self._writes_began_ms: Final[dict[object, int]] = {}
         """The start of the unfinished write of each database."""
         self._lock: Final = threading.Lock()
 
     def start(self, folder: Path, on_fault: Callable[[], None]) -> None:
         """Watch the disk of `folder` until the process ends. `on_fault` runs in a new thread when a fault begins."""
-        watch = DiskWatch(folder.name, now_ms())
+        watch = DiskWatch(folder.name, _now_ms())
         _start_thread("disk-probe", lambda: self._keep_probing(folder, watch))
         _start_thread("disk-monitor", lambda: self._keep_judging(folder, watch, on_fault))
+
+    @contextmanager
+    def timing(self, database: object) -> Iterator[None]:
+        """Watch a write to `database`, which may hang although the probes don't."""
+        self._writes_began_ms[database] = _now_ms()
+        try:
+            yield
+        finally:
+            del self._writes_began_ms[database]
 
     def hindrance(self, folder: Path) -> str:
         """Return why the disk of `folder` can't take new work, or "" if it can."""
@@ -60,25 +69,29 @@ class DiskMonitor:
     def _keep_probing(self, folder: Path, watch: DiskWatch) -> None:
         while True:
             with self._lock:
-                watch.begin_probe(began_ms := now_ms())
+                watch.begin_probe(began_ms := _now_ms())
             refusal = probe(folder)
             with self._lock:
-                watch.end_probe(now_ms(), str(refusal or ""))
-            pause_ms = DISK_LOOK_MS if refusal else began_ms + PROBE_MS - now_ms()
+                watch.end_probe(_now_ms(), str(refusal or ""))
+            pause_ms = DISK_LOOK_MS if refusal else began_ms + PROBE_MS - _now_ms()
             time.sleep(max(0, pause_ms) / 1000)
 
     def _keep_judging(self, folder: Path, watch: DiskWatch, on_fault: Callable[[], None]) -> None:
         while True:
             time.sleep(DISK_LOOK_MS / 1000)
             before = self.state.fault
-            oldest_ms = min(self.writes_began_ms.copy().values(), default=None)
+            oldest_ms = min(self._writes_began_ms.copy().values(), default=None)
             with self._lock:
-                self.state = watch.look(now_ms(), oldest_ms)
+                self.state = watch.look(_now_ms(), oldest_ms)
             if self.state.fault and not before:
                 log.error("%s; check the disk that holds %s", self.state.fault, folder)
                 _start_thread("disk-fault", on_fault)
             elif before and not self.state.fault:
                 log.info("the disk of %s takes writes again", folder.name)
+
+
+def _now_ms() -> int:
+    return time.monotonic_ns() // 1_000_000
 
 
 def _start_thread(name: str, work: Callable[[], None]) -> None:
