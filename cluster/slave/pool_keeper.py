@@ -20,7 +20,7 @@ from cluster.slave.leader_shard import LeaderShard
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import (
     Corrupt,
-    DiskFull,
+    DiskFault,
     Elsewhere,
     QuarkparsecError,
     Rejected,
@@ -104,7 +104,7 @@ class PoolKeeper:
     def take_pool(self, shard: LeaderShard, error: BaseException | None = None) -> None:
         """Keep the transactions of a shard that is being closed, perhaps because of an `error`."""
         self.take(shard.pool.waiting())
-        if isinstance(error, DiskFull | Corrupt | OSError):
+        if isinstance(error, DiskFault | Corrupt | OSError):
             self.guard.forget_crashes()
         elif error is not None and is_fault(error) and self._relapses(shard.shard_id):
             log.warning(
