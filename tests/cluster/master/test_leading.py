@@ -8,6 +8,7 @@ from cluster.bus.connection import Connection
 from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.master.leading import Master
 from cluster.slave.process import Slave
+from cluster.slave.topology_gate import TopologyGate
 from quarkparsec.root.topology import Move, Topology
 from quarkparsec.wire.epoch import FromMaster
 from quarkparsec.wire.root_queries import TopologyChanged
@@ -43,17 +44,24 @@ def watch_master(patch, faults):
 
 
 def watch_slaves(patch, faults, folder):
-    """Note a fault whenever a slave lets the bus go on while its file lacks the topology that it was sent."""
-    notice = Slave.notice
+    """Note a fault whenever a slave acts on an order while its file lacks the topology that came before."""
+    notice, step, latest, preceding = Slave.notice, Slave._step, {}, {}
 
-    def watched(slave, connection, message):
-        notice(slave, connection, message)
+    def watched_notice(slave, connection, message):
         if isinstance(message, TopologyChanged):
-            saved = load_topology(folder / slave._name / TOPOLOGY_FILE)
-            if saved != Topology.decode(message.topology):
-                faults.add(UNSAVED)
+            latest[slave] = Topology.decode(message.topology)
+        preceding[id(message)] = latest.get(slave)
+        notice(slave, connection, message)
 
-    patch.setattr(Slave, "notice", watched)
+    def watched_step(slave, message):
+        if isinstance(message, FromMaster) and (sent := preceding[id(message)]):
+            saved = load_topology(folder / slave._name / TOPOLOGY_FILE)
+            if saved != sent or slave.registry.version != sent.version:
+                faults.add(UNSAVED)
+        step(slave, message)
+
+    patch.setattr(Slave, "notice", watched_notice)
+    patch.setattr(Slave, "_step", watched_step)
 
 
 def faults_of_growth(patch, folder, plant=lambda _: None):
@@ -98,7 +106,7 @@ def the_master_sends_every_topology_late(patch):
 
 
 def the_slave_stores_the_topology_late(patch):
-    defer(patch, Slave, "follow")
+    patch.setattr(TopologyGate, "in_order", lambda _, handle_message: handle_message())
 
 
 PLANTED = {
