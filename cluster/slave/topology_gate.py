@@ -17,7 +17,6 @@ from typing import Final
 
 from cluster.disk.monitor import disk_monitor
 from cluster.limits import DISK_LOOK_MS
-from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.root.topology import Topology
 
 HELD_MESSAGES_MAX: Final = 10_000
@@ -55,6 +54,7 @@ class TopologyGate:
     def adopt(self, topology: Topology) -> None:
         """Save `topology`, and then follow it. Only a function that was given to `in_order` may call this."""
         self._saving = asyncio.create_task(self._save_and_follow(topology))
+        self._saving.add_done_callback(self._note_end)
 
     def drop_held(self) -> None:
         """Forget the messages of a master that was lost."""
@@ -69,6 +69,11 @@ class TopologyGate:
         """Wait until a slave that has gone offline may connect again."""
         self.drop_held()
         await self.until_saved()
+        while True:
+            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            if not disk_monitor.state.fault:
+                break
+        self._saving = None
         self.is_stuck.clear()
 
     def close(self) -> None:
@@ -80,15 +85,15 @@ class TopologyGate:
         while not await self._try_saving(topology):  # noqa: ASYNC110 - a disk sends no events
             await asyncio.sleep(DISK_LOOK_MS / 1000)
         self._saving = None
-        try:
-            self._follow(topology)
-            self._release_held()
-        except (InvalidInput, Rejected, OSError) as error:
-            self._go_offline(str(error))
-
-    def _release_held(self) -> None:
+        self._follow(topology)
         while self._held and self._saving is None:
             self._held.popleft()()
+
+    def _note_end(self, task: asyncio.Task[None]) -> None:
+        """After an error, begin anew with the master, as the bus does when the handler of a notice fails."""
+        if not task.cancelled() and (error := task.exception()) is not None:
+            log.info("adopting a topology has failed", exc_info=error)
+            self._go_offline(str(error))
 
     async def _try_saving(self, topology: Topology) -> bool:
         write = asyncio.get_running_loop().run_in_executor(None, self._save, topology)

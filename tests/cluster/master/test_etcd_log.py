@@ -65,7 +65,7 @@ class Scene:
 
 @pytest.fixture
 def scene(etcd: RunningEtcd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Scene]:
-    monkeypatch.setattr("cluster.master.etcd_log.ETCD_TIMEOUT_MS", ANSWER_MS)
+    monkeypatch.setattr("cluster.master.etcd.ETCD_TIMEOUT_MS", ANSWER_MS)
     with (
         closing(Etcd(etcd.access)) as client,
         closing(LevelDBStore(tmp_path / "master-0")) as database,

@@ -59,6 +59,7 @@ def test_a_slave_is_offline_until_its_disk_has_taken_the_topology(fault, monkeyp
         await until(scene.gate.is_stuck.is_set)
         assert not scene.events
         scene.disk_works.set()
+        monkeypatch.setattr(disk_monitor, "state", DiskState())
         await scene.gate.recover()
         scene.gate.in_order(partial(scene.events.append, "invite"))
         assert scene.events == ["saved a", "followed a", "invite"]
