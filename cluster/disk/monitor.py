@@ -11,7 +11,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -63,8 +63,8 @@ class DiskMonitor:
         """Pause after a failed write, and then wait until the disk of `folder` can take new work."""
         while True:
             await asyncio.sleep(DISK_LOOK_MS / 1000)
-            if not self.hindrance(folder):
-                return
+            with suppress(DiskFault):
+                return self.check_usable(folder)
 
     def _keep_probing(self, folder: Path, watch: DiskWatch) -> None:
         while True:
