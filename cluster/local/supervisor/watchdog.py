@@ -15,10 +15,11 @@ import asyncio
 import contextlib
 import io
 import sys
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Final, NamedTuple, Self
+from typing import IO, Final, NamedTuple, Self, TypeVar
 
 from rich.console import Console
 
@@ -46,6 +47,8 @@ ETCD_STOP_MS: Final = 1_000
 
 LOG_POLL_MS: Final = 250
 """How often the launcher looks for new lines in the logs of its processes."""
+
+Result = TypeVar("Result")
 
 
 class Child(NamedTuple):
@@ -174,8 +177,10 @@ class Watchdog:
                 pass_fds=port.descriptors if port else (),
                 process_group=0,  # Ctrl-C in the terminal is for the launcher alone; why no session: leveldb.py
             )
-        _write_pid(self._directory.run / f"{child.name}.pid", process.pid)
         try:
+            pid_file = self._directory.run / f"{child.name}.pid"
+            with contextlib.suppress(OSError):  # nothing depends on this file
+                await _use_disk(lambda: _write_pid(pid_file, process.pid))
             reason = await self._read_output(child, process)
             status = await process.wait()
             error = "" if log_start is None else uncaught_exception(self._log(child), log_start)
@@ -188,14 +193,8 @@ class Watchdog:
 
     async def _open_log(self, child: Child) -> IO[bytes] | None:
         """Open the log file of `child`. If its disk fails, return None, which stands for this process's stderr."""
-        thread = ThreadPoolExecutor(1, "open-log")  # it may hang for ever
-        opening = asyncio.wrap_future(thread.submit(self._log(child).open, "ab"))
-        thread.shutdown(wait=False)
-        await asyncio.wait([opening], timeout=STALL_MS / 1000)
         try:
-            if opening.done():
-                return opening.result()
-            reason = "its disk hangs"
+            return await _use_disk(lambda: self._log(child).open("ab"))
         except OSError as error:
             reason = error.strerror or str(error)
         self._warn(
@@ -234,6 +233,17 @@ class Watchdog:
         return self._directory.logs / f"{child.name}.log"
 
 
+async def _use_disk(work: Callable[[], Result]) -> Result:
+    """Run `work` in a thread of its own, which may hang for ever. Raises OSError, also if it hangs."""
+    thread = ThreadPoolExecutor(1, "launcher-disk")
+    outcome = asyncio.wrap_future(thread.submit(work))
+    thread.shutdown(wait=False)
+    await asyncio.wait([outcome], timeout=STALL_MS / 1000)
+    if not outcome.done():
+        raise TimeoutError("its disk hangs")
+    return outcome.result()
+
+
 def _new_lines(files: list[LogFile]) -> list[str]:
     return [line for file in files for line in file.follow()]
 
@@ -247,8 +257,7 @@ async def _cancel(tasks: list[asyncio.Task[None]]) -> None:
 
 def _write_pid(path: Path, pid: int) -> None:
     """Overwrite a pid file in place. So a reader never finds it emptied, and a full disk still has room for it."""
-    # Nothing depends on this file.
-    with contextlib.suppress(OSError), path.open("r+b" if path.exists() else "wb") as file:
+    with path.open("r+b" if path.exists() else "wb") as file:
         file.write(b"%d\n" % pid)
         file.truncate()
 

@@ -6,6 +6,7 @@ import asyncio
 import io
 import os
 import sys
+import threading
 import time
 from pathlib import Path
 
@@ -216,3 +217,17 @@ def test_a_child_that_crashes_is_reported_with_its_own_exception(directory: Data
         "mayfly exited with status 1: AttributeError: undefined symbol. Rest"
     )
     assert said[1].startswith("mayfly exited with status 1. Rest")
+
+
+def test_a_child_is_restarted_while_its_pid_file_hangs(directory, monkeypatch):
+    thaw, writes = threading.Event(), []
+    monkeypatch.setattr("cluster.local.supervisor.watchdog.STALL_MS", 50)
+    monkeypatch.setattr(
+        "cluster.local.supervisor.watchdog._write_pid",
+        lambda *_: writes.append(thaw.wait(PATIENCE_S)),
+    )
+    try:
+        assert len(endings(directory, "", 2, "Restarting it")) == 2
+        assert not writes
+    finally:
+        thaw.set()
