@@ -266,7 +266,7 @@ class Connection(asyncio.Protocol):
     def _explain_silence(self, paused_s: float) -> str:
         """A process that has hung itself mustn't blame its peers."""
         if paused_s > SILENCE_MS / 2000:
-            return f"this process stood still for {paused_s:.1f} s; check its host for overload and swapping"
+            return f"this process stood still for {paused_s:.1f} s; check for overload, swapping and hanging disks"
         return (
             f"disconnecting {self.peer.name}: it was silent for {SILENCE_MS} ms; "
             f"check whether it hangs, or its network is cut"

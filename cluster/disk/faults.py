@@ -5,11 +5,14 @@ from __future__ import annotations
 import errno
 import os
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from cluster.disk import bounded
 from quarkparsec.errors import DiskFault, DiskFull
 
+_MOUNTS: Final = Path("/proc/self/mountinfo")
 _FULL: Final = (errno.ENOSPC, errno.EDQUOT)
 _REFUSING: Final = (
     *(errno.EROFS, errno.EIO, errno.EACCES, errno.EPERM, errno.ENODEV, errno.ENXIO),
@@ -28,6 +31,22 @@ def disk_fault(owner: str, message: str) -> DiskFault | None:
                 return DiskFull(f"the disk of {owner} is full: {text}")
             return DiskFault(f"the disk of {owner} refuses writes: {text}")
     return None
+
+
+def refusal_of(folder: Path) -> str:
+    """Return the system's message if the file system of `folder` is read-only, or "". This writes nothing."""
+    with suppress(OSError):
+        status = folder.stat()
+        device = f" {os.major(status.st_dev)}:{os.minor(status.st_dev)} "
+        if os.statvfs(folder).f_flag & os.ST_RDONLY:
+            return os.strerror(errno.EROFS)
+        # After an error, ext4 shows only among its mount options that it has turned read-only.
+        for mount in (
+            bounded.read_file(_MOUNTS, bounded.NOTE).decode(errors="replace").splitlines()
+        ):
+            if device in mount and {"abort", "emergency_ro"} & {*mount.split()[-1].split(",")}:
+                return os.strerror(errno.EROFS)
+    return ""
 
 
 def probe(folder: Path) -> DiskFault | None:

@@ -25,6 +25,7 @@ from cluster.bus.connection import Connection, Credentials
 from cluster.bus.lease_tracker import LeaseTracker
 from cluster.bus.masters import LeadingMaster
 from cluster.bus.upkeep import tell_upkeep
+from cluster.disk.monitor import disk_monitor
 from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.limits import MASTER_RESTART_MS, ROOT_BLOCK_CACHE_MAX
 from cluster.runtime.driver import awake_or_asleep_ms, now_ms
@@ -180,7 +181,10 @@ class RootTracker:
     def head(self) -> RootBlock:
         """The last committed root block. Raises Unavailable before the first connection."""
         if self._head is None:
-            raise Unavailable("the gateway has not reached the master yet")
+            # A single master shares this process, and can't begin on a faulty disk.
+            raise Unavailable(
+                disk_monitor.state.fault or "the gateway has not reached the master yet"
+            )
         return self._head
 
     @property

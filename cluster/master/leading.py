@@ -489,11 +489,10 @@ class Master:
         if self.driver.failed.done():  # it is this master that leaves
             return
         self._meter.disconnects[name] += 1
+        led = list(self._topology.shards_of(name))
+        effect = f", and its shards {led} wait for it or for another replica" if led else ""
         log.warning(
-            "%s disconnected, and its shards %s wait for it or for another replica; "
-            "unless it returns, read its log and restart it",
-            name,
-            list(self._topology.shards_of(name)),
+            "%s disconnected%s; unless it returns, read its log and restart it", name, effect
         )
 
     def _report_exclusion(self, effect: Excluded) -> None:

@@ -40,6 +40,8 @@ class LogWriter(logging.Handler):
         self._write_began_s: float | None = None
         self._error = ""
         self._dropped = 0
+        self._is_torn = False
+        """Whether a full disk has taken only the beginning of the last line."""
 
     @property
     def fault(self) -> str:
@@ -109,8 +111,10 @@ class LogWriter(logging.Handler):
 
     def _write(self, line: bytes) -> None:
         # Python's own stream has a lock, which a hanging write would hold for ever.
-        while line:
-            line = line[os.write(self._descriptor, line) :]
+        rest = b"\n" + line if line and self._is_torn else line
+        while rest:
+            rest = rest[os.write(self._descriptor, rest) :]
+            self._is_torn = bool(rest)
 
 
 log_writer: Final = LogWriter(2)

@@ -13,7 +13,7 @@ _MESSAGES: Final = {
     errno.EDQUOT: "your disk quota is used up; free some space or use another disk",
     errno.EACCES: "permission denied; choose another path or change its permissions",
     errno.EPERM: "permission denied; choose another path or change its permissions",
-    errno.EROFS: "the file system is read-only; choose another path",
+    errno.EROFS: "the file system is read-only; check its disk and mount it for writing, or choose another path",
     errno.ENOTDIR: "part of this path is a file, not a folder; choose another path",
     errno.EEXIST: "this file already exists; choose another name",
     errno.EISDIR: "this is a folder; choose another name",

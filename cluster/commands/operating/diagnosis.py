@@ -379,9 +379,7 @@ def _absences(view: View, now_s: float) -> Iterator[str]:
     for process in away:
         remedy = "" if _has_hosts(view) else " Start it again, unless the launcher does."
         if remedy and process["kind"] == "etcd":
-            remedy += (
-                f" If its data is damaged, delete the folder {process['name']}: it gets a copy."
-            )
+            remedy += f" Check its disk. If its data is damaged, delete the folder {process['name']}: it gets a copy."
         yield _absence(view, process, now_s) + remedy
     if away and _has_hosts(view) and not view.get("cutOff"):
         yield (

@@ -85,6 +85,7 @@ def _survival(view: View) -> Iterator[Text]:
     if not (survives := view.get("survives")):
         if view["trouble"]:
             yield Text(f"{survival_text(0, None)}.", "red")
+            yield Text("The chain has stopped, so the tables may be out of date.", "dim")
         return
     hosts, zones = int(survives["hosts"], 16), survives["zones"] and int(survives["zones"], 16)
     text = survival_text(hosts, zones)

@@ -24,6 +24,7 @@ from cluster.command_line.options import DATA_DIR, Url, data_dir_option
 from cluster.commands.operating.diagnosis import diagnose, warnings, weigh
 from cluster.commands.operating.overview import overview
 from cluster.configuration.cluster_file import load_config
+from cluster.disk.faults import refusal_of
 from cluster.disk.free_space import shortage
 from cluster.limits import MASTER_RESTART_MS
 from cluster.local.directory.layout import DataDirectory
@@ -149,7 +150,9 @@ async def _read_load(gateway: RpcClient) -> Any:
 def _if_silent(urls: Sequence[str], data_dir: Path | None) -> str:
     """What to do if no gateway answers."""
     if data_dir and data_dir.exists() and shortage(data_dir):
-        return f"The disk of {data_dir} is full: make room, and start the cluster again"
+        return f"The disk of {data_dir} is full: make room, and start the cluster again unless it still runs"
+    if data_dir and (refusal := refusal_of(data_dir)):
+        return f"The disk of {data_dir} refuses writes: {refusal}. Mend that first"
     is_local = all(is_loopback(urlsplit(url).hostname or "") for url in urls)
     return _IF_SILENT if is_local else _IF_REMOTE
 

@@ -8,6 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from cluster.commands.operating import status
+from cluster.disk.faults import probe, refusal_of
 from tests.patience import wait_for
 from tests.system.faults.disk_image import mounted_image
 from tests.system.faults.rounds import PROBERS, Rounds
@@ -105,3 +106,11 @@ def test_without_replicas_the_other_shards_go_on_beside_a_hanging_disk(tmp_path,
             until_status_says(cluster, "the disk of slave-1 hangs", "the disk of the log hangs")
             pay(rpc, probers["slave-0"], probers["slave-0"].address, 1)
         until_status_says(cluster, "Everything works")
+
+
+@pytest.mark.parametrize("option", ["ro", "abort"])
+def test_a_read_only_disk_is_recognised_without_a_write(disk, option):
+    assert not refusal_of(disk.path)
+    subprocess.run(["mount", "-o", f"remount,errors=remount-ro,{option}", disk.path], check=False)
+    assert refusal_of(disk.path) == "Read-only file system"
+    assert "refuses writes" in str(probe(disk.path))

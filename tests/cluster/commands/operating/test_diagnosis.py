@@ -249,7 +249,10 @@ def test_the_advice_for_what_is_away_fits_one_machine_or_several():
     one, several = cluster(), on_hosts()
     for view in (one, several):
         view["processes"].append(process("etcd", "etcd-1", 5))
-    assert "unless the launcher does. If its data is damaged, delete" in diagnose(one, NOW_S)[0]
+    assert (
+        "unless the launcher does. Check its disk. If its data is damaged, delete"
+        in diagnose(one, NOW_S)[0]
+    )
     said = " ".join(diagnose(several, NOW_S))
     assert all(each in said for each in ("quarkparsec run-host", "run-host --replace"))
     assert not any(each in said for each in ("launcher", "delete"))
