@@ -71,6 +71,8 @@ def main(
     ahead_s = ISSUED_AHEAD_S_MAX if user and settings.public_key else 0
     if user is not None:
         check_user_name(user)
+        if bars is False and not was_barred:
+            raise InvalidInput(f"{user} isn't barred on this host; nothing was withdrawn")
         asked_s = int(until.replace(tzinfo=UTC).timestamp()) if until else 0
         with _edited(listed) as lines:
             _withdraw_user(lines, user, max(int(time.time()) + ahead_s, asked_s), bars=bars)
@@ -90,6 +92,8 @@ def main(
         done = f"This token of {grant.user} is"
     time.sleep(ahead_s)  # so that a token which is issued after this command counts as a later one
     click.echo(f"{done} withdrawn.")
+    if bars is False:
+        click.echo(f"{user} is no longer barred, and can be given new tokens.")
     if not config.authentication:
         click.echo("Warning: this cluster asks for no token, so everybody may use it", err=True)
     if others := other_hosts(config):

@@ -146,6 +146,12 @@ def test_a_barred_user_stays_out_whatever_a_token_is_dated(directory, command, m
     assert identify(directory, ahead).fault == "the token's user is barred"
     assert identify(directory, other).grant
     assert "ann is barred" in command("new-token", "ann", status=2)
-    command("withdraw-token", "--user", "ann", "--unbar")
+    assert "no longer barred" in command("withdraw-token", "--user", "ann", "--unbar")
     assert identify(directory, ahead).fault == "the token was withdrawn"
     assert identify(directory, token_at(2_000)).grant
+
+
+def test_unbarring_a_user_who_is_not_barred_withdraws_nothing(directory, command):
+    token = command("new-token", "ann")
+    assert "ann isn't barred" in command("withdraw-token", "--user", "ann", "--unbar", status=2)
+    assert identify(directory, token).grant
