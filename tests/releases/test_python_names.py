@@ -176,6 +176,8 @@ def test_a_new_optional_argument_breaks_nothing(monkeypatch):
 def test_both_spellings_of_what_release_0_10_0_renamed_work():
     fields, items = Fields({"a": 1}), [b"\1", b"\2"]
     assert fields.members == fields.entries == {"a": 1}
+    fields.members = {"a": 2}
+    assert fields.get("a", int) == 2
     for name in ("encoded_items", "encoded_members"):
         assert rlp.encode_sequence(**{name: items}) == b"\xc2\1\2"
         assert rlp.encode_sequence(**{name: []}) == b"\xc0"

@@ -87,13 +87,17 @@ class Fields:
     def __init__(self, value: object, path: str = "") -> None:
         if not isinstance(value, dict):
             raise InvalidInput(f"genesis: {path}: expected an object, got {shown(value)}")
-        self.entries: Final[dict[str, Any]] = value
+        self.entries: dict[str, Any] = value
         self.path: Final = path
 
     @property
     def members(self) -> dict[str, Any]:
         """An older name of `entries`, which programs may use."""
         return self.entries
+
+    @members.setter
+    def members(self, entries: dict[str, Any]) -> None:
+        self.entries = entries
 
     def get(self, name: str, read: Callable[[Any], T], default: T = _REQUIRED) -> T:
         """Read a field. Null counts as missing."""
