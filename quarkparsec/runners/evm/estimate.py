@@ -2,10 +2,13 @@
 
 **The rule: with its estimate, a transaction does everything that it always does with plenty of gas.**
 
-*Plenty* is the highest limit that the transaction could get. But the sender doesn't buy that gas, because a wallet
-would then lack the ether for its payments. *Always* leaves out what differs between plentiful limits, such as a
-logged `gasleft()`, or a die that it seeds. Success alone, which geth asks for, isn't enough: a contract may go on
-when an inner call has run out of gas, or skip work when little is left.
+*Plenty* is the highest limit that the transaction could get, and that its sender can buy beside its payments.
+*Always* leaves out what differs between plentiful limits, such as a logged `gasleft()`, or a die that it seeds.
+Success alone, which geth asks for, isn't enough: a contract may go on when an inner call has run out of gas, or skip
+work when little is left.
+
+Few senders are short of ether, so the first search compares with a run that gets the highest limit for free. Only if
+no limit matches that run does a second search find out how much gas the payments leave room for.
 
 The search is geth's (eth/gasestimator). The gas that the run with plenty has used before its refunds is a lower
 bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often an upper bound at
@@ -72,7 +75,7 @@ class _Estimator:
         out_of_time: Callable[[], bool],
     ) -> None:
         self._journal, self._wanted, self._out_of_time = journal, wanted, out_of_time
-        self._highest: Final = _highest(journal, wanted, block, gas_cap)
+        self._highest = _highest(journal, wanted, block, gas_cap)
         # With one block for all runs, they share the interpreter's cache.
         self._block: Final = block if wanted.max_fee_per_gas else block._replace(base_fee=Wei(0))
         self._trials: Final[dict[tuple[int, int], Trial]] = {}
@@ -91,7 +94,13 @@ class _Estimator:
             return Gas(TRANSFER_GAS)
         spent = self._with_plenty().spent
         gas = _bisect(self.suffices, spent - 1, self._highest, _guess(spent))
-        return gas if self.suffices(gas) else self._estimate_for_tight_balance()
+        if self.suffices(gas):
+            return gas
+        if (affordable := self._highest_beside_payments()) is None:
+            return self._estimate_without_payments()
+        self._highest = affordable
+        # A call that is cut short burns its gas, so what that run has spent is no lower bound.
+        return _bisect(self.suffices, TRANSFER_GAS, affordable, _guess(self._with_plenty().spent))
 
     def suffices(self, gas_limit: int, bought: int | None = None) -> bool:
         """Whether the call does with this limit everything that it always does with plenty."""
@@ -111,11 +120,29 @@ class _Estimator:
                 return True
         return False
 
-    def _estimate_for_tight_balance(self) -> Gas:
-        """Find the exact limit for a call whose limits were all too low, or too dear for its payments.
+    def _highest_beside_payments(self) -> int | None:
+        """Find the highest limit with which the call succeeds and makes its payments, if there is one."""
+        limits = range(self._highest + 1)
+        gas = bisect_left(limits, True, key=lambda limit: self._is_too_dear(limit, limit)) - 1
+        # A contract may begin work that this limit can't finish, and skip that work with a lower one.
+        while gas >= TRANSFER_GAS and (not self.run(gas) or self._is_too_dear(gas, gas)):
+            gas -= gas // 8
+        # If no purchase could harm the run, the limit is too low to reach the payments.
+        return gas if self._is_too_dear(gas, self._highest) else None
 
-        If the sender can't afford even that limit beside the payments, estimate what the call does without them.
-        """
+    def _is_too_dear(self, gas_limit: int, bought: int) -> bool:
+        """Whether paying for `bought` gas costs a run something that the run does with free gas."""
+        if (free := self.run(gas_limit, 0)) is None:
+            return False
+        if (trial := self.run(gas_limit, bought)) is None:
+            return True
+        # Buying a single gas shows the effects that only record the sender's exact balance.
+        return trial.effects != free.effects and not _is_like(
+            trial, [free, self.run(gas_limit, 1) or free]
+        )
+
+    def _estimate_without_payments(self) -> Gas:
+        """Find the exact limit for what a call does once buying the gas has made its payments fail."""
         for _ in range(PURCHASES_MAX):
             suffices = partial(self.suffices, bought=self._bought)
             gas = bisect_left(range(self._highest), True, self._bought, key=suffices)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from random import Random
 from typing import Any
 
 import pytest
@@ -294,6 +295,35 @@ def test_a_wallet_can_buy_its_estimate_and_still_pay(gas_left_over, ending) -> N
     gas = estimate(stage, SENDER, **FEES)
     assert gas < 60_000
     stage.execute(SENDER, gas_limit=gas, **FEES)
+    assert stage.entry(PAYEE).balance
+
+
+def if_gas_exceeds(threshold: int, program: str) -> str:
+    return f"{threshold} GAS LT PC {len(assemble(program)) + 5} ADD JUMPI {program} JUMPDEST"
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_a_wallet_pays_and_does_the_optional_work_that_it_can_afford_beside(seed) -> None:
+    random = Random(seed)
+    spare = random.randrange(200_000, 2_000_000)
+    steps = [random.choice([TRYING, STRICT, "POP"])]
+    steps += [random.choice(["", "GAS 0 0 LOG1", "ORIGIN BALANCE 0 0 LOG1"])]
+    steps += [if_gas_exceeds(random.randrange(spare // 5), "7 5 SSTORE")]
+    unaffordable = [
+        if_gas_exceeds(spare + random.randrange(spare), "7 6 SSTORE"),
+        if_gas_exceeds(spare // 2, "1200000 MLOAD"),  # begins, and runs out of gas
+        calling(DEEP),
+    ]
+    stage = wallet(spare, " ".join([*steps, random.choice(unaffordable)]))
+    stage.contract(DEEP, assemble("1200000 MLOAD 0 0 LOG0"))
+    done = stage.execute(SENDER, gas_limit=estimate(stage, SENDER, **FEES), **FEES)
+    assert (done.status, stage.slot(SENDER, 5)) == (1, 7)
+    assert stage.entry(PAYEE).balance
+
+
+def test_a_wallet_makes_its_first_payment_if_no_limit_allows_the_second() -> None:
+    stage = wallet(100_000, if_gas_exceeds(4_000_000, calling(recipient(98), 70_000 * PRICE)))
+    stage.execute(SENDER, gas_limit=estimate(stage, SENDER, **FEES), **FEES)
     assert stage.entry(PAYEE).balance
 
 

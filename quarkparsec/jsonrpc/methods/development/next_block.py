@@ -61,10 +61,15 @@ async def usual_tip(dev_api: DevApi, base_fee: Wei) -> Wei:
 
 async def gas_price(dev_api: DevApi) -> str:
     """The next base fee and a priority fee, together at least the minimum gas price and the latest base fee."""
+    return quantity(await usual_price(dev_api))
+
+
+async def usual_price(dev_api: DevApi) -> int:
+    """What a wallet that follows the node's advice pays for each gas."""
     base_fee = (await dev_api.next_plan()).base_fee
     price = base_fee + await usual_tip(dev_api, base_fee)
     # A call runs in the latest block, which only takes a lower price if that is 0.
-    return quantity(price and max(price, dev_api.head().header.base_fee))
+    return price and max(price, dev_api.head().header.base_fee)
 
 
 async def max_priority_fee_per_gas(dev_api: DevApi) -> str:

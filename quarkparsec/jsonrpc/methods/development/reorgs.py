@@ -13,6 +13,7 @@ from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.scalars import parse_bytes
 from quarkparsec.jsonrpc.arguments.sending import Sending, parse_sending
+from quarkparsec.jsonrpc.estimates import is_wallet
 from quarkparsec.jsonrpc.limits import RPC_BATCH_MAX
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import parse_number
@@ -20,7 +21,6 @@ from quarkparsec.jsonrpc.methods.development.sending import (
     can_buy,
     estimate_after,
     fees_of,
-    is_wallet,
     sender_of,
     signer_of,
 )
@@ -92,7 +92,7 @@ async def _sign_all(dev_api: DevApi, kept: Epoch, pairs: Sequence[Pair]) -> list
                 share = share if can_buy(given, account, share * fee_cap) else 0
                 estimate = estimate_after(dev_api, given, kept, (tip, fee_cap))
                 gas_limit = await _gas_limit(
-                    estimate, share, may_pad=not is_wallet(given, account)
+                    estimate, share, may_pad=not is_wallet(given.call.request, account)
                 )
             raw = signer(nonce, tip, fee_cap, gas_limit)
         else:

@@ -24,8 +24,9 @@ from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import BLOCK, BlockReference, Tag, resolve_state
 from quarkparsec.jsonrpc.arguments.sending import Sending, parse_sending
 from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
+from quarkparsec.jsonrpc.estimates import estimate_regardless_of_funds, is_wallet
 from quarkparsec.jsonrpc.method import Client, Cost, Method
-from quarkparsec.jsonrpc.methods.development.next_block import usual_tip
+from quarkparsec.jsonrpc.methods.development.next_block import usual_price, usual_tip
 from quarkparsec.jsonrpc.methods.development.signing import keys
 from quarkparsec.jsonrpc.methods.eth import call, fill, state, transactions
 from quarkparsec.jsonrpc.node import DevApi
@@ -58,7 +59,9 @@ async def sign_transaction(dev_api: DevApi, sending: Sending) -> dict[str, Any]:
 async def estimate_gas(dev_api: DevApi, client: Client, *arguments: Any) -> str:
     """The lowest gas limit with which a transaction would do all its work in the next block."""
     with _out_of_gas_with_data():
-        return await call.estimate_gas(dev_api, client, *arguments)
+        return await call.estimate_gas(
+            dev_api, client, *arguments, quote_price=partial(usual_price, dev_api)
+        )
 
 
 async def fill_transaction(dev_api: DevApi, client: Client, sending: Sending) -> dict[str, Any]:
@@ -107,7 +110,7 @@ async def _complete(
         # A block of its own has room for the most gas. That saves an estimate, which costs several runs.
         gas_limit = rules_in_force(plan.rules, dev_api.first_rules).transaction_gas_limit
         can_pay = can_buy(sending, account, gas_limit * fee_cap) and not is_wallet(
-            sending, account
+            sending.call.request, account
         )
         skips = may_skip_estimate and can_pay and (await dev_api.settings()).at_once
         if not skips:
@@ -121,11 +124,6 @@ async def _complete(
 def can_buy(sending: Sending, account: Account | None, fee: int) -> bool:
     """Whether the sender can pay a fee beside the transaction's value."""
     return account is not None and fee + sending.call.request.value <= account.balance
-
-
-def is_wallet(sending: Sending, account: Account | None) -> bool:
-    """Whether code may spend the sender's ether, so that buying spare gas could make a payment fail."""
-    return bool(sending.call.request.authorizations) or (account is not None and account.has_code)
 
 
 def sender_of(sending: Sending) -> Recipient:
@@ -159,7 +157,7 @@ async def estimate_after(
     priced = free._replace(max_fee_per_gas=Wei(fee_cap), max_priority_fee_per_gas=Wei(tip))
     try:
         with _out_of_gas_with_data():
-            return await fill.estimate_regardless_of_funds(dev_api, priced, epoch)
+            return await estimate_regardless_of_funds(dev_api, priced, epoch)
     except (CallFailed, ExecutionReverted):
         with suppress(Rejected):  # only a call prints what the contract tells console.log
             await dev_api.call(free, epoch, is_next=True)

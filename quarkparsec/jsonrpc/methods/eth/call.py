@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -20,7 +20,9 @@ from quarkparsec.jsonrpc.arguments.block import (
 )
 from quarkparsec.jsonrpc.arguments.call import CallObject, parse_call
 from quarkparsec.jsonrpc.arguments.overrides import BLOCK_OVERRIDES, STATE_OVERRIDES
+from quarkparsec.jsonrpc.estimates import estimate_without_price
 from quarkparsec.jsonrpc.method import Client, Cost, Method
+from quarkparsec.jsonrpc.methods.eth.fees import quoted_price
 from quarkparsec.jsonrpc.node import CallOutcome, Node
 from quarkparsec.jsonrpc.rpc_error import SERVER_ERROR, RpcError
 from quarkparsec.jsonrpc.views.transaction import access_list_view
@@ -60,14 +62,23 @@ async def calls(
 
 
 async def estimate_gas(
-    node: Node, client: Client, wanted: CallObject, block: BlockReference, *overrides: Any
+    node: Node,
+    client: Client,
+    wanted: CallObject,
+    block: BlockReference,
+    *overrides: Any,
+    quote_price: Callable[[], Awaitable[int]] | None = None,
 ) -> str:
     """The lowest gas limit with which a transaction would do all its work in the next block."""
     request = check_call(node, client, wanted, *overrides)
     block_gas_limit = request.overrides.block.gas_limit
     if wanted.gas_limit is None and block_gas_limit is not None:
         request = request._replace(gas_limit=min(request.gas_limit, block_gas_limit))
-    return quantity(await node.estimate_gas(request, await resolve_state(node, block)))
+    epoch = await resolve_state(node, block)
+    if request.max_fee_per_gas or request.max_priority_fee_per_gas:
+        return quantity(await node.estimate_gas(request, epoch))
+    quote_price = quote_price or partial(quoted_price, node)
+    return quantity(await estimate_without_price(node, request, epoch, quote_price))
 
 
 async def create_access_list(

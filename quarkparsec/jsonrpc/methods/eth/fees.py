@@ -32,7 +32,7 @@ from quarkparsec.types import Epoch, Wei
 
 async def gas_price(node: Node) -> str:
     """A suggested priority fee, plus the base fee of the latest or the next block, whichever is higher."""
-    return quantity(await quoted_tip(node) + await quoted_base_fee(node))
+    return quantity(await quoted_price(node))
 
 
 async def max_priority_fee_per_gas(node: Node) -> str:
@@ -79,6 +79,11 @@ async def _history(
     following = blocks.pop().header if last < head else await node.next_plan()
     rewards = await _rewards(node, blocks, percentiles) if percentiles else None
     return fee_history_view(blocks, rewards, following.base_fee)
+
+
+async def quoted_price(node: Node) -> int:
+    """What a wallet that follows the node's advice pays for each gas."""
+    return await quoted_tip(node) + await quoted_base_fee(node)
 
 
 async def quoted_base_fee(node: Node) -> Wei:

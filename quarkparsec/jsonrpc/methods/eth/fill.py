@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import Any, Final
 
 from quarkparsec.chain.envelopes import without_signature
-from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.chain.signer import Unsigned
 from quarkparsec.chain.transaction import ACCESS_LIST
 from quarkparsec.codec.quantities import data
@@ -14,16 +12,14 @@ from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import Tag, resolve_state
 from quarkparsec.jsonrpc.arguments.sending import Sending, parse_sending
-from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
+from quarkparsec.jsonrpc.estimates import estimate_regardless_of_funds
 from quarkparsec.jsonrpc.method import Client, Cost, Method
 from quarkparsec.jsonrpc.methods.eth.call import check_call
 from quarkparsec.jsonrpc.methods.eth.fees import quoted_base_fee, quoted_tip
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import unsigned_view
 from quarkparsec.queries.accounts import ReadPendingNonce
-from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.estimate import TRANSFER_GAS
-from quarkparsec.types import WORD_MAX, Epoch, Gas, Wei
+from quarkparsec.types import WORD_MAX, Wei
 
 
 async def fill_transaction(node: Node, client: Client, sending: Sending) -> dict[str, Any]:
@@ -67,32 +63,6 @@ async def filled(
         "raw": data(without_signature(sending.type, unsigned, request.authorizations)),
         "tx": view | {"from": data(request.sender)} if sending.has_sender else view,
     }
-
-
-async def estimate_regardless_of_funds(node: Node, priced: CallMessage, epoch: Epoch) -> Gas:
-    """Estimate a transaction whose fees must neither refuse it nor cut its gas short. Raises Rejected.
-
-    Contracts can see the price, so the estimate with fees comes first. Where the sender's balance or the base fee
-    may have limited that estimate, one without fees counts, too.
-    """
-    free = priced._replace(max_fee_per_gas=Wei(0), max_priority_fee_per_gas=Wei(0))
-    try:
-        gas = await node.estimate_gas(priced, epoch)
-    except Rejected as refusal:
-        has_run = isinstance(refusal, ExecutionReverted | CallFailed)
-        if has_run and await _affords_plenty(node, priced, epoch):
-            raise
-        return await node.estimate_gas(free, epoch)
-    if gas > TRANSFER_GAS and not await _affords_plenty(node, priced, epoch):
-        with suppress(Rejected):  # the contract may insist on a price
-            return max(gas, await node.estimate_gas(free, epoch))
-    return gas
-
-
-async def _affords_plenty(node: Node, priced: CallMessage, epoch: Epoch) -> bool:
-    most = rules_in_force(node.head().next_rules, node.first_rules).transaction_gas_limit
-    cost = min(most, priced.gas_limit) * priced.max_fee_per_gas + priced.value
-    return cost <= (await node.account_info(priced.sender, epoch)).balance
 
 
 METHODS: Final = (

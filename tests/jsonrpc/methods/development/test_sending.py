@@ -183,3 +183,52 @@ def test_filling_refuses_a_given_price_that_the_sender_cannot_pay(chain):
 def test_the_gas_that_the_node_chooses_covers_work_that_depends_on_the_price(chain, method):
     set_code(chain, STRANGERS[0], "GASPRICE 0 SSTORE")
     assert int(chain.request(method, {"to": STRANGERS[0]})["tx"]["gas"], 16) > 43_000
+
+
+@pytest.mark.parametrize("opcode", ["GASPRICE", "BASEFEE"])
+def test_a_sender_without_ether_gets_the_gas_for_the_filled_price(chain, opcode):
+    set_code(chain, STRANGERS[0], f"{opcode} 0 SSTORE")
+    call = {"from": STRANGERS[1], "to": STRANGERS[0]}
+    assert int(chain.request("eth_fillTransaction", call)["tx"]["gas"], 16) > 43_000
+    assert "insufficient" in str(refusal(chain, "eth_fillTransaction", call | {"value": "0x1"}))
+
+
+NEEDS_MILLIONS, BURNS_ALL = "4000000 GAS LT 99 JUMPI 0 0 LOG0", "99 JUMP"
+
+
+def wallet_with_work(chain, work, funds_in_gas, payment_in_gas):
+    """Make the call of a wallet that pays the first stranger, and then tries some work."""
+    payee, code, worker = STRANGERS[:3]
+    price = int(chain.request("eth_gasPrice"), 16)
+    set_code(chain, worker, work)
+    paying = f"0 0 0 0 {payment_in_gas * price} {payee} GAS CALL"
+    set_code(chain, code, f"{paying} 0 0 0 0 0 {worker} GAS CALL")
+    chain.request("hardhat_setCode", FIRST, "0xef0100" + code[2:])
+    chain.request("hardhat_setBalance", FIRST, hex(funds_in_gas * price))
+    return {"from": FIRST, "to": FIRST}
+
+
+@pytest.mark.parametrize("work", [NEEDS_MILLIONS, BURNS_ALL])
+@pytest.mark.parametrize("is_filled", [False, True])
+def test_without_a_price_optional_work_does_not_cost_a_wallet_its_payment(chain, work, is_filled):
+    call = wallet_with_work(chain, work, 10**7, 7 * 10**6)
+    if is_filled:
+        call = chain.request("eth_fillTransaction", call)["tx"]
+    else:
+        call["gas"] = chain.request("eth_estimateGas", call)
+    chain.request("eth_sendTransaction", call)
+    assert chain.request("eth_getBalance", STRANGERS[0]) != "0x0"
+
+
+@pytest.mark.parametrize("funds_in_gas", [0, 100_000])
+def test_without_a_price_a_poor_wallet_that_pays_nothing_is_estimated_in_full(chain, funds_in_gas):
+    call = wallet_with_work(chain, NEEDS_MILLIONS, funds_in_gas, 0)
+    assert int(chain.request("eth_estimateGas", call), 16) > 4_000_000
+
+
+def test_a_sender_can_afford_what_is_filled_for_a_contract_that_burns_all_gas(chain):
+    set_code(chain, STRANGERS[0], f"0 0 0 0 0 {STRANGERS[1]} GAS CALL")
+    set_code(chain, STRANGERS[1], BURNS_ALL)
+    chain.request("hardhat_setBalance", FIRST, hex(10**6 * GWEI))
+    filled = chain.request("eth_fillTransaction", {"from": FIRST, "to": STRANGERS[0]})["tx"]
+    assert int(filled["gas"], 16) * int(filled["maxFeePerGas"], 16) <= 10**6 * GWEI

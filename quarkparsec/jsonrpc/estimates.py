@@ -1,0 +1,93 @@
+"""Estimates for requests that leave the price open. runners/evm/estimate.py has the rule."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.rules import rules_in_force
+from quarkparsec.errors import Rejected
+from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
+from quarkparsec.jsonrpc.node import Node
+from quarkparsec.queries.accounts import ReadAccount
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm.estimate import TOLERANCE, TRANSFER_GAS
+from quarkparsec.state.account import Account
+from quarkparsec.types import WORD_MAX, Epoch, Gas, Wei
+from quarkparsec.wire.amounts import to_amount
+from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride
+
+
+def is_wallet(request: CallMessage, sender: Account | None) -> bool:
+    """Whether code may spend the sender's ether, so that buying spare gas could make a payment fail."""
+    return bool(request.authorizations) or (sender is not None and sender.has_code)
+
+
+async def estimate_without_price(
+    node: Node, free: CallMessage, epoch: Epoch, quote_price: Callable[[], Awaitable[int]]
+) -> Gas:
+    """Estimate with free gas, but leave a wallet the ether for its payments at the quoted price. Raises Rejected."""
+    gas = await node.estimate_gas(free, epoch)
+    if gas == TRANSFER_GAS or free.overrides != NO_OVERRIDES:
+        return gas
+    sender = await node.request(ReadAccount(free.sender, epoch))
+    if sender is None or not is_wallet(free, sender) or not (price := await quote_price()):
+        return gas
+    with suppress(Rejected):  # a price that the client hasn't named refuses nothing
+        priced_gas = await node.estimate_gas(_at_price(free, price), epoch)
+        affordable = Gas((sender.balance - free.value) // price)
+        if gas <= affordable:
+            return min(gas, priced_gas)
+        # Only payments may lower the estimate. A wallet that merely lacks ether may be funded later.
+        bounded_gas = await node.estimate_gas(free._replace(gas_limit=affordable), epoch)
+        if _is_clearly_below(priced_gas, bounded_gas):
+            return priced_gas
+    return gas
+
+
+async def estimate_regardless_of_funds(node: Node, priced: CallMessage, epoch: Epoch) -> Gas:
+    """Estimate at a price that the node has chosen, for a sender who may get the ether later. Raises Rejected."""
+    sender = await node.request(ReadAccount(priced.sender, epoch))
+    balance = sender.balance if sender else 0
+    most = rules_in_force(node.head().next_rules, node.first_rules).transaction_gas_limit
+    plenty = min(most, priced.gas_limit)
+    fee, free = plenty * priced.max_fee_per_gas, _at_price(priced, 0)
+    funded = priced
+    if priced.value <= balance < priced.value + fee:
+        funded = _with_balance(priced, balance + fee)
+        with suppress(Rejected):
+            gas = await node.estimate_gas(priced, epoch)
+            if gas == TRANSFER_GAS or is_wallet(priced, sender):
+                return gas
+            with suppress(Rejected):
+                funded_gas = await node.estimate_gas(funded, epoch)
+                # No funding satisfies a contract that burns whatever it gets.
+                if _is_clearly_below(funded_gas, plenty):
+                    return max(gas, funded_gas)
+            return gas
+        if is_wallet(priced, sender):
+            await node.estimate_gas(
+                free, epoch
+            )  # raises if its own ether can't cover its payments
+    try:
+        return await node.estimate_gas(funded, epoch)
+    except (CallFailed, ExecutionReverted):
+        raise
+    except Rejected:  # such as a fee cap that waits for the base fee to fall
+        return await node.estimate_gas(free, epoch)
+
+
+def _is_clearly_below(gas: int, other_gas: int) -> bool:
+    """Whether two limits differ by more than the tolerance and the 64ths that a few calls keep back."""
+    return gas < other_gas * (1 - 4 * TOLERANCE)
+
+
+def _at_price(request: CallMessage, price: int) -> CallMessage:
+    return request._replace(max_fee_per_gas=Wei(price), max_priority_fee_per_gas=Wei(price))
+
+
+def _with_balance(request: CallMessage, balance: int) -> CallMessage:
+    sender = AccountOverride(request.sender, balance=to_amount(min(balance, WORD_MAX)))
+    return request._replace(overrides=replace(request.overrides, accounts=(sender,)))
