@@ -13,9 +13,12 @@ from click.shell_completion import ShellComplete, split_arg_string
 
 from cluster.command_line.command import Command
 
+_LAUNCHER: Final = "([A-Za-z_0-9]+=[^ ]*|env|nice( +-n *[0-9]+)?|[^ ]*python[^ /]*) +"
+"""What may precede the program in an alias. Tab runs the alias, so `rm -r quarkparsec` must not count."""
+
 _BASH: Final = r"""_quarkparsec() {
     local word rest has_paths= program=$1 seen=' ' line=${COMP_LINE:0:COMP_POINT}
-    local with_arguments='^(([^ ]*python[^ /]* +)?[^ ]*quarkparsec[^ /]?)( .*)$'
+    local with_arguments='^((LAUNCHER)*[^ ]*quarkparsec[^ /]?)( .*)$'
     line=${line#*"$1"}
     while word=${program%% *}; [[ $seen != *" $word "* ]] && alias -- "$word" &>/dev/null; do
         seen+="$word " program=${BASH_ALIASES[$word]}${program#"$word"}
@@ -23,7 +26,7 @@ _BASH: Final = r"""_quarkparsec() {
     if [[ $seen == ' ' ]]; then
         printf -v program %q "${1/#\~/$HOME}"
     elif [[ $program =~ $with_arguments ]]; then
-        program=${BASH_REMATCH[1]} line=${BASH_REMATCH[3]}$line
+        program=${BASH_REMATCH[1]} line=${BASH_REMATCH[5]}$line
     fi
     COMPREPLY=()
     while IFS=$'\t' read -r word rest; do
@@ -36,9 +39,16 @@ _BASH: Final = r"""_quarkparsec() {
         while IFS= read -r word; do COMPREPLY+=("$word"); done < <(compgen -f -- "$2")
     fi
 }
-complete -o default -F _quarkparsec quarkparsec $(
-    alias -p | sed -nE "s#^alias ([^ =]+)='([^ ]*python[^ /]* +)?([^ ]*/)?quarkparsec[\"' ].*#\1#p"
-)"""
+_quarkparsec_names() {
+    local found= more=quarkparsec
+    while [[ $more != "$found" ]]; do
+        found=$more
+        more=$(echo quarkparsec; alias -p | sed -nE \
+            "s#^alias ([[:alnum:]_,:@%-]+)='((LAUNCHER)*([^ ]*/)?quarkparsec|${found//$'\n'/|})[\"' ].*#\1#p")
+    done
+    echo "$found"
+}
+complete -o default -F _quarkparsec $(_quarkparsec_names)"""
 
 _ZSH: Final = r"""#compdef quarkparsec
 _quarkparsec() {
@@ -80,7 +90,11 @@ _FISH: Final = r"""function __quarkparsec
         end
     end
 end
-complete -c quarkparsec -f -a '(__quarkparsec)'"""
+complete -c quarkparsec -f -a '(__quarkparsec)'
+for name in (alias | string replace -rf '^alias (\S+) .(LAUNCHER)+(\S*/)?quarkparsec"?\x27$' '$1')
+    complete -c $name -e
+    complete -c $name -f -a '(__quarkparsec)'
+end"""
 
 _SCRIPTS: Final = {"bash": _BASH, "zsh": _ZSH, "fish": _FISH}
 
@@ -94,14 +108,14 @@ def main(shell: str) -> None:
     """Print a script with which Tab completes commands, options, choices and paths.
 
     Add the line for your shell to its file, and open a new terminal. In a checkout, write the whole path of
-    scripts/quarkparsec there. Aliases of the command are completed, too; in bash, define them before that line.
+    scripts/quarkparsec there. Its aliases are completed, too; in bash and fish, define them before that line.
 
     \b
     eval "$(quarkparsec completion bash)"    # ~/.bashrc
     eval "$(quarkparsec completion zsh)"     # ~/.zshrc
     quarkparsec completion fish | source     # ~/.config/fish/config.fish
     """
-    click.echo(_SCRIPTS[shell])
+    click.echo(_SCRIPTS[shell].replace("LAUNCHER", _LAUNCHER))
 
 
 @click.command(hidden=True)

@@ -130,6 +130,24 @@ def test_tab_completes_behind_aliases(shell, program, tmp_path):
             assert enter("quarkparsec completion f\t\x01show ") == "quarkparsec completion fish"
 
 
+@pytest.mark.parametrize("shell", SHELLS)
+def test_tab_completes_behind_launchers_and_aliases_of_aliases(shell, tmp_path):
+    program = ROOT / "scripts/quarkparsec"
+    aliases = {
+        "qa": f"FOO=1 {program}",
+        "qb": f"nice {program}",
+        "qc": f"python3 {program}",
+        "qd": "qb",
+    }
+    setup = re.search(rf"(.*completion {shell}.*)#", completion.main.help)[1]
+    with terminal(shell, tmp_path) as enter:
+        for name, meaning in aliases.items():
+            enter(f"alias {name}='{meaning}'; show")
+        enter(f"{setup.replace('quarkparsec', str(program))}; show")
+        for name in aliases:
+            assert enter(f"{name} resh\t\x01show ") == f"{name} reshard"
+
+
 def commands_below(group, line):
     context = click.Context(group)
     for name in group.list_commands(context):
