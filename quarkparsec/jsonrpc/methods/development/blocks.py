@@ -42,20 +42,22 @@ async def mine(dev_api: DevApi, wanted: Mining) -> str:
     """Make a block with what waits in the pools, or several blocks, at a chosen time."""
     if wanted.timestamp is not None:
         await dev_api.order(SetNextTime(wanted.timestamp))
-    await mine_many(dev_api, wanted.blocks, 1)
+    await mine_many(dev_api, wanted.blocks, None)
     return "0x0"
 
 
-async def mine_many(dev_api: DevApi, count: int, interval_s: int) -> bool:
+async def mine_many(dev_api: DevApi, count: int, interval_s: int | None) -> bool:
     """Make many blocks, with an interval between their times."""
+    if interval_s is None:
+        interval_s = 0 if count > 1 and (await dev_api.settings()).shares_seconds else 1
     if count:
         await dev_api.order(Mine(count, interval_s))
     return True
 
 
-async def mine_many_rising(dev_api: DevApi, count: int, interval_s: int) -> bool:
+async def mine_many_rising(dev_api: DevApi, count: int, interval_s: int | None) -> bool:
     """Make many blocks, with an interval of at least a second between their times."""
-    return await mine_many(dev_api, count, max(1, interval_s))
+    return await mine_many(dev_api, count, interval_s or 1)
 
 
 async def set_automine(dev_api: DevApi, at_once: bool) -> bool:
@@ -156,7 +158,7 @@ async def pending_transactions(dev_api: DevApi) -> list[dict[str, Any]]:
 
 
 _COUNT: Final = Argument("count", parse_number, 1)
-_INTERVAL: Final = Argument("interval", parse_number, 1)
+_INTERVAL: Final = Argument("interval", parse_number, None)
 _SECONDS: Final = Argument("seconds", parse_number)
 _TIME: Final = Argument("time", parse_moment_ms)
 _ON: Final = Argument("on", parse_bool)

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
-from quarkparsec.wire.development import SetLogging, SetMining
+from quarkparsec.wire.development import Mine, SetLogging, SetMining, Settings
 from tests.cluster.steady_loop import run_steadily
 from tests.jsonrpc.methods.development.asking import (
     STRANGERS,
@@ -222,3 +222,11 @@ def test_estimates_and_pending_calls_have_the_next_time(chain):
 
 def test_an_indexer_can_trace_a_development_chain_from_block_0(chain):
     assert chain.request("debug_traceBlockByNumber", "0x0", {"tracer": "callTracer"}) == []
+
+
+@pytest.mark.parametrize(("interval_ms", "apart_s"), [(0, 1), (100, 0), (1_000, 1)])
+def test_anvils_many_blocks_share_a_timestamp_while_regular_blocks_do(interval_ms, apart_s):
+    owner, method = AsyncMock(), DEVELOPMENT_METHODS["anvil_mine"]
+    owner.settings.return_value = Settings(interval_ms=interval_ms)
+    run_steadily(method.run(owner, 32, method.arguments[1].default))
+    assert owner.order.await_args.args == (Mine(32, apart_s),)
