@@ -87,7 +87,7 @@ def _names_in(certificate: x509.Certificate) -> set[x509.GeneralName]:
 
 def _names_in_file(path: Path) -> set[x509.GeneralName]:
     try:
-        return _names_in(x509.load_pem_x509_certificate(path.read_bytes()))
+        return _names_in(x509.load_pem_x509_certificate(bounded.read_file(path, bounded.PEM)))
     except (FileNotFoundError, ValueError, x509.ExtensionNotFound):
         return set()
 

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Final, NoReturn
 
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig, load_config
+from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from cluster.etcd.certificates import AUTHORITY, AUTHORITY_KEY, certify
 from cluster.etcd.joining import join, remove
@@ -148,7 +149,7 @@ class EtcdMember:
         if not ((sources := self._sources()) and self.configuration.exists()):
             return False
         certificate, key = certify(self._data_dir, self.endpoint.host, sources)
-        before = self.configuration.read_text()
+        before = bounded.read_file(self.configuration, bounded.NOTE).decode()
         text = before.replace(f" cert-file: {AUTHORITY}\n", f" cert-file: {certificate}\n")
         text = text.replace(f" key-file: {AUTHORITY_KEY}\n", f" key-file: {key}\n")
         if text != before:

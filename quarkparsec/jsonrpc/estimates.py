@@ -68,9 +68,8 @@ async def estimate_regardless_of_funds(node: Node, priced: CallMessage, epoch: E
                     return max(gas, funded_gas)
             return gas
         if is_wallet(priced, sender):
-            await node.estimate_gas(
-                free, epoch
-            )  # raises if its own ether can't cover its payments
+            # This raises if the wallet's own ether can't cover its payments.
+            await node.estimate_gas(free, epoch)
     try:
         return await node.estimate_gas(funded, epoch)
     except (CallFailed, ExecutionReverted):

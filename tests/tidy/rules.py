@@ -63,6 +63,8 @@ OWN_READERS: Final = {
     "cluster/local/supervisor/log_files.py": {"open"},
     # Parts of databases, which are as large as the node has written them.
     "cluster/disk/manifest.py": {"read_bytes", "read_text"},
+    "cluster/etcd/wal.py": {"read_bytes"},
+    "cluster/slave/crash_file.py": {"read_bytes"},
     "cluster/disk/recovery.py": {"read_bytes"},
     "cluster/slave/journal_file.py": {"read_bytes"},
     # Files of the kernel and of this package, and the code that is compiled from them.

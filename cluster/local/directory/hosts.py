@@ -23,6 +23,7 @@ from cluster.configuration.cluster_file import (
     ProcessConfig,
     SlaveConfig,
 )
+from cluster.disk import bounded
 from cluster.local.directory.shape import BUS_PORT_OFFSET, Replicas, RpcPorts
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import is_loopback
@@ -160,7 +161,8 @@ def _binds_any_address(family: int) -> bool:
     """Whether Linux lets servers listen at other machines' addresses, as proxies with a floating address need."""
     version = "ipv6" if family == socket.AF_INET6 else "ipv4"
     with suppress(OSError):
-        return Path(f"/proc/sys/net/{version}/ip_nonlocal_bind").read_text().strip() != "0"
+        setting = Path(f"/proc/sys/net/{version}/ip_nonlocal_bind")
+        return bounded.read_file(setting, bounded.NOTE).strip() != b"0"
     return False
 
 
