@@ -86,6 +86,8 @@ def master(config: Path, logs: LogOptions, name: str | None, in_memory: bool) ->
         if identity.genesis.development:
             from cluster.development.process import run_chain
 
+            if not in_memory:
+                disk_monitor.start(identity.folder / name, on_fault=lambda: None)
             await run_chain(identity, name, stop, in_memory=in_memory)
         elif in_memory:
             raise InvalidInput("--in-memory is for development chains")

@@ -8,9 +8,9 @@ from typing import Final
 
 from cluster.disk.checkpoint import copy_database
 from cluster.disk.durable import rename
-from cluster.disk.free_space import check_room
 from cluster.disk.leveldb import LevelDBStore, Sharers
 from cluster.disk.locating import candidates
+from cluster.disk.monitor import disk_monitor
 from cluster.disk.shard_folders import ShardFolders, shard_folder
 from cluster.disk.splitting import DRAFT_SUFFIX, open_database
 from cluster.disk.topology_file import TOPOLOGY_FILE, save_topology
@@ -79,8 +79,8 @@ class FolderDisks:
         return [store for _, store in sorted(self._open.items())]
 
     def check_room(self) -> None:
-        """Raise DiskFull if the disk has no room."""
-        check_room(self.root.path)
+        """Raise DiskFault if the disk has no room, or takes no writes."""
+        disk_monitor.check_usable(self.root.path)
 
     def went_back(self) -> None:
         """Keep reverts from getting slower. Raises DiskFull, Damaged."""

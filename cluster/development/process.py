@@ -35,7 +35,9 @@ async def run_chain(
     disks = MemoryDisks() if in_memory else FolderDisks(identity.folder, name)
     with closing(disks), closing(ChainService(identity, disks, print_at_launcher)) as service:
         gateway = serve(identity, config, stop, has_public=not config.own_process, local=service)
-        await until_one_ends([gateway, keep_listening(identity, service), _failure(service)])
+        await until_one_ends(
+            [gateway, keep_listening(identity, service), _failure(service), service.watch_disk()]
+        )
 
 
 async def _failure(service: ChainService) -> None:

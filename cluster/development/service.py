@@ -18,6 +18,7 @@ from cluster.development.disks import FolderDisks, MemoryDisks
 from cluster.development.indexing import DevIndexing
 from cluster.development.placing import Placing
 from cluster.development.status import Status
+from cluster.limits import DISK_LOOK_MS
 from cluster.master.root_reads import read_root
 from cluster.runtime.driver import now_ms
 from cluster.slave.crash_file import CrashFile
@@ -30,7 +31,7 @@ from quarkparsec.development.console import line_of
 from quarkparsec.development.reading import Reading, ShardMessage
 from quarkparsec.development.reorg import reorganize
 from quarkparsec.development.sequencer import Sealed
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import DiskFault, Rejected, Unavailable
 from quarkparsec.gateway.filter_store import FilterStore
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import RootStore
@@ -150,8 +151,16 @@ class ChainService:
         self.subscribers.append(subscriber)
         subscriber(TopologyChanged(self.topology.encode()))
         subscriber(RootCommitted(self._chain.head.encode(), 0))
-        subscriber(TroubleChanged("", {}))
+        subscriber(self._trouble())
         subscriber(self._status.health())
+
+    async def watch_disk(self) -> None:
+        """Tell the gateways whenever the disk ceases to take new work, or takes it again."""
+        told = self._trouble()
+        while True:
+            await asyncio.sleep(DISK_LOOK_MS / 1000)
+            if told != (told := self._trouble()):
+                self._tell(told)
 
     async def ask(self, name: str, message: Message) -> Message:
         """Answer a message, but let one that makes blocks wait until `min_epoch_ms` have passed since the last
@@ -198,6 +207,13 @@ class ChainService:
         self._tell(WentBack(head.encode(), tuple(removed)))
 
     # --- within
+
+    def _trouble(self) -> TroubleChanged:
+        try:
+            self._disks.check_room()
+        except DiskFault as fault:
+            return TroubleChanged(str(fault), {})
+        return TroubleChanged("", {})
 
     @property
     def _has_failed(self) -> bool:

@@ -12,6 +12,7 @@ import contextlib
 from collections.abc import Callable, Collection
 from typing import Final
 
+from cluster.disk.monitor import disk_monitor
 from cluster.gateway.root_tracker import RootTracker
 from cluster.limits import START_TIMEOUT_MS, START_WAIT_MS
 from quarkparsec.root.topology import Topology
@@ -58,7 +59,7 @@ class Start:
     async def until_shards(self, shards: Collection[ShardId]) -> None:
         """Wait, for at most START_WAIT_MS, until a master has named the latest block and these shards have
         started."""
-        if not self.lasts:
+        if not self.lasts or disk_monitor.state.fault:  # the master in this process can't start
             return
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(START_WAIT_MS / 1000):

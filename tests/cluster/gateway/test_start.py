@@ -13,10 +13,13 @@ from msgspec.structs import replace
 
 from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import Endpoint, GatewayConfig
+from cluster.disk.monitor import disk_monitor
 from cluster.gateway import start
 from cluster.gateway.process import serve
+from cluster.gateway.start import Start
 from cluster.master.process import run_master
 from cluster.slave.process import run_slave
+from quarkparsec.wire.health import DiskState
 from tests.cluster.free_port import free_port
 from tests.cluster.one_loop import ALICE, BOB, make_identity, settled, transfer
 from tests.cluster.steady_loop import run_steadily
@@ -130,3 +133,16 @@ def test_the_wait_ends_with_what_is_missing(
         assert await cluster.ask("eth_getCode", ON_SLAVE_0) == "slave-0 can't be reached"
 
     play(tmp_path, scene)
+
+
+def test_no_request_waits_for_a_master_in_this_process_whose_disk_is_faulty(monkeypatch):
+    async def waits():
+        starting = Start()
+        starting.lasts = True
+        request = asyncio.create_task(starting.until_master())
+        await asyncio.sleep(0)
+        return not request.done()
+
+    assert asyncio.run(waits())
+    monkeypatch.setattr(disk_monitor, "state", DiskState("it is full"))
+    assert not asyncio.run(waits())

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+import requests
 from eth_account.signers.local import LocalAccount
 
 from cluster.disk.free_space import DISK_RESERVE_BYTES
@@ -91,3 +92,17 @@ def test_processes_that_start_on_a_full_disk_begin_to_work_once_there_is_room(di
             assert int(rpc.request("eth_getBalance", payer(shard).address, "latest"), 16) == ETHER
             pay(rpc, payer(shard), payer(shard).address, 1)
         assert [cluster.pid(name) for name in cluster.names()] == processes
+
+
+def test_a_development_chain_is_unhealthy_while_its_disk_is_full(disk):
+    with RunningCluster(disk / "data", "--dev") as cluster:
+
+        def health():
+            return requests.get(f"{cluster.url}/health", timeout=PATIENCE_S)
+
+        filler = fill(disk, DISK_RESERVE_BYTES // 2)
+        wait_until(lambda: health().status_code == 503)
+        assert "the disk of master-0 is nearly full" in health().text
+        filler.unlink()
+        wait_until(lambda: health().ok)
+        pay(JsonRpc(cluster.url), rich(), payer(0).address, 1)
