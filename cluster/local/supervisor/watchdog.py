@@ -16,7 +16,7 @@ import contextlib
 import io
 import sys
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Final, NamedTuple, Self, TypeVar
@@ -236,12 +236,25 @@ class Watchdog:
 async def _use_disk(work: Callable[[], Result]) -> Result:
     """Run `work` in a thread of its own, which may hang for ever. Raises OSError, also if it hangs."""
     thread = ThreadPoolExecutor(1, "launcher-disk")
-    outcome = asyncio.wrap_future(thread.submit(work))
+    outcome, is_late = thread.submit(work), True
     thread.shutdown(wait=False)
-    await asyncio.wait([outcome], timeout=STALL_MS / 1000)
-    if not outcome.done():
-        raise TimeoutError("its disk hangs")
-    return outcome.result()
+    awaited = asyncio.wrap_future(outcome)
+    try:
+        await asyncio.wait([awaited], timeout=STALL_MS / 1000)
+        if is_late := not awaited.done():
+            raise TimeoutError("its disk hangs")
+        return awaited.result()
+    finally:
+        if is_late:
+            awaited.cancel()
+            outcome.add_done_callback(_close_unwanted)
+
+
+def _close_unwanted(outcome: Future[Result]) -> None:
+    """Close a file that was opened after its caller had given up."""
+    has_result = not outcome.cancelled() and outcome.exception() is None
+    if has_result and isinstance(file := outcome.result(), io.IOBase):
+        file.close()
 
 
 def _new_lines(files: list[LogFile]) -> list[str]:
