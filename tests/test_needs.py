@@ -17,9 +17,7 @@ from tests.tiers import ROOT
 pytestmark = pytest.mark.slow
 
 TOOLS = "bash env dirname mktemp rm sort awk sed tail realpath mkdir ln sh od tr wc"
-INSTALLED = (
-    "etcd etcdctl npm chromium faketime nginx strace jq zsh fish curl openssl ip nft mkfs.ext4"
-)
+INSTALLED = "etcd etcdctl npm chromium faketime nginx strace jq promtool zsh fish curl openssl ip nft mkfs.ext4"
 SKIPPING = "from tests import needs\ndef test_it(): needs.{}.skip()\n"
 
 
