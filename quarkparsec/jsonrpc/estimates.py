@@ -12,8 +12,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.queries.accounts import ReadAccount
-from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.estimate import TOLERANCE, TRANSFER_GAS
+from quarkparsec.runners.call_message import TOLERANCE, TRANSFER_GAS, CallMessage
 from quarkparsec.state.account import Account
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Wei
 from quarkparsec.wire.amounts import to_amount

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from quarkparsec.chain.transaction import (
     DYNAMIC_FEE,
@@ -15,6 +15,12 @@ from quarkparsec.types import WORD_MAX, Gas, Hash32, Recipient, ShardKey, Slot, 
 from quarkparsec.wire.amounts import from_amount, to_amount
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import UnsignedCall
+
+TRANSFER_GAS: Final = 21_000
+"""The gas of a call that runs no code, and so the lowest estimate."""
+
+TOLERANCE: Final = 0.015
+"""The share by which an estimate may exceed the gas that its call needs."""
 
 
 class CallMessage(NamedTuple):

@@ -25,7 +25,7 @@ from typing import Final
 
 from quarkparsec.errors import NeedsMoreGas, Rejected
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.call_message import TOLERANCE, TRANSFER_GAS, CallMessage
 from quarkparsec.runners.evm.call import (
     CallResult,
     GasTooLow,
@@ -38,8 +38,6 @@ from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Gas, Wei
 
-TRANSFER_GAS: Final = 21_000
-TOLERANCE: Final = 0.015
 SAMPLES_MAX: Final = 12
 """Further runs with plenty, which show what depends on the exact limit. They miss a fair coin once in 4,096 times."""
 PURCHASES_MAX: Final = 3
