@@ -39,12 +39,17 @@ def read_records(log: bytes, trusted_bytes: int) -> Iterator[tuple[bytes, int]]:
             fragments.clear()
 
 
-def _checksum(covered: bytes) -> bytes:
-    """CRC-32C as LevelDB stores it: rotated, and with an offset."""
-    table, crc = _crc_table(), _ONES
+def crc32c(before: int, covered: bytes | memoryview) -> int:
+    """Continue the CRC-32C `before`, which is 0 at first, over the bytes `covered`."""
+    table, crc = _crc_table(), before ^ _ONES
     for byte in covered:
         crc = table[(crc ^ byte) & 0xFF] ^ (crc >> 8)
-    crc ^= _ONES
+    return crc ^ _ONES
+
+
+def _checksum(covered: bytes) -> bytes:
+    """CRC-32C as LevelDB stores it: rotated, and with an offset."""
+    crc = crc32c(0, covered)
     return (((crc >> 15 | crc << 17) + _CHECKSUM_OFFSET) & _ONES).to_bytes(4, "little")
 
 

@@ -10,11 +10,11 @@ the entries after the commit index on the disk, and no flag keeps them. So this 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from cluster.disk.durable import write_file
+from cluster.disk.records import crc32c
 from quarkparsec.errors import Corrupt
 
 CHECKED_BYTES: Final = 2**23
@@ -23,8 +23,6 @@ verifies all of them later."""
 
 _ENTRY, _STATE, _CHECKSUM = 2, 3, 4
 """Kinds of records. The last one begins a file, and repeats the checksum of the file before."""
-
-_CASTAGNOLI: Final = 0x82F63B78
 
 
 class _Record(NamedTuple):
@@ -77,13 +75,13 @@ def _intact(records: list[_Record]) -> list[_Record]:
     """Return the records before the first torn one."""
     for position, record in enumerate(records):
         is_checked = record.kind != _CHECKSUM and record.end > records[-1].end - CHECKED_BYTES
-        if is_checked and _crc32c(records[position - 1].checksum, record.data) != record.checksum:
+        if is_checked and crc32c(records[position - 1].checksum, record.data) != record.checksum:
             return records[:position]
     return records
 
 
 def _state_frame(checksum: int, state: bytes) -> bytes:
-    record = _numbers(_STATE, _crc32c(checksum, state)) + bytes((3 << 3 | 2, len(state))) + state
+    record = _numbers(_STATE, crc32c(checksum, state)) + bytes((3 << 3 | 2, len(state))) + state
     padding = -len(record) % 8
     header = len(record).to_bytes(7, "little") + bytes((0x80 + padding if padding else 0,))
     return header + record + bytes(padding)
@@ -123,18 +121,3 @@ def _numbers(*values: int) -> bytes:
         )
         encoded[-1] &= 0x7F
     return bytes(encoded)
-
-
-def _crc32c(before: int, data: bytes | memoryview) -> int:
-    table, remainder = _crc_table(), before ^ 0xFFFFFFFF
-    for byte in data:
-        remainder = table[(remainder ^ byte) & 0xFF] ^ remainder >> 8
-    return remainder ^ 0xFFFFFFFF
-
-
-@cache
-def _crc_table() -> list[int]:
-    table = list(range(256))
-    for _ in range(8):
-        table = [value >> 1 ^ _CASTAGNOLI * (value & 1) for value in table]
-    return table
