@@ -7,12 +7,13 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
+from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.rules import rules_in_force
 from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.queries.accounts import ReadAccount
-from quarkparsec.runners.call_message import TOLERANCE, TRANSFER_GAS, CallMessage
+from quarkparsec.runners.call_message import TOLERANCE, CallMessage
 from quarkparsec.state.account import Account
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Wei
 from quarkparsec.wire.amounts import to_amount
@@ -29,7 +30,7 @@ async def estimate_without_price(
 ) -> Gas:
     """Estimate with free gas, but leave a wallet the ether for its payments at the quoted price. Raises Rejected."""
     gas = await node.estimate_gas(free, epoch)
-    if gas == TRANSFER_GAS or free.overrides != NO_OVERRIDES:
+    if gas == TRANSACTION_GAS or free.overrides != NO_OVERRIDES:
         return gas
     sender = await node.request(ReadAccount(free.sender, epoch))
     if sender is None or not is_wallet(free, sender) or not (price := await quote_price()):
@@ -58,7 +59,7 @@ async def estimate_regardless_of_funds(node: Node, priced: CallMessage, epoch: E
         funded = _with_balance(priced, balance + fee)
         with suppress(Rejected):
             gas = await node.estimate_gas(priced, epoch)
-            if gas == TRANSFER_GAS or is_wallet(priced, sender):
+            if gas == TRANSACTION_GAS or is_wallet(priced, sender):
                 return gas
             with suppress(Rejected):
                 funded_gas = await node.estimate_gas(funded, epoch)

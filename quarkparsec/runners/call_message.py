@@ -16,9 +16,6 @@ from quarkparsec.wire.amounts import from_amount, to_amount
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import UnsignedCall
 
-TRANSFER_GAS: Final = 21_000
-"""The gas of a call that runs no code, and so the lowest estimate."""
-
 TOLERANCE: Final = 0.015
 """The share by which an estimate may exceed the gas that its call needs."""
 

@@ -32,6 +32,10 @@ from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 
 _ALL_BUT_DATA: Final = attrgetter(*[each for each in CallMessage._fields if each != "data"])
 
+# What an SSTORE costs more if it changes a word, or fills an empty one (EIP-2929).
+_CHANGE_GAS: Final = 2_800
+_FILL_GAS: Final = 19_900
+
 Effects = dict[object, object]
 """What a call does, apart from its fee: its output, each log, and each account and word that it changes."""
 
@@ -77,6 +81,8 @@ class Trial(NamedTuple):
     result: CallResult
     effects: Effects
     failed_frames: int
+    gas_of_changes: int
+    """What the call's writes have cost beyond writes that leave their words as they are."""
 
     @property
     def spent(self) -> int:
@@ -97,7 +103,13 @@ def call_with_effects(
         world = _begin(journal, call._replace(gas_limit=Gas(bought)), seen, terms, out_of_time)
         result = _run(world, call)
         journal.add_balance(call.sender, bought * terms.gas_price)
-        return Trial(result, _effects(world) | {"output": result.output}, world.failed_frames)
+        effects = _effects(world) | {"output": result.output}
+        gas_of_changes = sum(
+            _CHANGE_GAS if before else _FILL_GAS
+            for key, before in journal.originals.items()
+            if key in effects
+        )
+        return Trial(result, effects, world.failed_frames, gas_of_changes)
     finally:
         journal.rollback(0)
 

@@ -3,7 +3,7 @@
 **The rule: with its estimate, a transaction does everything that it always does with plenty of gas.**
 
 *Plenty* is the highest limit that the transaction could get, and that its sender can buy beside its payments.
-*Always* leaves out what differs between plentiful limits, such as a logged `gasleft()`, or a die that it seeds.
+*Always* leaves out what follows the exact limit, such as a logged `gasleft()`, or a die that it seeds.
 Success alone, which geth asks for, isn't enough: a contract may go on when an inner call has run out of gas, or skip
 work when little is left.
 
@@ -23,9 +23,10 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.errors import NeedsMoreGas, Rejected
 from quarkparsec.runners.block_context import BlockContext
-from quarkparsec.runners.call_message import TOLERANCE, TRANSFER_GAS, CallMessage
+from quarkparsec.runners.call_message import TOLERANCE, CallMessage
 from quarkparsec.runners.evm.call import (
     CallResult,
     GasTooLow,
@@ -40,6 +41,10 @@ from quarkparsec.types import Gas, Wei
 
 SAMPLES_MAX: Final = 12
 """Further runs with plenty, which show what depends on the exact limit. They miss a fair coin once in 4,096 times."""
+BRANCH_GAS: Final = 50
+"""Runs that differ by less have done the same work. That covers the branch of a `min`, but no write, log or call."""
+NUDGE_GAS: Final = 64
+"""So much more gas changes `gasleft()` even in a deep call."""
 PURCHASES_MAX: Final = 3
 """How often the search begins again because buying the gas has changed what the call does."""
 
@@ -87,9 +92,9 @@ class _Estimator:
 
     def estimate(self) -> Gas:
         """Find the lowest limit that `suffices`, within the tolerance."""
-        is_plain = _is_plain(self._journal, self._wanted) and self._highest >= TRANSFER_GAS
-        if is_plain and self.run(TRANSFER_GAS):
-            return Gas(TRANSFER_GAS)
+        is_plain = _is_plain(self._journal, self._wanted) and self._highest >= TRANSACTION_GAS
+        if is_plain and self.run(TRANSACTION_GAS):
+            return Gas(TRANSACTION_GAS)
         spent = self._with_plenty().spent
         gas = _bisect(self.suffices, spent - 1, self._highest, _guess(spent))
         if self.suffices(gas):
@@ -98,7 +103,9 @@ class _Estimator:
             return self._estimate_without_payments()
         self._highest = affordable
         # A call that is cut short burns its gas, so what that run has spent is no lower bound.
-        return _bisect(self.suffices, TRANSFER_GAS, affordable, _guess(self._with_plenty().spent))
+        return _bisect(
+            self.suffices, TRANSACTION_GAS, affordable, _guess(self._with_plenty().spent)
+        )
 
     def suffices(self, gas_limit: int, bought: int | None = None) -> bool:
         """Whether the call does with this limit everything that it always does with plenty."""
@@ -107,6 +114,11 @@ class _Estimator:
             return False
         if trial.effects == plenty.effects and trial.failed_frames <= plenty.failed_frames:
             return True
+        others = []
+        if _does_same_work(trial, plenty):
+            # A record of the gas may have a cap, which all plentiful limits reach.
+            nudged = self.run(gas_limit + NUDGE_GAS, gas_limit if bought is None else bought)
+            others += [nudged] if nudged else []
         # Samples cost runs. They aren't worth it while a little more gas may be all that the call lacks.
         has_failures = trial.failed_frames > plenty.failed_frames
         ample = plenty.spent * 3 // 2 if has_failures else _guess(plenty.spent)
@@ -114,7 +126,7 @@ class _Estimator:
         samples = [plenty]
         for sample in self._samples(plenty, may_run=may_run):
             samples.append(sample)
-            if _is_like(trial, samples):
+            if _is_like(trial, samples) or _only_records_gas(trial, plenty, others + samples):
                 return True
         return False
 
@@ -123,7 +135,7 @@ class _Estimator:
         limits = range(self._highest + 1)
         gas = bisect_left(limits, True, key=lambda limit: self._is_too_dear(limit, limit)) - 1
         # A contract may begin work that this limit can't finish, and skip that work with a lower one.
-        while gas >= TRANSFER_GAS and (not self.run(gas) or self._is_too_dear(gas, gas)):
+        while gas >= TRANSACTION_GAS and (not self.run(gas) or self._is_too_dear(gas, gas)):
             gas -= gas // 8
         # If no purchase could harm the run, the limit is too low to reach the payments.
         return gas if self._is_too_dear(gas, self._highest) else None
@@ -158,7 +170,7 @@ class _Estimator:
         Their limits lie above the highest, which may be only just enough. They buy the least gas that any
         transaction does, which shows the effects that depend on the sender's exact balance.
         """
-        unused, bought = self._highest - plenty.spent, max(self._bought, TRANSFER_GAS)
+        unused, bought = self._highest - plenty.spent, max(self._bought, TRANSACTION_GAS)
         for number in range(1, SAMPLES_MAX + 1):
             gas_limit = self._highest + unused // number + number
             if not (may_run or self._key(gas_limit, bought) in self._trials):
@@ -201,6 +213,28 @@ def _is_like(trial: Trial, samples: Sequence[Trial]) -> bool:
             if trial.effects.get(name) != value
         )
     )
+
+
+def _only_records_gas(trial: Trial, plenty: Trial, others: Sequence[Trial]) -> bool:
+    """Whether `trial` does the work of `plenty`, and every effect in which they differ has a third value in `others`.
+
+    An effect with only two values depends on a threshold, which the estimate must reach.
+    """
+    alike = [other.effects for other in others if _does_same_work(other, plenty)]
+    pairs = {
+        name: (trial.effects.get(name), plenty.effects.get(name))
+        for name in trial.effects.keys() | plenty.effects.keys()
+    }
+    return _does_same_work(trial, plenty) and all(
+        pair[0] == pair[1] or any(effects.get(name) not in pair for effects in alike)
+        for name, pair in pairs.items()
+    )
+
+
+def _does_same_work(trial: Trial, plenty: Trial) -> bool:
+    """Whether two runs cost the same, apart from writes that happen to change nothing in one of them."""
+    difference = (trial.spent - trial.gas_of_changes) - (plenty.spent - plenty.gas_of_changes)
+    return abs(difference) < BRANCH_GAS and trial.failed_frames == plenty.failed_frames
 
 
 def estimate_gas(
@@ -264,7 +298,7 @@ def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: i
 
 def _highest(journal: Journal, wanted: CallMessage, block: BlockContext, gas_cap: Gas) -> int:
     """The lowest of: the sender's own limit or else the block's, what the sender can pay for, and `gas_cap`."""
-    highest = wanted.gas_limit if wanted.gas_limit >= TRANSFER_GAS else block.gas_limit
+    highest = wanted.gas_limit if wanted.gas_limit >= TRANSACTION_GAS else block.gas_limit
     if wanted.max_fee_per_gas:
         left = available(journal, wanted) - wanted.value
         if left < 0:

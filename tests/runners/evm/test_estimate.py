@@ -302,6 +302,34 @@ def if_gas_exceeds(threshold: int, program: str) -> str:
     return f"{threshold} GAS LT PC {len(assemble(program)) + 5} ADD JUMPI {program} JUMPDEST"
 
 
+@in_both
+@pytest.mark.parametrize("seed", range(30))
+def test_a_capped_or_rounded_record_of_the_gas_gets_what_the_work_needs(seed, engine) -> None:
+    random = Random(seed)
+    bound = random.randrange(1_000_000, 9_000_000)
+    capped, rounded = f"GAS {if_gas_exceeds(bound, f'POP {bound}')}", f"{bound} GAS DIV"
+    word = random.choice([capped, capped, rounded, f"{rounded} 1 ADD"])
+    use = random.choice(["0 SSTORE", "0 SSTORE", "0 0 LOG1"])
+    with engine():
+        stage = behind_proxies(random.randrange(3), f"{word} {use} {calling(WORKER)}", WRITES)
+        # The slot may already have the word that the estimate, or plenty, would store.
+        for earlier_limit in (None, 600_000, CAP):
+            if earlier_limit:
+                stage.execute(CONTRACT, gas_limit=earlier_limit)
+            gas = estimate(stage)
+            assert gas < 1.15 * stage.execute(CONTRACT, gas_limit=gas).gas_used + 25_000
+            assert stage.slot(WORKER, 29) == 9
+
+
+@pytest.mark.parametrize("before", [0, 5, 6])
+def test_a_capped_record_of_the_gas_hides_no_threshold(before) -> None:
+    record = f"GAS {if_gas_exceeds(5_000_000, 'POP 5000000')} 1 SSTORE"
+    stage = Scene()
+    program = assemble(f"900000 GAS GT 5 ADD 0 SSTORE {record}")
+    stage.contract(CONTRACT, program, storage={0: before} if before else {})
+    assert 900_000 < estimate(stage) < 950_000
+
+
 @pytest.mark.parametrize("seed", range(40))
 def test_a_wallet_pays_and_does_the_optional_work_that_it_can_afford_beside(seed) -> None:
     random = Random(seed)
