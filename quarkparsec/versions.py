@@ -2,7 +2,7 @@
 
 Two processes work together if neither is too old for the other, and both write the same rows: replicas copy each
 other's rows as they are. Data format 6 is format 5 with true blocks (`chain.rules`), shorter rows and pruning.
-Formats 7 to 11 add revisions 1 to 5 of the rules. A database keeps its mark until it gets such a block,
+Formats 7 to 12 add revisions 1 to 6 of the rules. A database keeps its mark until it gets such a block,
 and a chain makes none while a process is too old for them. From then on, its master refuses such processes. Data of
 format 2 is migrated (`quarkparsec.migration`). Any other format is refused and left alone. It isn't damaged.
 
@@ -27,17 +27,17 @@ from quarkparsec.errors import Incompatible
 
 RELEASE: Final = "0.11.0"
 
-PROTOCOL: Final = 12
+PROTOCOL: Final = 13
 PROTOCOL_MIN: Final = 10
 """The oldest protocol that a peer may speak."""
 
-REVISION_PROTOCOLS: Final = (10, 10, 10, 10, 11, 12)
+REVISION_PROTOCOLS: Final = (10, 10, 10, 10, 11, 12, 13)
 """For each revision of the rules, the oldest protocol of a process that may work on a chain with it."""
 
 UPGRADED_PROTOCOL: Final = REVISION_PROTOCOLS[-1]
 """The oldest protocol of a process that knows the latest revision of the rules."""
 
-DATA_FORMAT: Final = 11
+DATA_FORMAT: Final = 12
 """The format of databases, root logs and backups with the latest revision of the rules."""
 
 TRUE_BLOCKS_FORMAT: Final = 6

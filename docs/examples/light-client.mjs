@@ -127,7 +127,7 @@ const sameQuorum = (a, b) => a.threshold === b.threshold && memberText(a.members
 function readRules(fields) {
   const [positional, named] = splitFields(fields)
   const number = (name) => int(named.get(name) ?? '0x')
-  check(number('revision') <= 5, `the rules have revision ${number('revision')}: upgrade this client`)
+  check(number('revision') <= 6, `the rules have revision ${number('revision')}: upgrade this client`)
   const members = readMembers(named.get('members') ?? [])
   const quorum = { since: number('members_since'), members, threshold: number('threshold') }
   const [producer, owner] = [optionalAddress(positional[9]), optionalAddress(positional[10])]
@@ -206,11 +206,12 @@ async function checkThreshold(what, messages, signatures, addresses, threshold) 
 const isAppointed = ({ number, rules }) => rules.since === number && rules.appointment !== '0x'
 
 /** Checks the appointment with which a block begins, and gives its number. `others` is the new quorum, if any. */
-async function checkAppointment(chain, { number, parentHash, rules }, quorum, others) {
+export async function checkAppointment(chain, { number, parentHash, rules }, quorum, others) {
   const { producer, appointment, revision } = rules
   const count = Math.floor(size(appointment) / 65)
   const tail = cut(appointment, 65 * count)
-  expect(size(tail) <= 4 && !tail.startsWith('0x00') && tail !== '0x01', "an appointment's number")
+  const limit = Math.min(2 ** 32 + (revision >= 6 ? 1024 * number : 0), 2 ** 52)
+  expect(big(tail) < limit && !tail.startsWith('0x00') && tail !== '0x01', "an appointment's number")
   const signatures = Array.from({ length: count }, (_, i) => cut(appointment, 65 * i, 65 * i + 65))
   const text = `${chain}: after block ${number - 1}, ${parentHash}, ${producer} produces`
   const numbered = tail === '0x' ? text : `${text}, appointment ${int(tail)}`

@@ -54,7 +54,11 @@ of an earlier one (`members.scheduling`)."""
 CHILDREN_AT_HOME: Final = 5
 """The revision from which the rules can give a factory's children their home keys (`contract_keys`)."""
 
-LATEST_REVISION: Final = DIRECT_MINTS
+GROWING_LIMITS: Final = 6
+"""The revision from which the highest number of an appointment, and of a refill, grows with every block. So a signer
+who skips to the highest number leaves higher ones to later signers."""
+
+LATEST_REVISION: Final = GROWING_LIMITS
 """The revision to which this release takes a chain."""
 
 

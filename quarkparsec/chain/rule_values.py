@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.fork import Fork
 from quarkparsec.chain.members.quorum import ChainMember, Members
@@ -13,6 +13,9 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Gas, Recipient
 
 Value = int | bytes | frozenset[Recipient] | Members
+
+REFILL_BITS: Final = 72
+"""The width of `reserve_refills`, whose limit grows with the chain. All other numbers of rules have 64 bits."""
 
 
 class NamedField(NamedTuple):
@@ -40,7 +43,7 @@ def split_named(item: rlp.Item, fields: Sequence[NamedField]) -> tuple[rlp.Item,
     for name, tag, default, kind in reversed(fields):
         match item:
             case [*earlier, [found, given]] if found == tag:
-                value = value_of(given, kind)
+                value = value_of(given, kind, REFILL_BITS if name == "reserve_refills" else 64)
                 if value in (None, default):
                     raise InvalidInput(f"the rules can't name {name} {value}")
                 item, values[name] = earlier, value
@@ -56,7 +59,7 @@ def item_of(value: Value) -> rlp.Item:
     return value if isinstance(value, bytes) else [*sorted(value)]
 
 
-def value_of(item: rlp.Item, usual: Value) -> Any:
+def value_of(item: rlp.Item, usual: Value, bits: int = 64) -> Any:
     """The value of the same kind as `usual` in an item; None if there is none. Raises InvalidInput."""
     if isinstance(usual, frozenset):
         return decode_accounts(item)
@@ -64,7 +67,7 @@ def value_of(item: rlp.Item, usual: Value) -> Any:
         return _decode_members(item) if isinstance(item, list) else None
     if isinstance(usual, bytes):
         return item if isinstance(item, bytes) and item else None
-    number = rlp.scalar(item, bits=64)
+    number = rlp.scalar(item, bits=bits)
     if isinstance(usual, bool):
         return bool(number) if number < 2 else None
     return number

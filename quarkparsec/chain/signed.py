@@ -28,7 +28,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import split_signatures
 from quarkparsec.chain.members.proposals import SIGNABLE_BYTES
 from quarkparsec.chain.members.quorum import Quorum
-from quarkparsec.chain.revisions import SUMMARIES
+from quarkparsec.chain.revisions import GROWING_LIMITS, SUMMARIES
 from quarkparsec.chain.rules import ChainRules, rules_in_force
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
@@ -40,10 +40,9 @@ Key = bytes | Callable[[str], bytes]
 """A private key, or a function that signs a text with a key that is elsewhere. That raises Unavailable."""
 
 _ENCODED: Final = struct.Struct(">Q32sB65s")
-_NUMBER_BYTES: Final = 4
 
-APPOINTMENT_NUMBER_MAX: Final = 256**_NUMBER_BYTES - 1
-"""Signers may skip numbers, so any chain can reach this one. Later appointments repeat it, and rank by block."""
+APPOINTMENTS_PER_BLOCK: Final = 1_024
+"""The numbers of appointments that every block adds. Several appointed producers may fail at the same block."""
 
 
 class BlockSignature(NamedTuple):
@@ -168,7 +167,14 @@ def numbered(signature: bytes, appointment: int) -> bytes:
 
 def appointment_number(rules: ChainRules) -> int:
     """The number of the appointment with which these rules begin."""
-    return int.from_bytes(rules.appointment[len(_signatures(rules)) :][:_NUMBER_BYTES], "big") or 1
+    return int.from_bytes(rules.appointment[len(_signatures(rules)) :], "big") or 1
+
+
+def appointment_number_max(revision: int, block: int) -> int:
+    """Return the highest number of an appointment with which `block` can begin."""
+    added = APPOINTMENTS_PER_BLOCK * block if revision >= GROWING_LIMITS else 0
+    # JavaScript's numbers are exact below this cap, which 50 blocks a second reach after 2,700 years.
+    return min(2**32 + added, 2**52) - 1
 
 
 def appointer(genesis: Genesis, rules: ChainRules, parent_hash: Hash32) -> Recipient | None:
@@ -216,4 +222,6 @@ def _text_of(
     number = appointment_number(rules)
     if rules.producer is None or numbered(_signatures(rules), number) != rules.appointment:
         raise InvalidInput("the appointment is malformed")
+    if number > (highest := appointment_number_max(rules.revision, rules.since)):
+        raise InvalidInput(f"the appointment's number is above {highest}")
     return appointment_text(genesis, rules.since - 1, parent_hash, rules.producer, number, quorum)

@@ -130,7 +130,9 @@ class RuleChanges:
             raise Rejected(
                 f"this cluster's processes know only revision {known}; upgrade them all first"
             )
-        if fault := refills_fault(self._genesis.supply, wanted.reserve_refills):
+        # An open epoch may have begun before the upgrade, so only the last block's revision is certain.
+        recording = last.revision, last.number + 1
+        if fault := refills_fault(self._genesis.supply, wanted.reserve_refills, *recording):
             raise Rejected(fault)
         outlook = outlook_of(last, rules, wanted)
         if fault := expiry_fault(wanted, max(time_ms // 1_000, last.header.timestamp)):

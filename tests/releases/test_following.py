@@ -34,7 +34,9 @@ def revision_of(cluster, number):
     return int(cluster.rpc("qp_getRules", hex(number))["revision"], 16)
 
 
-@pytest.mark.parametrize(("release", "code"), [(OLD, "old_code"), (EARLIER, "earlier_code")])
+@pytest.mark.parametrize(
+    ("release", "code"), [(OLD, "old_code"), (EARLIER, "earlier_code"), (LAST, "last_code")]
+)
 def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_upgraded(
     tmp_path, request, release, code
 ):
@@ -64,26 +66,12 @@ def test_an_old_follower_stops_before_the_new_revision_and_goes_on_once_it_is_up
                 catch_up(follower, producer)
 
 
-@pytest.mark.parametrize("old_role", ["producer", "follower"])
-def test_the_last_release_and_this_one_follow_each_other(tmp_path, last_code, old_role):
-    def cluster(role, *options):
-        release = {"installed": launcher_of(last_code)} if role == old_role else {}
-        return cluster_in(tmp_path, role, *chain, *options, **release)
-
-    chain = devnet_with(tmp_path)
-    with (
-        cluster("producer") as producer,
-        cluster("follower", "--follow", producer.url) as follower,
-    ):
-        assert LAST in (producer if old_role == "producer" else follower).rpc("web3_clientVersion")
-        pay_at(follower, 2)
-        assert revision_of(follower, catch_up(follower, producer)) == LATEST_REVISION
-
-
+@pytest.mark.parametrize(("release", "code"), [(EARLIER, "earlier_code"), (LAST, "last_code")])
 def test_an_old_follower_goes_on_until_the_members_approve_the_new_revision(
-    tmp_path, earlier_code
+    tmp_path, request, release, code
 ):
-    chain, old = devnet_with(tmp_path, members=listed("abc")), launcher_of(earlier_code)
+    chain = devnet_with(tmp_path, members=listed("abc"))
+    old = launcher_of(request.getfixturevalue(code))
     with cluster_in(tmp_path, "producer", *chain, installed=old) as producer:
         pay_at(producer)
     producer = cluster_in(tmp_path, "producer")
@@ -91,10 +79,12 @@ def test_an_old_follower_goes_on_until_the_members_approve_the_new_revision(
     with producer, follower:
         approve(producer, "ab", "--gas-limit", "40000000")
         pay_at(producer)
-        assert revision_of(follower, catch_up(follower, producer)) == REVISIONS[EARLIER]
+        assert revision_of(follower, catch_up(follower, producer)) == REVISIONS[release]
         approve(producer, "ab", "--revision", str(LATEST_REVISION))
         recording = head_of(producer)
-        assert "only adds to a balance" in approve(producer, "ab", "--direct-mints")
+        if release == EARLIER:
+            assert "only adds to a balance" in approve(producer, "ab", "--direct-mints")
+        pay_at(producer)
         check_that_it_stops_before(recording, follower)
 
 

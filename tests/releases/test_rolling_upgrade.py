@@ -235,32 +235,27 @@ def check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code):
 
 
 @pytest.mark.parametrize("seed", range(amount("UPGRADE_ORDERS", 1)))
-def test_the_last_release_is_upgraded_under_load_and_can_come_back(tmp_path, last_code, seed):
-    """Both releases have the same revision, so the way back stays open after the last process."""
-    with cluster_of(LAST, last_code, tmp_path) as cluster:
-        upgrade = Upgrade(cluster, LAST, seed)
+def test_the_last_release_is_upgraded_under_load(tmp_path, last_code, seed):
+    check_upgrade(tmp_path, LAST, last_code, seed)
+
+
+def test_an_upgrade_under_load_skips_a_release(tmp_path, earlier_code):
+    check_upgrade(tmp_path, EARLIER, earlier_code, seed=0)
+
+
+def check_upgrade(tmp_path, old, old_code, seed):
+    with cluster_of(old, old_code, tmp_path) as cluster:
+        upgrade = Upgrade(cluster, old, seed)
         last = upgrade.replace_all_but_one(seed)
         upgrade.operator(0).request("admin_changeRules", CHANGE)
-        upgrade.replace(last)
-        upgrade.go_back_and_forth({"slave-0", cluster.view()["master"]}, last_code)
-        upgrade.finish()
-        check_blocks(upgrade, JsonRpc(cluster.urls[0]), LAST, switch=1)
-    check_books(cluster.directory.path, whole=True)
-
-
-def test_an_upgrade_under_load_skips_a_release_and_raises_the_revision(tmp_path, earlier_code):
-    with cluster_of(EARLIER, earlier_code, tmp_path) as cluster:
-        upgrade = Upgrade(cluster, EARLIER, seed=0)
-        last = upgrade.replace_all_but_one(seed=0)
-        upgrade.operator(0).request("admin_changeRules", CHANGE)
         # Until the last process is new, the others can go back.
-        upgrade.go_back_and_forth({"slave-0", cluster.view()["master"]} - {last}, earlier_code)
+        upgrade.go_back_and_forth({"slave-0", cluster.view()["master"]} - {last}, old_code)
         assert switches(cluster) == []
         upgrade.replace(last)
         (switch,) = upgrade.work_until(lambda: switches(cluster))
         assert switch >= len(upgrade.blocks)
         upgrade.finish()
-        check_blocks(upgrade, JsonRpc(cluster.urls[0]), EARLIER, switch)
-        check_that_old_processes_are_refused(cluster, EARLIER, earlier_code)
-    check_that_the_old_release_leaves_the_data_alone(cluster, EARLIER, earlier_code)
+        check_blocks(upgrade, JsonRpc(cluster.urls[0]), old, switch)
+        check_that_old_processes_are_refused(cluster, old, old_code)
+    check_that_the_old_release_leaves_the_data_alone(cluster, old, old_code)
     check_books(cluster.directory.path, whole=True)

@@ -49,6 +49,7 @@ from cluster.local.directory.admin_port import ask_admin
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.chain.genesis.values import read_checked_address
 from quarkparsec.chain.revisions import LATEST_REVISION
+from quarkparsec.chain.rule_values import REFILL_BITS
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.times import time_text
 from quarkparsec.crypto.checksum import with_checksum
@@ -142,7 +143,7 @@ _LISTS: Final = ("senders", "deployers", "deniedSenders")
 )
 @permission_option(
     "--reserve-refills",
-    type=click.IntRange(0, 2**63 - 1),
+    type=click.IntRange(0, 2**REFILL_BITS - 1),
     metavar="NUMBER",
     help="Raise this by one to let the next mint by one of --role-admins refill the minter's reserve with new ether.",
 )

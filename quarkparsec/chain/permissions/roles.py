@@ -13,6 +13,7 @@ from enum import IntEnum
 from typing import Final
 
 from quarkparsec.chain.permissions.role_code import LIST_CODE, MINTER_CODE
+from quarkparsec.chain.revisions import GROWING_LIMITS
 from quarkparsec.limits import SUPPLY_MAX
 from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import GenesisEntry
@@ -72,11 +73,17 @@ def roles_in(storage: Mapping[Slot, int]) -> dict[Recipient, ListRole]:
     }
 
 
-def refills_fault(genesis_supply: int, refills: int | None) -> str:
-    """Why a chain can't allow so many refills of the reserve; "" if it can. No balance may ever overflow."""
+def refills_fault(genesis_supply: int, refills: int | None, revision: int, block: int) -> str:
+    """Why `block` can't record this value of `reserve_refills`; "" if it can. No balance may ever overflow."""
     most = (SUPPLY_MAX - genesis_supply) // RESERVE
     if (refills or 0) > most:
         return f"reserve_refills must be at most {most} on this chain, or its supply could reach 2^256 wei"
+    # A refill uses up all lower numbers, so every block adds a number that no earlier signer could reach.
+    most = 2**64 - 1 + (block if revision >= GROWING_LIMITS else 0)
+    if (refills or 0) > most:
+        return (
+            f"reserve_refills must be at most {most} in block {block}, under revision {revision}"
+        )
     return ""
 
 

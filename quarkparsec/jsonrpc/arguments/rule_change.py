@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import FORKS, Fork
 from quarkparsec.chain.members.quorum import MEMBERS_MAX, ChainMember, Members
+from quarkparsec.chain.rule_values import REFILL_BITS
 from quarkparsec.chain.rules import ALLOWED_MAX, AllowList, RuleChange
 from quarkparsec.codec.times import TIME_MAX_S
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES, with_usual_parity
@@ -80,7 +82,9 @@ def parse_rule_change(value: object) -> WantedChange:
         role_admins=optional(fields, "roleAdmins", _parse_allowed),
         members=optional(fields, "members", parse_members),
         threshold=optional(fields, "threshold", _parse_positive),
-        reserve_refills=optional(fields, "reserveRefills", _parse_number),
+        reserve_refills=optional(
+            fields, "reserveRefills", partial(_parse_number, bits=REFILL_BITS)
+        ),
         direct_mints=optional(fields, "directMints", parse_bool),
         children_at_home=optional(fields, "childrenAtHome", parse_bool),
         next_revision=optional(fields, "revision", _parse_positive),
@@ -151,10 +155,10 @@ def parse_expiry(value: object) -> int:
     return time_s
 
 
-def _parse_number(value: object) -> int:
-    number = parse_count(value)
-    if not 0 <= number < 2**63:
-        raise InvalidInput("expected a number between 0 and 2^63 - 1")
+def _parse_number(value: object, bits: int = 63) -> int:
+    number = parse_count(value, bits + 1)
+    if not 0 <= number < 2**bits:
+        raise InvalidInput(f"expected a number between 0 and 2^{bits} - 1")
     return number
 
 

@@ -58,13 +58,13 @@ def parse_uint256(value: object) -> int:
     return _parse_quantity(value, 256)
 
 
-def parse_count(value: object) -> int:
+def parse_count(value: object, bits: int = 64) -> int:
     """Read a quantity that some wallets send as a JSON number."""
     if type(value) is int and value >= 0:
         return value
     if type(value) in (int, float):
         raise InvalidInput(f"expected a whole number that isn't negative, not {value}")
-    return _parse_quantity(value, 64)
+    return _parse_quantity(value, bits)
 
 
 def parse_bytes(value: object) -> bytes:

@@ -28,10 +28,10 @@ from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.chain.members.quorum import Quorum
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.chain.signed import (
-    APPOINTMENT_NUMBER_MAX,
     BlockSignature,
     Key,
     SignedBlock,
+    appointment_number_max,
     appointment_text,
     is_appointed,
     is_succession,
@@ -434,7 +434,7 @@ class Role:
         if rules.members and (fault := after.fault()):
             raise Rejected(fault)
         others = None if after.quorum[:2] == rules.quorum[:2] else after.quorum
-        number = self._next_appointment
+        number = self._appointment_after(head)
         self._check_outranks_known(Appointment(number, after.since, head.hash, self.candidate))
         return appointment_text(
             self._genesis, head.number, head.hash, self.candidate, number, others
@@ -468,7 +468,7 @@ class Role:
         text, number = self.appointment(head, quorum), Epoch(head.number + 1)
         before = head.next_rules or self._genesis.rules.made_true(number)
         producer = self.candidate or Recipient(b"")
-        appointment = numbered(signature, self._next_appointment)
+        appointment = numbered(signature, self._appointment_after(head))
         rules = before.appointed(number, producer, appointment, quorum)
         if fault := self.tenures.authority.appointment_fault(rules, head.hash):
             owners = (
@@ -485,7 +485,12 @@ class Role:
 
     @property
     def _next_appointment(self) -> int:
-        return min(self.tenures.highest.appointment.number + 1, APPOINTMENT_NUMBER_MAX)
+        return self.tenures.highest.appointment.number + 1
+
+    def _appointment_after(self, head: RootBlock) -> int:
+        """Choose the number of an appointment after `head`. Equal numbers rank by their blocks."""
+        revision = rules_after(self._genesis, head).revision
+        return min(self._next_appointment, appointment_number_max(revision, head.number + 1))
 
     def _check_outranks_known(self, appointment: Appointment) -> None:
         """Raise Rejected if clusters would ignore an appointment. That only happens at the highest number."""
@@ -493,7 +498,7 @@ class Role:
         if appointment > known:
             return
         advice = "Appoint a cluster that has that block"
-        if appointment.parent_hash == known.parent_hash:
+        if appointment[:3] == known[:3]:
             advice += f", or give this one a key whose address is above {data(known.producer)}"
         raise Rejected(
             f"the appointment of block {known.block} has the highest number, {known.number}, "

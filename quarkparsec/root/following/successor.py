@@ -226,7 +226,9 @@ def _check_money(
     if not genesis.development and sum(each.minted for each in block.summaries) > most:
         report("money was minted, as only a development chain or a refill of the reserve may")
     for change in block.upcoming:
-        if fault := refills_fault(genesis.supply, change.reserve_refills):
+        if fault := refills_fault(
+            genesis.supply, change.reserve_refills, block.revision, block.number
+        ):
             report(fault)
     supply = parent.supply + sum(each.minted - each.burned for each in block.summaries)
     if block.supply != supply:

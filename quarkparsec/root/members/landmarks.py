@@ -22,6 +22,7 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.load import record_of
 from quarkparsec.chain.members.attestations import Attestation, Certificate, Statement
+from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.signatures import signer_of_text
@@ -31,7 +32,7 @@ from quarkparsec.root.block_rows import is_landmark
 from quarkparsec.root.members.certificates import Certificates
 from quarkparsec.root.store import LINKED_ROW, SCANNED_ROW, RootStore, linked_batch
 from quarkparsec.types import Demand, Epoch, Hash32, Recipient
-from quarkparsec.versions import FORMAT_MARK, FORMAT_ROW
+from quarkparsec.versions import FORMAT_ROW, TRUE_BLOCKS_FORMAT
 
 LANDMARK_SCAN_MAX: Final = 8_192
 """Root blocks that are looked at in one go. That takes 10 ms, or a second if they aren't true blocks."""
@@ -182,8 +183,8 @@ class LandmarkCertifier:
 
     @property
     def _is_upgraded(self) -> bool:
-        """A master of an earlier release would prune its copy of the chain, whatever the rows say."""
-        return self._reader.get(FORMAT_ROW) == FORMAT_MARK
+        """A master before release 0.10.0 would prune its copy of the chain, whatever the rows say."""
+        return int(self._reader.get(FORMAT_ROW) or 0) >= TRUE_BLOCKS_FORMAT + CERTIFIED_LANDMARKS
 
 
 def can_link_all(genesis: Genesis, chain: RootStore) -> bool:

@@ -9,7 +9,7 @@ from msgspec import msgpack, structs
 
 from quarkparsec.chain.members.attestations import Certificate, Statement
 from quarkparsec.chain.members.proposals import Proposal
-from quarkparsec.chain.rules import UPCOMING_CHANGES_MAX, RuleChange, with_change
+from quarkparsec.chain.rules import LATEST_REVISION, UPCOMING_CHANGES_MAX, RuleChange, with_change
 from quarkparsec.chain.signed import BlockSignature
 from quarkparsec.codec.times import TIME_MAX_S
 from quarkparsec.errors import InvalidInput, Rejected
@@ -27,6 +27,7 @@ pytestmark = pytest.mark.slow
 
 OWNER = ("owner",)
 LAST = 2**32 - 1
+"""The highest number of an appointment before revision 6."""
 APPOINTMENTS = 1, 2, 255, 256, 2**31, LAST - 1, LAST
 LARGE = sorted(
     {edge - below for edge in (2**32, 2**53, 10**18, 2**62, 2**63, 2**64 - 1) for below in (0, 1)}
@@ -36,8 +37,16 @@ LARGE = sorted(
 
 @pytest.fixture(scope="module")
 def owned():
+    return with_owner(LATEST_REVISION)
+
+
+def highest(revision, block):
+    return LAST + 1024 * block * (revision >= 6)
+
+
+def with_owner(revision):
     """Make the forge of a chain with an owner."""
-    forge = Forge(late=True)
+    forge = Forge(late=True, revision=revision)
     forge.genesis = structs.replace(forge.genesis, owner=address_of(*OWNER))
     forge.first = genesis_root_block(forge.genesis)
     return forge
@@ -73,7 +82,7 @@ def check_status_travels(master):
 
 
 @pytest.mark.parametrize("signers", [OWNER, HONEST], ids=["owner", "later members"])
-@pytest.mark.parametrize("number", APPOINTMENTS)
+@pytest.mark.parametrize("number", [*APPOINTMENTS, highest(6, 2)])
 def test_producers_are_appointed_again_and_again_after_any_number(owned, number, signers):
     blocks = [appointed(owned, owned.child(owned.first), "first", number)]
     if signers == HONEST:
@@ -81,15 +90,43 @@ def test_producers_are_appointed_again_and_again_after_any_number(owned, number,
     witness = follower_of(owned, *blocks)
     for count, key in enumerate(("second", "third", "fourth"), 1):
         block = appoint(follower_of(owned, *blocks, key=key), signers)
-        assert Appointment.of(block).number == min(number + count, LAST)
+        assert Appointment.of(block).number == number + count
         witness.show(owned.signed(block, key))
         assert witness.role.tenures.highest.producer == address_of(key)
         blocks.append((block, key))
     assert follower_of(owned, *blocks).head == block
 
 
-@pytest.mark.parametrize("number", [LAST + 1, 2**64])
-def test_an_appointment_beyond_the_last_number_counts_nowhere(owned, number):
+def test_members_of_revision_5_appoint_from_later_blocks_after_the_last_number():
+    owned = with_owner(5)
+    blocks = [appointed(owned, owned.child(owned.first), "first", LAST)]
+    blocks.append((owned.changing(blocks[0][0], MEMBERS), "first"))
+    for key in ("second", "third"):
+        blocks.append((appoint(follower_of(owned, *blocks, key=key), HONEST), key))
+        assert Appointment.of(blocks[-1][0]).number == LAST
+    assert follower_of(owned, *blocks).head == blocks[-1][0]
+
+
+def test_later_members_overrule_their_own_appointments_after_the_owners_highest_number(owned):
+    """Each appointed cluster is lost with its blocks, so the next one goes on from an earlier block, or the same."""
+    blocks = [appointed(owned, owned.child(owned.first), "first", highest(6, 2))]
+    blocks.append((owned.changing(blocks[0][0], MEMBERS), "first"))
+    longer = [*blocks, (owned.child(blocks[-1][0]), "first")]
+    lost = owned.signed(appoint(follower_of(owned, *longer), HONEST), "heir")
+    for key in sorted("ABC", key=address_of, reverse=True):
+        master = follower_of(owned, *blocks, key=key)
+        master.show(lost)
+        block = appoint(master, HONEST)
+        assert Appointment.of(block) > Appointment.of(lost.root)
+        assert follower_of(owned, *blocks, (block, key)).head == block
+        check_status_travels(master)
+        lost = owned.signed(block, key)
+
+
+@pytest.mark.parametrize("revision", [5, 6])
+@pytest.mark.parametrize("excess", [1, 2**64])
+def test_an_appointment_beyond_the_last_number_counts_nowhere(revision, excess):
+    owned, number = with_owner(revision), highest(revision, 2) + excess
     block, key = appointed(owned, owned.child(owned.first), "first", number)
     master = follower_of(owned, (block, key))
     master.show(owned.signed(block, key))
@@ -108,17 +145,19 @@ def test_a_follower_imports_only_appointments_that_a_light_client_admits(owned, 
     assert shown.role.tenures.highest.producer == producer
 
 
-@pytest.mark.parametrize("number", [LAST - 1, LAST])
+@pytest.mark.parametrize("revision", [5, 6])
+@pytest.mark.parametrize("left", [1, 0])
 @pytest.mark.parametrize("is_later", [False, True])
 @pytest.mark.parametrize(("rival", "key"), [("A", "B"), ("B", "A")])
 def test_nobody_is_asked_to_sign_an_appointment_that_would_not_count(
-    owned, number, is_later, rival, key
+    revision, left, is_later, rival, key
 ):
+    owned, number = with_owner(revision), highest(revision, 2) - left
     master = follower_of(owned, key=key)
     parent = owned.child(master.head) if is_later else master.head
     known, _ = appointed(owned, parent, rival, number)
     master.show(owned.signed(known, rival))
-    if number < LAST or (not is_later and address_of(key) > address_of(rival)):
+    if left or (not is_later and address_of(key) > address_of(rival)):
         assert Appointment.of(appoint(master, OWNER)) > Appointment.of(known)
     else:
         with pytest.raises(Rejected, match=f"block {known.number} has the highest number"):
@@ -191,6 +230,15 @@ def test_the_chain_goes_on_with_any_value_of_a_rule_or_without_its_block(rule, v
     assert master.head.number == 1 + is_valid
     check_status_travels(master)
     assert forge.child(appoint(master, HONEST), after_s=1).header.base_fee < 2**64
+
+
+@pytest.mark.parametrize(("revision", "most"), [(5, 2**64 - 1), (6, 2**64 + 1)])
+@pytest.mark.parametrize("excess", [0, 1])
+def test_a_follower_refuses_a_refill_beyond_the_number_of_its_block(revision, most, excess):
+    master = follower_of(forge := forge_of(False, revision))
+    change = parse_rule_change({"reserveRefills": hex(most + excess)}).change
+    master.take(forge.packed([forge.changing(master.head, change.values, HONEST)], RETIRED))
+    assert master.head.number == 2 - excess
 
 
 @pytest.mark.parametrize("expires", [0, TIME_MAX_S, TIME_MAX_S + 1, *LARGE])

@@ -86,3 +86,12 @@ def test_a_backup_takes_the_certificate_of_landmarks_whose_blocks_it_has_copied(
     first = rows.head_batch(16) | rows.linked_batch(8, b"")
     found = rows.pruning_rows(first, rows.linked_batch(linked, b"") | rows.kept_batch(kept))
     assert found[rows.LINKED_ROW] == (due and due.to_bytes(8))
+
+
+@pytest.mark.parametrize(("mark", "is_linked"), [(b"10", False), (b"11", True), (b"12", True)])
+def test_landmarks_are_kept_from_format_11_on_also_before_an_upgrade_ends(mark, is_linked):
+    offer = Offer(young=True)
+    offer.write({rows.LINKED_ROW: None})
+    own = master_of(offer).role.landmarks
+    offer.write({rows.FORMAT_ROW: mark})
+    assert (rows.LINKED_ROW in own.batch()) == is_linked

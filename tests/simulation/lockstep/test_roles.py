@@ -365,6 +365,18 @@ def test_a_follower_refuses_a_refill_that_the_rules_do_not_allow(refills, reason
     assert reason in chain.refutation()
 
 
+def test_a_refill_with_the_highest_number_leaves_a_higher_one():
+    chain = Chain(1, permissions=Permissions(role_admins=only(ADMIN)))
+    assert chain.mints(ADMIN, RESERVE)
+    for _ in range(3):
+        assert not chain.mints(ADMIN, 1)
+        highest = 2**64 + chain.follower.chain.head().number
+        with pytest.raises(Rejected, match=f"must be at most {highest} "):
+            chain.record(reserve_refills=highest + 1)
+        chain.record(reserve_refills=highest)
+        assert chain.mints(ADMIN, RESERVE)
+
+
 def test_no_refill_is_allowed_that_could_overflow_a_balance(monkeypatch):
     chain = Chain(1, wei=SUPPLY_MAX - 3 * RESERVE)
     chain.record(reserve_refills=1)

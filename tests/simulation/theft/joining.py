@@ -14,7 +14,7 @@ from quarkparsec.audit.backup_proof import prove_backup
 from quarkparsec.audit.findings import Findings
 from quarkparsec.audit.root_chain import check_root_chain
 from quarkparsec.chain.members.quorum import Quorum
-from quarkparsec.chain.revisions import LATEST_REVISION
+from quarkparsec.chain.revisions import CERTIFIED_LANDMARKS, LATEST_REVISION
 from quarkparsec.errors import InvalidInput, QuarkparsecError
 from quarkparsec.following.block_proof import BlockProof, pack_headers
 from quarkparsec.following.certified_chain import check_certified
@@ -228,7 +228,9 @@ def require_members(store, true, way):
 
 def require_approved(store, true, way):
     chain = RootStore(store)
-    require(true.chain.head().revision < LATEST_REVISION, f"{way} takes a new chain without proof")
+    require(
+        true.chain.head().revision < CERTIFIED_LANDMARKS, f"{way} takes a new chain without proof"
+    )
     rules = [each.next_rules for each in (*chain.landmarks(1), chain.head())]
     require(not any(map(is_unapproved, rules)), f"{way} takes an unapproved rule")
 

@@ -11,10 +11,11 @@ from cluster import ROOT
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.root.following.authority import Authority
 from tests.chain.members import certificate_vectors as vectors
 from tests.patience import wait_for
 from tests.simulation.clusters.node import address_of
-from tests.simulation.theft.blocks import forge_of
+from tests.simulation.theft.blocks import HONEST, forge_of
 from tests.system.clients.differential.nodes import anvil_node
 from tests.system.clients.solidity import compiled
 from tests.system.clients.toolbox import node_needed
@@ -51,6 +52,30 @@ def test_the_light_client_reads_a_change_that_is_scheduled_for_any_block(toolbox
     ]
     said = ask_light_client(toolbox, tmp_path, blocks=[block.encode().hex() for block in blocks])
     assert said["producers"] == [data(block.next_rules.producer) for block in blocks]
+
+
+@pytest.mark.parametrize(("revision", "limit"), [(5, 2**32), (6, 2**32 + 2 * 1024)])
+def test_the_light_client_and_the_node_limit_an_appointments_number_alike(
+    toolbox, tmp_path, revision, limit
+):
+    forge = forge_of(False, revision)
+    parent = forge.child(forge.first)
+    blocks = [
+        forge.child(parent, forge.appointing(parent, "heir", HONEST, number))
+        for number in (1, limit - 1, limit, 2**64)
+    ]
+    members = [{"address": data(member.address)} for member in parent.rules.members]
+    said = ask_light_client(
+        toolbox,
+        tmp_path,
+        chain=f"QuarkParsec chain {data(forge.genesis.hash)}",
+        quorum={"threshold": parent.rules.threshold, "members": members},
+        blocks=[block.encode().hex() for block in blocks],
+    )
+    assert said["appointments"] == [1, limit - 1, None, None]
+    authority = Authority.first(forge.genesis)
+    faults = [authority.appointment_fault(block.rules, parent.hash) for block in blocks]
+    assert list(map(bool, faults)) == [False, False, True, True]
 
 
 def deploy(rpc, code, members):
