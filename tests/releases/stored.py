@@ -67,6 +67,10 @@ The archives, each with its data format and its contents:
     6902e15-members  11   like `0769842-members`, with approvers, expiries, a signed summary, a refill, a direct mint
                           and certified landmarks. The member has an anchor, and is paused
     6902e15-members-backup   a backup of that chain, with the receipts
+    c169fb8          12   like `c927833`, with revision 6 of the rules
+    c169fb8-backup   12   a backup of that chain
+    c169fb8-dev      12   like `c927833-dev`, with revision 6 of the rules
+    c169fb8-members  12   like `c927833-members`, with revision 6 of the rules
 """
 
 import json
