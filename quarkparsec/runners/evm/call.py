@@ -32,10 +32,6 @@ from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
 
 _ALL_BUT_DATA: Final = attrgetter(*[each for each in CallMessage._fields if each != "data"])
 
-# What an SSTORE costs more if it changes a word, or fills an empty one (EIP-2929).
-_CHANGE_GAS: Final = 2_800
-_FILL_GAS: Final = 19_900
-
 Effects = dict[object, object]
 """What a call does, apart from its fee: its output, each log, and each account and word that it changes."""
 
@@ -81,8 +77,8 @@ class Trial(NamedTuple):
     result: CallResult
     effects: Effects
     failed_frames: int
-    gas_of_changes: int
-    """What the call's writes have cost beyond writes that leave their words as they are."""
+    replaced: dict[object, int]
+    """The former words of the slots among `effects`."""
 
     @property
     def spent(self) -> int:
@@ -104,12 +100,10 @@ def call_with_effects(
         result = _run(world, call)
         journal.add_balance(call.sender, bought * terms.gas_price)
         effects = _effects(world) | {"output": result.output}
-        gas_of_changes = sum(
-            _CHANGE_GAS if before else _FILL_GAS
-            for key, before in journal.originals.items()
-            if key in effects
-        )
-        return Trial(result, effects, world.failed_frames, gas_of_changes)
+        replaced: dict[object, int] = {
+            key: word for key, word in journal.originals.items() if key in effects
+        }
+        return Trial(result, effects, world.failed_frames, replaced)
     finally:
         journal.rollback(0)
 

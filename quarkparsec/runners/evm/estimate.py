@@ -3,7 +3,7 @@
 **The rule: with its estimate, a transaction does everything that it always does with plenty of gas.**
 
 *Plenty* is the highest limit that the transaction could get, and that its sender can buy beside its payments.
-*Always* leaves out what follows the exact limit, such as a logged `gasleft()`, or a die that it seeds.
+*Always* leaves out what follows the exact limit, such as a logged `gasleft()`, or a die that it seeds (`effects`).
 Success alone, which geth asks for, isn't enough: a contract may go on when an inner call has run out of gas, or skip
 work when little is left.
 
@@ -34,6 +34,7 @@ from quarkparsec.runners.evm.call import (
     available,
     call_with_effects,
 )
+from quarkparsec.runners.evm.effects import does_same_work, is_like
 from quarkparsec.runners.evm.faults import OUT_OF_GAS
 from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS
 from quarkparsec.state.journal import Journal
@@ -41,10 +42,6 @@ from quarkparsec.types import Gas, Wei
 
 SAMPLES_MAX: Final = 12
 """Further runs with plenty, which show what depends on the exact limit. They miss a fair coin once in 4,096 times."""
-BRANCH_GAS: Final = 50
-"""Runs that differ by less have done the same work. That covers the branch of a `min`, but no write, log or call."""
-NUDGE_GAS: Final = 64
-"""So much more gas changes `gasleft()` even in a deep call."""
 PURCHASES_MAX: Final = 3
 """How often the search begins again because buying the gas has changed what the call does."""
 
@@ -114,11 +111,6 @@ class _Estimator:
             return False
         if trial.effects == plenty.effects and trial.failed_frames <= plenty.failed_frames:
             return True
-        others = []
-        if _does_same_work(trial, plenty):
-            # A record of the gas may have a cap, which all plentiful limits reach.
-            nudged = self.run(gas_limit + NUDGE_GAS, gas_limit if bought is None else bought)
-            others += [nudged] if nudged else []
         # Samples cost runs. They aren't worth it while a little more gas may be all that the call lacks.
         has_failures = trial.failed_frames > plenty.failed_frames
         ample = plenty.spent * 3 // 2 if has_failures else _guess(plenty.spent)
@@ -126,9 +118,10 @@ class _Estimator:
         samples = [plenty]
         for sample in self._samples(plenty, may_run=may_run):
             samples.append(sample)
-            if _is_like(trial, samples) or _only_records_gas(trial, plenty, others + samples):
+            if is_like(trial, samples):
                 return True
-        return False
+        # A record of the gas may have a cap, which all plentiful limits reach.
+        return does_same_work(trial, plenty) and is_like(trial, samples, self._lower_runs(plenty))
 
     def _highest_beside_payments(self) -> int | None:
         """Find the highest limit with which the call succeeds and makes its payments, if there is one."""
@@ -147,7 +140,7 @@ class _Estimator:
         if (trial := self.run(gas_limit, bought)) is None:
             return True
         # Buying a single gas shows the effects that only record the sender's exact balance.
-        return trial.effects != free.effects and not _is_like(
+        return trial.effects != free.effects and not is_like(
             trial, [free, self.run(gas_limit, 1) or free]
         )
 
@@ -178,6 +171,13 @@ class _Estimator:
             if sample := self.run(gas_limit, bought):
                 yield sample
 
+    def _lower_runs(self, plenty: Trial) -> list[Trial]:
+        """Halve the unused gas again and again, and return the runs that still do the work of `plenty`."""
+        unused = self._highest - plenty.spent
+        limits = [plenty.spent + (unused >> halvings) for halvings in range(1, SAMPLES_MAX + 1)]
+        runs = [self.run(gas_limit, self._bought) for gas_limit in limits]
+        return [run for run in runs if run and does_same_work(run, plenty)]
+
     def _with_plenty(self) -> Trial:
         trial = self._try(self._highest, self._bought)
         if trial is None or trial.result.error == OUT_OF_GAS:
@@ -198,43 +198,6 @@ class _Estimator:
 
     def _key(self, gas_limit: int, bought: int) -> tuple[int, int]:
         return gas_limit, bought * self._wanted.max_fee_per_gas
-
-
-def _is_like(trial: Trial, samples: Sequence[Trial]) -> bool:
-    """Whether a run has every effect that the samples share, and does no less work than all of them."""
-    counts = [len(sample.effects) for sample in samples]
-    return (
-        min(counts) <= len(trial.effects) <= max(counts)
-        and trial.spent >= min(sample.spent for sample in samples)
-        and trial.failed_frames <= max(sample.failed_frames for sample in samples)
-        and all(
-            any(sample.effects.get(name) != value for sample in samples)
-            for name, value in samples[0].effects.items()
-            if trial.effects.get(name) != value
-        )
-    )
-
-
-def _only_records_gas(trial: Trial, plenty: Trial, others: Sequence[Trial]) -> bool:
-    """Whether `trial` does the work of `plenty`, and every effect in which they differ has a third value in `others`.
-
-    An effect with only two values depends on a threshold, which the estimate must reach.
-    """
-    alike = [other.effects for other in others if _does_same_work(other, plenty)]
-    pairs = {
-        name: (trial.effects.get(name), plenty.effects.get(name))
-        for name in trial.effects.keys() | plenty.effects.keys()
-    }
-    return _does_same_work(trial, plenty) and all(
-        pair[0] == pair[1] or any(effects.get(name) not in pair for effects in alike)
-        for name, pair in pairs.items()
-    )
-
-
-def _does_same_work(trial: Trial, plenty: Trial) -> bool:
-    """Whether two runs cost the same, apart from writes that happen to change nothing in one of them."""
-    difference = (trial.spent - trial.gas_of_changes) - (plenty.spent - plenty.gas_of_changes)
-    return abs(difference) < BRANCH_GAS and trial.failed_frames == plenty.failed_frames
 
 
 def estimate_gas(

@@ -308,7 +308,7 @@ def test_a_capped_or_rounded_record_of_the_gas_gets_what_the_work_needs(seed, en
     random = Random(seed)
     bound = random.randrange(1_000_000, 9_000_000)
     capped, rounded = f"GAS {if_gas_exceeds(bound, f'POP {bound}')}", f"{bound} GAS DIV"
-    word = random.choice([capped, capped, rounded, f"{rounded} 1 ADD"])
+    word = random.choice([capped, f"1000 {capped} DIV", rounded, f"{rounded} 1 ADD"])
     use = random.choice(["0 SSTORE", "0 SSTORE", "0 0 LOG1"])
     with engine():
         stage = behind_proxies(random.randrange(3), f"{word} {use} {calling(WORKER)}", WRITES)
@@ -319,6 +319,34 @@ def test_a_capped_or_rounded_record_of_the_gas_gets_what_the_work_needs(seed, en
             gas = estimate(stage)
             assert gas < 1.15 * stage.execute(CONTRACT, gas_limit=gas).gas_used + 25_000
             assert stage.slot(WORKER, 29) == 9
+
+
+FLAG = "400000 GAS GT 1 ADD"
+"""Pushes 2 with plenty of gas, and otherwise 1."""
+
+
+@pytest.mark.parametrize(
+    "program",
+    [
+        f"GAS {FLAG} 0 0 LOG2",
+        f"{FLAG} 0 MSTORE GAS 32 MSTORE 64 0 LOG0",
+        f"{FLAG} GAS {returning(2)}",
+        f"GAS 8 SHL {FLAG} OR 0 SSTORE",
+        f"{FLAG} 64 SHL GAS OR 0 SSTORE",
+        f"{FLAG} 100000 GAS GT ADD 0 SSTORE",
+    ],
+)
+def test_a_threshold_counts_in_a_log_or_slot_that_has_other_values_too(program) -> None:
+    assert 420_000 < estimate(scene(program)) < 440_000
+
+
+@pytest.mark.parametrize("use", ["1 SSTORE", "9 ADD 1 SWAP1 SSTORE"], ids=["word", "slot"])
+@pytest.mark.parametrize("sides", [2, 6])
+def test_a_die_hides_no_write_that_only_a_low_limit_makes(sides, use) -> None:
+    for seed in range(20):
+        stage = scene(f"{die(sides, seed)} {use} {FLAG} 2 SSTORE")
+        stage.execute(CONTRACT, gas_limit=estimate(stage))
+        assert stage.slot(CONTRACT, 2) == 2
 
 
 @pytest.mark.parametrize("before", [0, 5, 6])

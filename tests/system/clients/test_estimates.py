@@ -144,7 +144,7 @@ def test_an_estimate_has_the_effects_of_plenty_and_is_no_higher_than_anvil_needs
 
 @pytest.mark.parametrize(
     ("name", "bug", "symptom"),
-    [("SAMPLES_MAX", 0, "too high"), ("_is_like", lambda *_: True, "effects are lost")],
+    [("SAMPLES_MAX", 0, "too high"), ("is_like", lambda *_: True, "effects are lost")],
     ids=["chance counts as work", "any success counts"],
 )
 def test_the_comparison_finds_a_planted_bug(nodes, monkeypatch, name, bug, symptom):
