@@ -52,21 +52,23 @@ class _Price(ValueType[int]):
 
 
 class Number(ValueType[int]):
-    """A positive number as people write it: 60000000, 60_000_000, 60,000,000 or 0x3938700."""
+    """A number as people write it: 60000000, 60_000_000, 60,000,000 or 0x3938700."""
 
     name = "number"
 
-    def __init__(self, bits: int = 63) -> None:
-        self._bits = bits
+    def __init__(self, bits: int = 63, least: int = 1) -> None:
+        self._bits, self._least = bits, least
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        text, number = str(value), 0
+        text, number = str(value), -1
         with suppress(ValueError):
             digits = text.replace(",", "") if _THOUSANDS.fullmatch(text) else text
             number = int(digits, 16 if text.lower().startswith("0x") else 10)
-        if not 0 < number < 2**self._bits:
+        if not self._least <= number < 2**self._bits:
             self.fail(
-                f"{value!r} is not a whole number between 1 and 2^{self._bits} - 1", param, ctx
+                f"{value!r} is not a whole number between {self._least} and 2^{self._bits} - 1",
+                param,
+                ctx,
             )
         return number
 

@@ -20,7 +20,7 @@ from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.proposals import Proposal, expiry_fault, recorded
 from quarkparsec.chain.members.scheduling import scheduled, until_members
 from quarkparsec.chain.permissions.roles import refills_fault
-from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange
+from quarkparsec.chain.rules import LATEST_REVISION, ChainRules, RuleChange, revision_of
 from quarkparsec.errors import Rejected
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.interfaces.store import Reader, WriteBatch
@@ -130,8 +130,8 @@ class RuleChanges:
             raise Rejected(
                 f"this cluster's processes know only revision {known}; upgrade them all first"
             )
-        # An open epoch may have begun before the upgrade, so only the last block's revision is certain.
-        recording = last.revision, last.number + 1
+        # An open epoch may have begun before the upgrade, so only the revision that `last` names is certain.
+        recording = revision_of(last.next_rules), last.number + 1
         if fault := refills_fault(self._genesis.supply, wanted.reserve_refills, *recording):
             raise Rejected(fault)
         outlook = outlook_of(last, rules, wanted)

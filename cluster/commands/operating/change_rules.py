@@ -143,9 +143,10 @@ _LISTS: Final = ("senders", "deployers", "deniedSenders")
 )
 @permission_option(
     "--reserve-refills",
-    type=click.IntRange(0, 2**REFILL_BITS - 1),
+    type=Number(REFILL_BITS, least=0),
     metavar="NUMBER",
-    help="Raise this by one to let the next mint by one of --role-admins refill the minter's reserve with new ether.",
+    help="A number above that of the last refill lets the next mint by one of --role-admins "
+    "refill the minter's reserve with new ether.",
 )
 @permission_option(
     "--direct-mints/--no-direct-mints",
@@ -386,6 +387,8 @@ def _wanted(
     }
     # A gateway of an earlier release refuses these names, even without a value.
     wanted |= {name: options[one] for name, one in _LATER.items() if options[one] is not None}
+    if options["reserve_refills"]:  # a JSON number has at most 64 bits
+        wanted["reserveRefills"] = hex(options["reserve_refills"])
     wanted |= edited_members(rules, options)
     if options["deny_sender"] or options["undeny_sender"]:
         listed = rules.get("deniedSenders", ())

@@ -52,7 +52,7 @@ _RULES: Final = {
     "roleAdmins": "{} as admins of roles",
     "members": "{}",
     "threshold": "{:,} must sign",
-    "reserveRefills": "refill {:,} of the reserve allowed",
+    "reserveRefills": "refills of the reserve up to number {:,}",
     "directMints": "{} direct mints",
     "childrenAtHome": "{} children at home",
     "revision": "revision {:,}",

@@ -48,12 +48,12 @@ def refill(producer, member, folder):
         "--role-admins",
         rich().address,
         "--reserve-refills",
-        "1",
+        f"{2**64:,}",
         "--output",
         str(proposal),
     )
     shown = succeeds(member, "change_rules", "--proposal", str(proposal))
-    assert "refills of the reserve 0 → 1 Nothing was changed" in shown
+    assert f"refills of the reserve 0 → {2**64:,} Nothing was changed" in shown
     signature.write_text(f"{signature_of(proposal.read_text(), KEYS['a'])}\n")
     succeeds(producer, "change_rules", "--proposal", str(proposal), "--signature", f"@{signature}")
     succeeds(
