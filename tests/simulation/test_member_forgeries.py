@@ -10,7 +10,7 @@ from quarkparsec.audit.accusations import Accusations
 from quarkparsec.chain.commitments import root_state_root
 from quarkparsec.chain.members.proposals import Proposal
 from quarkparsec.chain.members.quorum import Quorum
-from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.following.evidence import Evidence
 from quarkparsec.interfaces.progress import untracked
@@ -126,7 +126,7 @@ FORGERIES = {
         lambda: {"upcoming": (last().upcoming[0]._replace(code_size_limit=40_000),)},
         NONE,
     ),
-    "a scheduled revision": (lambda: unapproved(next_revision=5), NONE),
+    "a scheduled revision": (lambda: unapproved(next_revision=LATEST_REVISION), NONE),
     "a dropped approver": (lambda: unapproved(members=members_named(*BOTH, "M2")), NONE),
     "an appointment that keeps the schedule": (lambda: {"rules": appointed(BOTH)["rules"]}, NONE),
     "an approval by a key for blocks": (

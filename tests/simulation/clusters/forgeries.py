@@ -10,7 +10,7 @@ from msgspec.structs import replace as with_values
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Credit, CreditsFrom, ExecutionLeg, Intervention, Legs, WriteSet
-from quarkparsec.chain.rules import RuleChange
+from quarkparsec.chain.rules import LATEST_REVISION, RuleChange
 from quarkparsec.chain.signed import appointment_text
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
@@ -525,7 +525,7 @@ def rules_that_nobody_recorded(epoch):
     return _with_rules(epoch, epoch.honest.rules._replace(code_size_limit=50_000))
 
 
-@forgery("the revision of the rules falls from 5 to 0")
+@forgery(f"the revision of the rules falls from {LATEST_REVISION} to 0")
 def a_return_to_older_rules(epoch):
     rules = epoch.honest.rules._replace(since=epoch.honest.number, revision=0)
     return _with_rules(epoch, rules) if epoch.parent.rules else None
