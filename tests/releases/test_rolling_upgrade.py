@@ -141,7 +141,9 @@ class Upgrade:
             legs = ask(self.load.rpc, "qp_getTicket", each)["legs"]
             kinds = {int(leg["shardId"], 16): leg["kind"] for leg in legs}
             # The calls of several homes share a ticket, which shows the legs of all.
-            assert kinds == dict.fromkeys((home, *kinds), "writeSet") | {there: "call"}
+            lenders = dict.fromkeys((home, there, *kinds), "writeSet")
+            # A busy slave leaves calls to their senders' shards.
+            assert kinds in (lenders | {there: "call"}, lenders | {home: "call"})
         return self._leaders() == leaders
 
     def _leaders(self):
