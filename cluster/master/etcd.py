@@ -28,6 +28,9 @@ from cluster.limits import ETCD_ATTEMPT_MS, ETCD_TIMEOUT_MS
 from quarkparsec.codec.json_text import read_json
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 
+SLOWEST_ANSWER_S: Final = 3.0
+"""The slowest answer to expect. An attempt gets twice as long, and by then etcd gives a request up itself."""
+
 _HEADERS: Final = {"Content-Type": "application/json"}
 _DAMAGING: Final = ("3.5.0", "3.5.1", "3.5.2")
 """The releases of etcd that can lose or change data after a crash (etcd-io/etcd#13766)."""
@@ -147,6 +150,10 @@ class Etcd:
         """A timeout for a request that no lease limits. It is longer while the members are slow."""
         return min(max(ETCD_TIMEOUT_MS, 3_000 * self._answer_s), 3 * ETCD_TIMEOUT_MS)
 
+    def expect(self, answer_s: float) -> None:
+        """Time the next attempts as if the last answers had taken this long."""
+        self._answer_s = answer_s
+
     def close(self) -> None:
         """Close the connection."""
         if self._connection is not None:
@@ -172,7 +179,7 @@ class Etcd:
                     fault = str(error) or type(error).__name__
                 self._timeouts += isinstance(error, TimeoutError)
                 if self._timeouts >= len(self._endpoints):
-                    self._answer_s = min(attempt_s, 1.5 * ETCD_TIMEOUT_MS / 1000)
+                    self._answer_s = min(attempt_s, SLOWEST_ANSWER_S)
                 self._turn_to_next(error)
             time.sleep(min(_REST_S, max(0.0, deadline_s - time.monotonic())))
         kind = TimedOut if self._timeouts else Unavailable

@@ -13,17 +13,21 @@ import logging
 from collections.abc import Callable, Sequence, Set
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from cluster.bus.address_book import Place
 from cluster.limits import REPORT_MS
-from cluster.master.etcd import Access, Etcd, delete
+from cluster.master.etcd import SLOWEST_ANSWER_S, Access, Etcd, delete
 from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.health import HealthTracker, ProcessId
 
 PROBE_TIMEOUT_MS: Final = 6_000
 """Enough for a write on the slowest disks with which etcd keeps a leader."""
+
+PROBE_REST: Final = 4
+"""After a slow probe, the next one waits so many times as long. On slow disks, writes that come together take
+etcd's followers more syncs than its leader, which then misses their answers, and steps down."""
 
 LINKS_LOOK_MS: Final = 10_000
 """How often a member is asked for its links. They are a few lines in 150 KB of metrics."""
@@ -43,12 +47,21 @@ class _Member:
         self.id = ""
         self.commits = False
         """Whether it has committed the last probe."""
+        self.probe_ms = 0
+        """How long the last probe took; 0 if it failed."""
         self.unreachable: tuple[str, ...] = ()
         self.next_links_look_ms = now_ms() + 2 * REPORT_MS
         self._thread: Final = ThreadPoolExecutor(1, name)
 
     async def ask(self, request: Callable[..., Result], *arguments: object) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, request, *arguments)
+
+    def probe(self, changes: Sequence[dict[str, Any]]) -> None:
+        """Commit a probe. A late one isn't sent again, because no other member may take it. Raises Unavailable."""
+        began_ms, self.probe_ms = now_ms(), 0
+        self.etcd.expect(SLOWEST_ANSWER_S)
+        self.etcd.commit((), changes, (), PROBE_TIMEOUT_MS)
+        self.probe_ms = now_ms() - began_ms
 
     def close(self) -> None:
         self._thread.submit(self.etcd.close)
@@ -82,9 +95,9 @@ class EtcdHealth:
                 try:
                     await self._look_at(member)
                 except (Rejected, Unavailable):
-                    member.commits = False
+                    member.commits, member.probe_ms = False, 0
                     self._tracker.lose(member.process)
-                await asyncio.sleep(REPORT_MS / 1000)
+                await asyncio.sleep(max(REPORT_MS, PROBE_REST * member.probe_ms) / 1000)
         finally:
             member.close()
 
@@ -94,7 +107,7 @@ class EtcdHealth:
         if leads and member.place.host in self.avoided - {self._host}:
             await self._take_lead_from(member)
         try:
-            await member.ask(member.etcd.commit, (), self._probe, (), PROBE_TIMEOUT_MS)
+            await member.ask(member.probe, self._probe)
         except Unavailable:
             member.commits, member.unreachable = False, ()
         else:

@@ -42,6 +42,9 @@ def world(monkeypatch):
             world.questions += 1
             return self.host, self.host == world.leader
 
+        def expect(self, answer_s):
+            pass
+
         def commit(self, *_):
             return True, []
 
