@@ -71,7 +71,7 @@ class Claim(NamedTuple):
     revision: int
     """The revision of etcd that created the master's leader key."""
     left_ms: Callable[[], int]
-    """Tells for how long the master surely leads."""
+    """Tells for how long the master still waits for etcd, unless its lease is renewed."""
 
 
 def prefix_of(genesis_hash: Hash32) -> str:

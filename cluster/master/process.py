@@ -183,7 +183,7 @@ async def _lead(
         ends = [master.driver.failed]
     else:
         leadership, transfer, health, _ = term
-        master = Master(identity, credentials, store, meter, leadership.left_ms, health)
+        master = Master(identity, credentials, store, meter, leadership.promise_ms, health)
         keeping = leadership.keep(
             transfer, lambda: transfer.shown(now_ms(), master.machine.topology, master.reach)
         )

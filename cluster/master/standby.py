@@ -34,7 +34,7 @@ from cluster.disk.free_space import shortage
 from cluster.disk.leveldb import LevelDBStore
 from cluster.disk.monitor import disk_monitor
 from cluster.limits import REPORT_MS
-from cluster.master.etcd import Access, Etcd
+from cluster.master.etcd import SLOWEST_ANSWER_S, Access, Etcd
 from cluster.master.etcd_log import EtcdLog
 from cluster.master.leadership import Leadership
 from cluster.master.loss_watch import LossWatch
@@ -179,11 +179,11 @@ class Standby:
 
     async def _take_over(self) -> Leadership | None:
         """Become the leading master, unless another one is faster, or has written more meanwhile."""
-        leadership = await Leadership.win(
-            self.access, self._log.leader_key, self._name, is_overdue=not self._is_newly_vacant()
-        )
+        leadership = await Leadership.win(self.access, self._log.leader_key, self._name)
         if leadership is None:
             return None
+        if leadership.is_long:  # reads were quick only while nobody wrote
+            self._etcd.expect(SLOWEST_ANSWER_S)
         may_lead = False
         try:
             if await self._do(lambda: self._may_lead(leadership)):

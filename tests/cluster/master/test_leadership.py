@@ -9,31 +9,18 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.master import leadership as leaderships
-from cluster.master.etcd import Etcd, Pair
+from cluster.master.etcd import Etcd, get
 from cluster.master.etcd_log import Deposed, EtcdLog
-from cluster.master.leadership import LEASE_S, LeaderLease, Leadership
+from cluster.master.leadership import LEASE_S, Leadership
 from quarkparsec.errors import Unavailable
-from quarkparsec.root.failover.leader_transfer import LeaderTransfer, Reach, Transferee
-from tests.cluster.running_etcd import RunningEtcd
+from quarkparsec.root.failover.leader_transfer import Reach, Transferee
+from tests.cluster.master.winning import keep, won
+from tests.cluster.running_etcd import ANSWER_MS, RunningEtcd
 from tests.patience import PATIENCE_S, wait_for
 
 pytestmark = pytest.mark.slow
 
 LONG_LEASE_MS = 3_600_000
-
-
-async def won(etcd: RunningEtcd, key: str, name: str) -> Leadership:
-    """Wait until a master leads."""
-    async with asyncio.timeout(PATIENCE_S):
-        while True:
-            with suppress(Unavailable):  # the etcd members may be choosing a leader of their own
-                if leadership := await Leadership.win(etcd.access, key, name):
-                    return leadership
-            await asyncio.sleep(0.01)
-
-
-def keep(leadership):
-    return leadership.keep(LeaderTransfer("master-0"), lambda: None)
 
 
 @pytest.fixture
@@ -96,7 +83,9 @@ def test_a_master_that_stops_renewing_knows_it_before_another_one_leads(
     asyncio.run(scene())
 
 
-def test_without_etcd_a_leadership_ends_with_its_lease(etcd: RunningEtcd) -> None:
+def test_without_etcd_a_leadership_ends_with_its_lease(etcd: RunningEtcd, monkeypatch) -> None:
+    monkeypatch.setattr(leaderships, "SLOW_MS", LONG_LEASE_MS)  # a busy machine is no slow disk
+
     async def scene() -> None:
         leadership = await won(etcd, "outage", "master-0")
         for number in (0, 1):
@@ -141,18 +130,42 @@ def test_a_master_shows_its_reach_and_reads_the_first_standby_that_asks(etcd, mo
         asyncio.run(leadership.resign())
 
 
-@pytest.mark.parametrize(
-    ("writes_ms", "is_overdue", "lease_s"),
-    [([900, 900, 900], True, 10), ([900, 5], True, 2), ([900], False, 2)],
-)
-def test_a_lease_is_long_only_if_nobody_leads_and_etcd_stays_slow(writes_ms, is_overdue, lease_s):
-    granted_s = []
-    slow_etcd = SimpleNamespace(
-        patience_ms=2_000,
-        request=lambda _, body, __: granted_s.append(body["TTL"]) or {"ID": "1"},
-        commit=lambda *_: (True, [[Pair("leader", b"", 1, "1")]]),
-    )
-    lease = LeaderLease(slow_etcd, "leader", "master-0", lambda: sum(writes_ms[: len(granted_s)]))
-    assert lease.win(is_overdue=is_overdue)
-    assert granted_s[-1] == lease_s
-    assert 0 < lease.left_ms() < 1_000 * lease_s - writes_ms[-1]
+@pytest.mark.usefixtures("long_lease")
+def test_a_leader_key_moves_to_a_usual_lease_and_stays_the_same_claim(etcd, monkeypatch):
+    async def scene(client):
+        def leader():
+            return client.read([get("moving")], ANSWER_MS)[0][0]
+
+        monkeypatch.setattr(leaderships, "SLOW_MS", -1)
+        leadership = await won(etcd, "moving", "master-0")
+        long = leader().lease
+        monkeypatch.setattr(leaderships, "SLOW_MS", LONG_LEASE_MS)
+        monkeypatch.setattr(leaderships, "STEADY_MS", 0)
+        keeping = asyncio.create_task(keep(leadership))
+        await asyncio.to_thread(wait_for, lambda: leader().lease != long, "the lease stays long")
+        with suppress(Unavailable):  # the request has arrived twice
+            client.request("lease/revoke", {"ID": long}, ANSWER_MS)
+        assert (leader().created, leader().value) == (leadership.claim.revision, b"master-0")
+        renewed = client.request("lease/keepalive", {"ID": leader().lease}, ANSWER_MS)
+        assert 1_000 * int(renewed["TTL"]) == LONG_LEASE_MS
+        assert keeping.cancel()
+        await leadership.resign()
+
+    with closing(Etcd(etcd.access)) as client:
+        asyncio.run(scene(client))
+
+
+def test_a_master_that_stops_gives_up_a_long_lease_after_its_last_promise(etcd, monkeypatch):
+    monkeypatch.setattr(leaderships, "SLOW_MS", -1)
+    monkeypatch.setattr(leaderships, "SLOW_LEASES", 1_000)
+    monkeypatch.setattr(leaderships, "ETCD_ATTEMPT_MS", ANSWER_MS)
+
+    async def scene():
+        old = await won(etcd, "stopping", "master-0")
+        promised_ms = leaderships.awake_or_asleep_ms() + old.promise_ms()
+        old.close()
+        new = await won(etcd, "stopping", "master-1")
+        assert leaderships.awake_or_asleep_ms() >= promised_ms
+        await new.resign()
+
+    asyncio.run(scene())

@@ -63,8 +63,8 @@ class EtcdMembers:
                 self._leases[lease] = self._now_ms() + self._lease_ms[lease]
                 return {"ID": lease}
             case "lease/keepalive" if body["ID"] in self._leases:
-                self._leases[body["ID"]] = self._now_ms() + 2000
-                return {"TTL": "2"}
+                self._leases[body["ID"]] = self._now_ms() + self._lease_ms[body["ID"]]
+                return {"TTL": str(self._lease_ms[body["ID"]] // 1000)}
             case "lease/keepalive":
                 return {}
             case "lease/revoke":
