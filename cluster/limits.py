@@ -59,7 +59,7 @@ ETCD_ATTEMPT_MS: Final = 500
 """An etcd member that hasn't answered by then may be down, so the next one is asked."""
 
 ETCD_TIMEOUT_MS: Final = 2_000
-"""How long a master that doesn't lead waits for any of them. etcd chooses a new leader within a second."""
+"""How long a master that doesn't lead waits for any of them. etcd chooses a new leader in about a second."""
 
 HOST_CHANGE_MS: Final = 60_000
 """How long a host that joins or retires tries each step. etcd changes its members only once all others have been

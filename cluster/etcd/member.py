@@ -52,9 +52,10 @@ of another etcd, or end if one repeats a flag. The exception is no setting: some
 _SETTINGS: Final = {
     "enable-grpc-gateway": "true",  # what masters use; a configuration file would switch it off
     "pre-vote": "true",  # a member that returns doesn't disturb the others
-    # When etcd's leader dies, another one is chosen within a second, so the leading master's lease survives that.
+    # Members wait for one to two election timeouts. That must be long enough for a vote, which is synced, on disks
+    # that take a second; and short enough for the leading master's lease to survive the death of etcd's leader.
     "heartbeat-interval": "50",
-    "election-timeout": "500",
+    "election-timeout": "700",
     "snapshot-count": "1000",  # etcd keeps this many entries and 5,000 more in memory
     "quota-backend-bytes": f"{2**30}",  # the log takes megabytes; this is enough for hundreds of shards
     "bcrypt-cost": "4",  # the password is random, so a slow hash would only delay the masters

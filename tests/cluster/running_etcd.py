@@ -61,6 +61,9 @@ class RunningEtcd:
         self.start(number)
         self.wait_until_ready(number)
 
+    def pid(self, number: int) -> int:
+        return self._members[number].pid
+
     def pause(self, number: int) -> None:
         pause(self._members[number].pid)
 

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from cluster.limits import BEAT_MS, SILENCE_MS
 from tests.simulation.replicas.wires import Wires
 
-ELECTION_MS = (500, 2_000)
-"""etcd's election timeout is 500 to 1,000 ms, and one vote may be split."""
+ELECTION_MS = (700, 2_800)
+"""etcd's election timeout is 700 to 1,400 ms, and one vote may be split."""
 
 
 class Breaks(NamedTuple):

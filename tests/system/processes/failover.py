@@ -58,7 +58,7 @@ def etcd_leader(cluster: RunningCluster) -> str:
     assert config.etcd is not None
     members = dict(enumerate(config.etcd.endpoints))
     found = wait_for(
-        lambda: [f"etcd-{number}" for number, one in members.items() if _leads(one)],
+        lambda: [f"etcd-{number}" for number, one in members.items() if leads_etcd(one)],
         "etcd has no leader",
     )
     return found[0]
@@ -78,7 +78,7 @@ def _other(name: str, old: str) -> str:
     return "" if name == old else name
 
 
-def _leads(endpoint: Endpoint) -> bool:
+def leads_etcd(endpoint: Endpoint) -> bool:
     with closing(Etcd(Access((endpoint,), None, None))) as etcd:
         try:
             return etcd.identify()[1]
