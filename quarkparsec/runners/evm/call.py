@@ -79,6 +79,7 @@ class Trial(NamedTuple):
     failed_frames: int
     replaced: dict[object, int]
     """The former words of the slots among `effects`."""
+    gas_limit: int
 
     @property
     def spent(self) -> int:
@@ -103,7 +104,7 @@ def call_with_effects(
         replaced: dict[object, int] = {
             key: word for key, word in journal.originals.items() if key in effects
         }
-        return Trial(result, effects, world.failed_frames, replaced)
+        return Trial(result, effects, world.failed_frames, replaced, call.gas_limit)
     finally:
         journal.rollback(0)
 

@@ -6,8 +6,9 @@ die that it seeds. Other runs show which bytes those are. So a flag in the same 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import Final
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import Final, NamedTuple, cast
 
 from quarkparsec.chain.log import Log
 from quarkparsec.runners.evm.call import Trial
@@ -16,11 +17,18 @@ from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES
 BRANCH_GAS: Final = 50
 """Runs that differ by less have done the same work. That covers the branch of a `min`, but no write, log or call."""
 
-TIERS_MAX: Final = 3
-"""A byte with more values among lower limits follows the limit. With fewer, it depends on thresholds."""
+SERIES_MIN: Final = 7
+"""So many runs show that a word moves steadily with the limit. A random word does that once in 2,520 times."""
 
 COMPARED_BYTES_MAX: Final = 4_096
 """A longer log or output is compared as a whole, which bounds the time."""
+
+
+class _Word(NamedTuple):
+    """A word of an effect, in the run with one limit."""
+
+    gas_limit: int
+    value: int
 
 
 def does_same_work(trial: Trial, plenty: Trial) -> bool:
@@ -29,10 +37,10 @@ def does_same_work(trial: Trial, plenty: Trial) -> bool:
     return is_as_dear and trial.failed_frames == plenty.failed_frames
 
 
-def is_like(trial: Trial, samples: Sequence[Trial], lower: Sequence[Trial] = ()) -> bool:
+def is_like(trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial] = ()) -> bool:
     """Whether `trial` does the work of the first sample, and differs only in what follows the limit.
 
-    `samples` have had plenty of gas. The runs in `lower` have had less, and have done the same work.
+    `samples` have had plenty of gas. The runs in `nearby` have had a little more than `trial`.
     """
     plenty = samples[0]
     if not (does_same_work(trial, plenty) or _works_as_much(trial, samples)):
@@ -41,9 +49,9 @@ def is_like(trial: Trial, samples: Sequence[Trial], lower: Sequence[Trial] = ())
         name
         for name in trial.effects.keys() | plenty.effects.keys()
         if trial.effects.get(name) != plenty.effects.get(name)
-        and not _follows_limit(name, trial, samples, lower)
+        and not _follows_limit(name, trial, samples, nearby)
     ]
-    if any(name in plenty.effects for name in differing):
+    if any(name in plenty.effects for name in differing) or _adds_other_amounts(trial, samples):
         return False
     # The limit may also choose a slot or an address. Then the two runs each change one that the other never uses.
     added = _unused_by(plenty, differing)
@@ -64,6 +72,18 @@ def _works_as_much(trial: Trial, samples: Sequence[Trial]) -> bool:
     )
 
 
+def _adds_other_amounts(trial: Trial, samples: Sequence[Trial]) -> bool:
+    """Whether all samples add the same amounts to the slots that their limits choose, and `trial` doesn't."""
+    fixed = set.intersection(*({*sample.replaced} for sample in samples))
+    own, first, *others = (
+        sorted(
+            cast("int", run.effects[key]) - run.replaced[key] for key in {*run.replaced} - fixed
+        )
+        for run in (trial, *samples)
+    )
+    return bool(first) and own != first and all(amounts == first for amounts in others)
+
+
 def _unused_by(trial: Trial, names: Sequence[object]) -> list[bytes]:
     """The accounts and slots among `names` that `trial` neither changes nor reads."""
     # Without their accounts, because a spread contract's effects have the addresses of its parts.
@@ -73,37 +93,61 @@ def _unused_by(trial: Trial, names: Sequence[object]) -> list[bytes]:
 
 
 def _follows_limit(
-    name: object, trial: Trial, samples: Sequence[Trial], lower: Sequence[Trial]
+    name: object, trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial]
 ) -> bool:
     """Whether the limit explains every byte in which an effect of `trial` differs from the first sample's."""
-    runs = trial, *samples, *lower
+    runs = trial, *samples, *nearby
     unchanged = next((run.replaced[name] for run in runs if name in run.replaced), None)
-    for word in _words([run.effects.get(name, unchanged) for run in runs]):
-        may_carry = False
-        for values in word:
-            varies = _count(values[1 : 1 + len(samples)]) > 1 or _count(values) > TIERS_MAX
-            differs = values[0] != values[1]
-            if differs and not (varies or may_carry):
-                return False
-            # A number's highest bytes differ only between distant limits.
-            may_carry = varies or differs
-    return True
-
-
-def _words(values: Sequence[object]) -> Iterator[Sequence[Sequence[object]]]:
-    """Yield the words in which the first two values differ. A word lists its bytes in all values, lowest byte first.
-
-    Values that can't be aligned count as one byte.
-    """
+    values = [run.effects.get(name, unchanged) for run in runs]
     texts = [_bytes_of(value) for value in values]
     size = len(texts[0])
     if not 0 < size <= COMPARED_BYTES_MAX or any(len(text) != size for text in texts):
-        yield [values]
-        return
+        return any(value != values[1] for value in values[2 : 1 + len(samples)])
     for start in range(0, size, SLOT_BYTES):
-        words = [text[start : start + SLOT_BYTES] for text in texts]
-        if words[0] != words[1]:
-            yield list(zip(*words, strict=True))[::-1]
+        own, *others = (
+            _Word(run.gas_limit, int.from_bytes(text[start : start + SLOT_BYTES]))
+            for run, text in zip(runs, texts, strict=True)
+        )
+        if not _explains([own, *others[len(samples) :]], others[: len(samples)]):
+            return False
+    return True
+
+
+def _explains(low: Sequence[_Word], high: Sequence[_Word]) -> bool:
+    """Whether the changes of a word among low limits, and among high ones, explain how the first of both differ."""
+    own, wanted = low[0], high[0]
+    # Runs with the same limit differ only in the gas that their sender has bought.
+    records_balance = any(word != wanted for word in high if word.gas_limit == wanted.gas_limit)
+    if own.value == wanted.value or records_balance:
+        return True
+    # A record of the gas may have a cap, which all plentiful limits reach. Unlike a count, it has fine steps.
+    fine = low if len({word.value for word in low}) >= SERIES_MIN else ()
+    # A number's highest bytes change only between distant limits.
+    reach = 2 * max(_slope(high), _slope(fine)) * abs(wanted.gas_limit - own.gas_limit)
+    may_carry = False
+    for place in range(SLOT_BYTES):
+        # Among low limits, a flag has two values if its threshold lies between them.
+        if _count_bytes(high, place) > 1 or _count_bytes(fine, place) > 2:
+            may_carry = abs(wanted.value - own.value) <= reach
+        elif _count_bytes((own, wanted), place) > 1 and not may_carry:
+            return False
+    return True
+
+
+def _count_bytes(words: Sequence[_Word], place: int) -> int:
+    """Count the values of one byte in `words`. Place 0 is the lowest byte."""
+    return len({word.value >> 8 * place & 0xFF for word in words})
+
+
+def _slope(words: Sequence[_Word]) -> float:
+    """How much a word changes for each gas of the limit, in its flattest step; 0 unless it keeps one direction."""
+    slopes = [
+        (after.value - before.value) / (after.gas_limit - before.gas_limit)
+        for before, after in pairwise(sorted({*words}))
+        if after.value != before.value and after.gas_limit != before.gas_limit
+    ]
+    is_steady = len({*words}) >= SERIES_MIN and len({slope > 0 for slope in slopes}) == 1
+    return min(map(abs, slopes)) if is_steady else 0
 
 
 def _bytes_of(value: object) -> bytes:
@@ -115,8 +159,3 @@ def _bytes_of(value: object) -> bytes:
         case bytes():
             return value
     return b""
-
-
-def _count(values: Sequence[object]) -> int:
-    """Count the different values, which may be unhashable."""
-    return sum(values.index(value) == index for index, value in enumerate(values))

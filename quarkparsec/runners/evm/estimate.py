@@ -34,7 +34,7 @@ from quarkparsec.runners.evm.call import (
     available,
     call_with_effects,
 )
-from quarkparsec.runners.evm.effects import does_same_work, is_like
+from quarkparsec.runners.evm.effects import SERIES_MIN, does_same_work, is_like
 from quarkparsec.runners.evm.faults import OUT_OF_GAS
 from quarkparsec.runners.evm.instructions.calls import CALL_STIPEND_GAS
 from quarkparsec.state.journal import Journal
@@ -42,6 +42,8 @@ from quarkparsec.types import Gas, Wei
 
 SAMPLES_MAX: Final = 12
 """Further runs with plenty, which show what depends on the exact limit. They miss a fair coin once in 4,096 times."""
+STEP_GAS: Final = 2_501
+"""A word that changes with every such step records the gas. With coarser steps, it may count work that is due."""
 PURCHASES_MAX: Final = 3
 """How often the search begins again because buying the gas has changed what the call does."""
 
@@ -120,8 +122,9 @@ class _Estimator:
             samples.append(sample)
             if is_like(trial, samples):
                 return True
-        # A record of the gas may have a cap, which all plentiful limits reach.
-        return does_same_work(trial, plenty) and is_like(trial, samples, self._lower_runs(plenty))
+        return does_same_work(trial, plenty) and is_like(
+            trial, samples, self._nearby(trial, bought)
+        )
 
     def _highest_beside_payments(self) -> int | None:
         """Find the highest limit with which the call succeeds and makes its payments, if there is one."""
@@ -160,23 +163,28 @@ class _Estimator:
     def _samples(self, plenty: Trial, *, may_run: bool) -> Iterator[Trial]:
         """Yield successful runs with other plentiful limits; unless `may_run`, only those that are known.
 
-        Their limits lie above the highest, which may be only just enough. They buy the least gas that any
+        No limit lies below the highest, which may be only just enough. They buy the least gas that any
         transaction does, which shows the effects that depend on the sender's exact balance.
         """
         unused, bought = self._highest - plenty.spent, max(self._bought, TRANSACTION_GAS)
-        for number in range(1, SAMPLES_MAX + 1):
-            gas_limit = self._highest + unused // number + number
+        higher = [
+            self._highest + unused // number + number for number in range(1, SAMPLES_MAX + 1)
+        ]
+        for gas_limit in (self._highest, *higher):
             if not (may_run or self._key(gas_limit, bought) in self._trials):
                 return
             if sample := self.run(gas_limit, bought):
                 yield sample
 
-    def _lower_runs(self, plenty: Trial) -> list[Trial]:
-        """Halve the unused gas again and again, and return the runs that still do the work of `plenty`."""
-        unused = self._highest - plenty.spent
-        limits = [plenty.spent + (unused >> halvings) for halvings in range(1, SAMPLES_MAX + 1)]
-        runs = [self.run(gas_limit, self._bought) for gas_limit in limits]
-        return [run for run in runs if run and does_same_work(run, plenty)]
+    def _nearby(self, trial: Trial, bought: int | None) -> list[Trial]:
+        """Return runs with a little more gas than `trial`, for as long as every step changes the effects."""
+        runs = [trial]
+        while len(runs) < SERIES_MIN and runs[-1].gas_limit + STEP_GAS <= self._highest:
+            run = self.run(runs[-1].gas_limit + STEP_GAS, bought)
+            if run is None or run.effects == runs[-1].effects or not does_same_work(run, trial):
+                break
+            runs.append(run)
+        return runs[1:]
 
     def _with_plenty(self) -> Trial:
         trial = self._try(self._highest, self._bought)

@@ -333,6 +333,11 @@ FLAG = "400000 GAS GT 1 ADD"
         f"{FLAG} GAS {returning(2)}",
         f"GAS 8 SHL {FLAG} OR 0 SSTORE",
         f"{FLAG} 64 SHL GAS OR 0 SSTORE",
+        f"{FLAG} 32 SHL GAS OR 0 SSTORE",
+        f"{FLAG} 8 SHL {die(6, 0)} OR 0 SSTORE",
+        f"{FLAG} 160 SHL {die(2**160, 0)} OR 0 SSTORE",
+        f"{FLAG} {die(5, 0)} 9 ADD SSTORE",
+        f"{FLAG} GAS SSTORE",
         f"{FLAG} 100000 GAS GT ADD 0 SSTORE",
     ],
 )
@@ -347,6 +352,20 @@ def test_a_die_hides_no_write_that_only_a_low_limit_makes(sides, use) -> None:
         stage = scene(f"{die(sides, seed)} {use} {FLAG} 2 SSTORE")
         stage.execute(CONTRACT, gas_limit=estimate(stage))
         assert stage.slot(CONTRACT, 2) == 2
+
+
+@pytest.mark.parametrize("count", [2, 3, 8, 50])
+@pytest.mark.parametrize("unit", [20_000, 100_000])
+def test_a_count_that_the_gas_left_limits_is_reached(count, unit) -> None:
+    stage = scene(f"{unit} GAS DIV {if_gas_exceeds(count * unit, f'POP {count}')} 0 SSTORE")
+    stage.execute(CONTRACT, gas_limit=estimate(stage))
+    assert stage.slot(CONTRACT, 0) == count
+
+
+@pytest.mark.parametrize("unit", [1, 1_000, 1_000_000])
+def test_a_total_of_the_gas_left_may_carry_into_any_byte(unit) -> None:
+    total = 2**64 - 5_000_000 // unit
+    assert estimate(scene(f"{unit} GAS DIV {total} ADD 0 SSTORE")) < 50_000
 
 
 @pytest.mark.parametrize("before", [0, 5, 6])
