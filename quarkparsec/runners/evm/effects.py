@@ -1,13 +1,15 @@
 """Compares the effects of one call's runs with different gas limits, for `estimate`.
 
 A run may differ from the run with plenty of gas only in what *follows the limit*, such as a stored `gasleft()` or a
-die that it seeds. Other runs show which bytes those are. So a flag in the same log or slot still counts.
+die that it seeds. Other runs show which bits those are. So a flag in the same log or slot still counts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import reduce
 from itertools import pairwise
+from operator import or_
 from typing import Final, NamedTuple, cast
 
 from quarkparsec.chain.log import Log
@@ -22,6 +24,8 @@ SERIES_MIN: Final = 7
 
 COMPARED_BYTES_MAX: Final = 4_096
 """A longer log or output is compared as a whole, which bounds the time."""
+
+_BYTE_MASKS: Final = tuple(0xFF << 8 * place for place in range(SLOT_BYTES))
 
 
 class _Word(NamedTuple):
@@ -95,7 +99,7 @@ def _unused_by(trial: Trial, names: Sequence[object]) -> list[bytes]:
 def _follows_limit(
     name: object, trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial]
 ) -> bool:
-    """Whether the limit explains every byte in which an effect of `trial` differs from the first sample's."""
+    """Whether the limit explains every bit in which an effect of `trial` differs from the first sample's."""
     runs = trial, *samples, *nearby
     unchanged = next((run.replaced[name] for run in runs if name in run.replaced), None)
     values = [run.effects.get(name, unchanged) for run in runs]
@@ -122,21 +126,16 @@ def _explains(low: Sequence[_Word], high: Sequence[_Word]) -> bool:
         return True
     # A record of the gas may have a cap, which all plentiful limits reach. Unlike a count, it has fine steps.
     fine = low if len({word.value for word in low}) >= SERIES_MIN else ()
-    # A number's highest bytes change only between distant limits.
-    reach = 2 * max(_slope(high), _slope(fine)) * abs(wanted.gas_limit - own.gas_limit)
-    may_carry = False
-    for place in range(SLOT_BYTES):
+    explained = reduce(or_, [word.value ^ wanted.value for word in high])
+    for byte in _BYTE_MASKS:
         # Among low limits, a flag has two values if its threshold lies between them.
-        if _count_bytes(high, place) > 1 or _count_bytes(fine, place) > 2:
-            may_carry = abs(wanted.value - own.value) <= reach
-        elif _count_bytes((own, wanted), place) > 1 and not may_carry:
-            return False
-    return True
-
-
-def _count_bytes(words: Sequence[_Word], place: int) -> int:
-    """Count the values of one byte in `words`. Place 0 is the lowest byte."""
-    return len({word.value >> 8 * place & 0xFF for word in words})
+        if not explained & byte and len({word.value & byte for word in fine}) > 2:
+            explained |= byte
+    # A number's highest bits change only between distant limits.
+    reach = 2 * max(_slope(high), _slope(fine)) * abs(wanted.gas_limit - own.gas_limit)
+    if abs(wanted.value - own.value) <= reach:
+        explained |= -explained  # all bits from the lowest one up
+    return not (own.value ^ wanted.value) & ~explained
 
 
 def _slope(words: Sequence[_Word]) -> float:

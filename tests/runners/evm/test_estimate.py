@@ -338,6 +338,8 @@ FLAG = "400000 GAS GT 1 ADD"
         f"{FLAG} 160 SHL {die(2**160, 0)} OR 0 SSTORE",
         f"{FLAG} {die(5, 0)} 9 ADD SSTORE",
         f"{FLAG} GAS SSTORE",
+        f"GAS 2 SHL {FLAG} OR 0 SSTORE",
+        f"{FLAG} 3 SHL {die(6, 0)} OR 0 SSTORE",
         f"{FLAG} 100000 GAS GT ADD 0 SSTORE",
     ],
 )
