@@ -20,7 +20,7 @@ BRANCH_GAS: Final = 50
 """Runs that differ by less have done the same work. That covers the branch of a `min`, but no write, log or call."""
 
 SERIES_MIN: Final = 7
-"""So many runs show that a word moves steadily with the limit. A random word does that once in 2,520 times."""
+"""The runs that show a word moving steadily with the limit. A random word does that once in 2,520 times."""
 
 COMPARED_BYTES_MAX: Final = 4_096
 """A longer log or output is compared as a whole, which bounds the time."""
