@@ -14,6 +14,7 @@ from typing import Final, NamedTuple, cast
 
 from quarkparsec.chain.log import Log
 from quarkparsec.runners.evm.call import Trial
+from quarkparsec.runners.evm.instructions.storage import RESET_GAS, SET_GAS, WARM_SLOT_GAS
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES
 
 BRANCH_GAS: Final = 50
@@ -64,7 +65,8 @@ def is_like(trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial] = ()
 
 def _work(trial: Trial) -> int:
     """The gas of a run, less what its SSTOREs cost for changing a word, or for filling an empty one (EIP-2929)."""
-    return trial.spent - sum(2_800 if word else 19_900 for word in trial.replaced.values())
+    prices = (RESET_GAS if word else SET_GAS for word in trial.replaced.values())
+    return trial.spent - sum(price - WARM_SLOT_GAS for price in prices)
 
 
 def _works_as_much(trial: Trial, samples: Sequence[Trial]) -> bool:
