@@ -1,6 +1,8 @@
 """Dapps as a team deploys them on Ethereum: one account sends the transactions, and none has an access list.
 
 So the node chooses every place. The addresses are computed, and the same transactions suit any node.
+
+In a spread variant, an access list spreads the tokens, the collection or the book. Pairs and Safes stay whole.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from benchmarks.workloads.uniswap import (
     LIQUIDITY,
     LIQUIDITY_GAS,
     adding_liquidity,
-    swap_on_v2,
+    swap_along,
 )
 from benchmarks.workloads.uniswap_code import creation_code
 from cluster.commands.loadtest.signing import CREATION, wallets
@@ -30,6 +32,7 @@ from cluster.commands.loadtest.workload import Action, chunks
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.secp256k1 import signer_of
+from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
 
 DEPLOYER: Final = next(wallets(b"deployer"))
@@ -44,6 +47,7 @@ REGULARS: Final = 2_000
 MERCHANTS, MERCHANTS_SHARE = 5, 1 / 3
 PAIRS: Final = 32
 RELAYED_HOLDERS: Final = 3_000
+MARKETS, RESERVES, LISTINGS = 32, 4, 4_000
 
 HOLDERS_PER_CALL, GAS_PER_HOLDER = 200, 55_000
 """Together, they stay below the gas that a transaction may have."""
@@ -55,11 +59,14 @@ class Dapp(ABC):
 
     users_max: ClassVar[int | None] = None
     """The most accounts that send, if they don't grow with the cluster."""
+    backlog_max: ClassVar[int | None] = None
+    """The most transactions that may wait, if few txpools get them all. Each holds 16,384."""
 
-    def __init__(self, users: Sequence[Recipient]) -> None:
+    def __init__(self, users: Sequence[Recipient], *, is_spread: bool = False) -> None:
         self.set_up: Final[list[list[Action]]] = [[]]
         """The deployer's transactions, in stages. Each waits for the receipts of the one before."""
         self._users: Final = users
+        self._is_spread: Final = is_spread
         self._chance: Final = random.Random(1)  # noqa: S311 - it is no secret
         self._deploy()
 
@@ -77,18 +84,25 @@ class Dapp(ABC):
     def _wait(self) -> None:
         self.set_up.append([])
 
-    def _create(self, code: bytes, *arguments: int | bytes, gas: int = CREATION_GAS) -> Recipient:
+    def _create(
+        self,
+        code: bytes,
+        *arguments: int | bytes,
+        gas: int = CREATION_GAS,
+        may_spread: bool = False,
+    ) -> Recipient:
         nonce = sum(map(len, self.set_up))
-        self._send(CREATION, gas, code + words(*arguments))
+        listed = (SPREAD_ADDRESS,) if may_spread and self._is_spread else ()
+        self.set_up[-1].append(Action(CREATION, gas, call=code + words(*arguments), listed=listed))
         return create_address(DEPLOYER.recipient, nonce)
 
     def _create_token(self) -> Recipient:
-        return self._create(compiled(SOURCE)["Token"], gas=TOKEN_GAS)
+        return self._create(compiled(SOURCE)["Token"], gas=TOKEN_GAS, may_spread=True)
 
-    def _create_coin(self) -> Recipient:
-        code = self._create(compiled(SOURCE)["Stablecoin"])
+    def _create_coin(self, name: str = "Stablecoin") -> Recipient:
+        code = self._create(compiled(SOURCE)[name])
         self._wait()
-        proxy = self._create(compiled(SOURCE)["CoinProxy"], code)
+        proxy = self._create(compiled(SOURCE)["CoinProxy"], code, may_spread=True)
         self._wait()
         return proxy
 
@@ -110,6 +124,13 @@ class Dapp(ABC):
             return Recipient(self._chance.randbytes(RECIPIENT_BYTES))
         return holders[int(min(len(holders), REGULARS) * self._chance.random() ** 2)]
 
+    def _varied(self, usual: int) -> int:
+        """From half of an amount to twice as much. Equal amounts would be too easy to foresee."""
+        return self._chance.randrange(usual // 2, 2 * usual)
+
+    def _transfer(self, holders: Sequence[Recipient]) -> bytes:
+        return transfer_call(self._payee(holders), self._varied(AMOUNT))
+
 
 class Ether(Dapp):
     """Users pay ether."""
@@ -118,7 +139,7 @@ class Ether(Dapp):
         """There is no contract."""
 
     def action(self, user: int) -> Action:
-        return Action(self._payee(self._users), PAYMENT_GAS, PAYMENT)
+        return Action(self._payee(self._users), PAYMENT_GAS, self._varied(PAYMENT))
 
 
 class Coin(Dapp):
@@ -129,7 +150,7 @@ class Coin(Dapp):
         self._issue(self._coin, self._users)
 
     def action(self, user: int) -> Action:
-        return Action(self._coin, 90_000, call=transfer_call(self._payee(self._users), AMOUNT))
+        return Action(self._coin, 90_000, call=self._transfer(self._users))
 
 
 class Shops(Coin):
@@ -141,10 +162,38 @@ class Shops(Coin):
         return super()._payee(holders)
 
 
+class Fee(Dapp):
+    """Users pay a stablecoin that gives a share of each payment to a treasury."""
+
+    def _deploy(self) -> None:
+        self._coin = self._create_coin("FeeCoin")
+        self._issue(self._coin, self._users)
+
+    def action(self, user: int) -> Action:
+        return Action(self._coin, 110_000, call=self._transfer(self._users))
+
+
+class Payroll(Dapp):
+    """One user pays the stablecoin to everybody."""
+
+    users_max = 1
+    backlog_max = 16_000
+
+    def _deploy(self) -> None:
+        self._staff = [Recipient(self._chance.randbytes(RECIPIENT_BYTES)) for _ in range(REGULARS)]
+        self._coin = self._create_coin()
+        self._issue(self._coin, self._users, amount=REGULARS * HOLDING)
+        self._issue(self._coin, self._staff)
+
+    def action(self, user: int) -> Action:
+        return Action(self._coin, 90_000, call=self._transfer(self._staff))
+
+
 class Relayers(Dapp):
     """The holders of the stablecoin sign payments, and the few users send them."""
 
     users_max = 8
+    backlog_max = 32_000
 
     def _deploy(self) -> None:
         own = wallets(b"holders")
@@ -156,7 +205,7 @@ class Relayers(Dapp):
 
     def action(self, user: int) -> Action:
         holder = self._chance.randrange(RELAYED_HOLDERS)
-        terms = self._payee(self._holders), AMOUNT, self._chance.randbytes(32)
+        terms = self._payee(self._holders), self._varied(AMOUNT), self._chance.randbytes(32)
         made = self._signers[holder](keccak(words(CHAIN["chain_id"], self._coin, *terms)))
         signature = "relay(address,address,uint256,bytes32,uint8,bytes32,bytes32)"
         v_r_s = 27 + made[64], made[:32], made[32:64]
@@ -180,16 +229,27 @@ class Safes(Dapp):
         self._issue(self._coin, self._safes)
 
     def action(self, user: int) -> Action:
-        payment = transfer_call(self._payee(self._safes), AMOUNT)
+        payment = self._transfer(self._safes)
         call = safes.execution(self._users[user], self._coin, 0, payment)
         return Action(self._safes[user], 160_000, call=call)
+
+
+class Factory(Dapp):
+    """Each call has one factory create a Safe for a new owner."""
+
+    def _deploy(self) -> None:
+        self._singleton, self._factory = map(self._create, safes.creation_codes())
+
+    def action(self, user: int) -> Action:
+        owner = Recipient(self._chance.randbytes(RECIPIENT_BYTES))
+        return Action(self._factory, safes.OPENING_GAS, call=safes.opening(self._singleton, owner))
 
 
 class Swaps(Dapp):
     """Users swap through Uniswap v2's router. Its pairs are of one factory, and share one token."""
 
     def _deploy(self) -> None:
-        common, *others = (self._create_token() for _ in range(1 + PAIRS))
+        common, *others = (self._create_token() for _ in range(1 + self._pairs()))
         factory = self._create(creation_code("v2-core", "UniswapV2Factory"), 0)
         self._wait()
         router = creation_code("v2-periphery", "UniswapV2Router02")
@@ -197,10 +257,9 @@ class Swaps(Dapp):
         for token in others:
             self._send(factory, PAIR_GAS, calldata("createPair(address,address)", common, token))
         self._wait()
-        choice = self._chance.choice
-        self._paths = [(common, choice(others))[:: choice((1, -1))] for _ in self._users]
+        self._paths = [self._path(common, others) for _ in self._users]
         sellers: dict[Recipient, list[Recipient]] = {token: [] for token in (common, *others)}
-        for user, (sold, _) in zip(self._users, self._paths, strict=True):
+        for user, (sold, *_) in zip(self._users, self._paths, strict=True):
             sellers[sold].append(user)
         for token, own in sellers.items():
             self._issue(token, [DEPLOYER.recipient], self._router, PAIRS * LIQUIDITY)
@@ -210,16 +269,38 @@ class Swaps(Dapp):
             self._send(self._router, LIQUIDITY_GAS, adding_liquidity(common, token, DEPLOYER))
 
     def action(self, user: int) -> Action:
-        sold, bought = self._paths[user]
-        call = swap_on_v2(sold, bought, AMOUNT, self._users[user])
-        return Action(self._router, SWAP_GAS, call=call)
+        path = self._paths[user]
+        call = swap_along(path, self._varied(AMOUNT), self._users[user])
+        return Action(self._router, SWAP_GAS * (len(path) - 1), call=call)
+
+    def _pairs(self) -> int:
+        return PAIRS
+
+    def _path(self, common: Recipient, others: Sequence[Recipient]) -> Sequence[Recipient]:
+        """The tokens of a user's swaps, from the one that it sells to the one that it buys."""
+        return (common, self._chance.choice(others))[:: self._chance.choice((1, -1))]
+
+
+class OnePair(Swaps):
+    """All users swap on the same pair."""
+
+    def _pairs(self) -> int:
+        return 1
+
+
+class Hops(Swaps):
+    """Users swap over two pairs, through the common token."""
+
+    def _path(self, common: Recipient, others: Sequence[Recipient]) -> Sequence[Recipient]:
+        sold, bought = self._chance.sample(others, 2)
+        return sold, common, bought
 
 
 class Mint(Dapp):
     """Users mint NFTs. Each takes the next number of one counter."""
 
     def _deploy(self) -> None:
-        self._collection = self._create(compiled(SOURCE)["Collection"])
+        self._collection = self._create(compiled(SOURCE)["Collection"], may_spread=True)
 
     def action(self, user: int) -> Action:
         return Action(self._collection, 110_000, call=calldata("mint()"))
@@ -235,5 +316,58 @@ class Vault(Dapp):
         self._issue(asset, self._users, self._vault)
 
     def action(self, user: int) -> Action:
-        call = calldata("deposit(uint256,address)", AMOUNT, self._users[user])
+        call = calldata("deposit(uint256,address)", self._varied(AMOUNT), self._users[user])
         return Action(self._vault, 140_000, call=call)
+
+
+class Book(Dapp):
+    """Users place orders in the markets of one contract. Each market has a queue, whose two ends share a word."""
+
+    def _deploy(self) -> None:
+        self._book = self._create(compiled(SOURCE)["Book"], may_spread=True)
+
+    def action(self, user: int) -> Action:
+        market, buys = 100 + self._chance.randrange(MARKETS), self._chance.randrange(2)
+        return Action(self._book, 140_000, call=calldata("order(uint256,bool)", market, buys))
+
+
+class Lending(Dapp):
+    """Each user supplies one asset to a pool, and after a supply may borrow another. A third of the calls borrow."""
+
+    def _deploy(self) -> None:
+        self._assets = [self._create_token() for _ in range(RESERVES)]
+        self._pool = self._create(compiled(SOURCE)["Lending"])
+        self._have_credit: set[int] = set()
+        self._wait()
+        for first, asset in enumerate(self._assets):
+            self._issue(asset, [DEPLOYER.recipient, *self._users[first::RESERVES]], self._pool)
+        self._wait()
+        for asset in self._assets:
+            self._send(self._pool, 250_000, calldata("supply(address,uint256)", asset, HOLDING))
+
+    def action(self, user: int) -> Action:
+        if user in self._have_credit and self._chance.randrange(2):
+            self._have_credit.remove(user)
+            name, reserve, usual = "borrow", user + 1, AMOUNT // 8  # the least supply covers it
+        else:
+            self._have_credit.add(user)
+            name, reserve, usual = "supply", user, AMOUNT
+        terms = self._assets[reserve % RESERVES], self._varied(usual)
+        return Action(self._pool, 180_000, call=calldata(f"{name}(address,uint256)", *terms))
+
+
+class Market(Dapp):
+    """Users buy listed items. The ether goes to a seller whom only the storage names."""
+
+    def _deploy(self) -> None:
+        self._market = self._create(compiled(SOURCE)["Market"])
+        self._prices = [self._varied(PAYMENT) for _ in range(LISTINGS)]
+        self._wait()
+        for some in chunks(self._prices, HOLDERS_PER_CALL):
+            head = calldata("list((address,uint64,uint32)[])", 32, len(some))
+            listings = b"".join(words(self._payee(self._users), price, 0) for price in some)
+            self._send(self._market, GAS_PER_HOLDER * len(some), head + listings)
+
+    def action(self, user: int) -> Action:
+        item = self._chance.randrange(LISTINGS)
+        return Action(self._market, 110_000, self._prices[item], calldata("buy(uint256)", item))

@@ -50,6 +50,17 @@ contract Stablecoin is Token, Pausable {
     }
 }
 
+/// Three thousandths of every transfer go to a treasury.
+contract FeeCoin is Stablecoin {
+    address constant TREASURY = address(bytes20(keccak256("treasury")));
+
+    function transfer(address to, uint256 amount) public override returns (bool) {
+        uint256 fee = amount * 3 / 1000;
+        _transfer(msg.sender, TREASURY, fee);
+        return super.transfer(to, amount - fee);
+    }
+}
+
 contract CoinProxy is ERC1967Proxy {
     constructor(address code) ERC1967Proxy(code, "") {}
 }
@@ -62,4 +73,115 @@ contract Collection is ERC721("Collection", "NFT") {
 
 contract Vault is ERC4626 {
     constructor(IERC20 asset) ERC20("Shares", "SHARE") ERC4626(asset) {}
+}
+
+/// Many markets at fixed prices. An order meets the oldest one of the other side, or else waits in line.
+contract Book {
+    struct Line { uint64 first; uint64 next; bool buys; mapping(uint256 => address) makers; }
+
+    mapping(address => uint256) public placed;
+    mapping(uint256 => Line) lines;
+    mapping(address => mapping(uint256 => int256)) public position;
+
+    event Ordered(uint256 indexed market, address maker);
+
+    function order(uint256 market, bool buys) external {
+        Line storage line = lines[market];
+        address maker;
+        placed[msg.sender]++;
+        if (line.first == line.next || line.buys == buys) {
+            (line.makers[line.next++], line.buys) = (msg.sender, buys);
+        } else {
+            maker = line.makers[line.first];
+            delete line.makers[line.first++];
+            position[buys ? msg.sender : maker][market]++;
+            position[buys ? maker : msg.sender][market]--;
+        }
+        emit Ordered(market, maker);
+    }
+}
+
+/// A pool with a reserve for each asset. A reserve's first call in a second adds the interest to its indexes, and
+/// every call sets its rate anew. All assets have the same price.
+contract Lending {
+    /// `supplied` and `borrowed` are shares, which the indexes turn into amounts.
+    struct Reserve {
+        uint128 supplyIndex; uint128 debtIndex;
+        uint128 supplied; uint128 borrowed;
+        uint128 ratePerSecond; uint64 updatedAt;
+    }
+
+    uint128 constant ONE = 1e18;
+    uint128 constant RATE_WHEN_ALL_IS_LENT = 6e9;
+
+    mapping(IERC20 => Reserve) public reserves;
+    mapping(address => IERC20) public collateralOf;
+    mapping(address => IERC20) public loanOf;
+    mapping(IERC20 => mapping(address => uint256)) public supplies;
+    mapping(IERC20 => mapping(address => uint256)) public debts;
+
+    function supply(IERC20 asset, uint256 amount) external {
+        Reserve storage reserve = accrued(asset);
+        uint256 shares = amount * ONE / reserve.supplyIndex;
+        collateralOf[msg.sender] = asset;
+        supplies[asset][msg.sender] += shares;
+        reserve.supplied += uint128(shares);
+        setRate(reserve);
+        require(asset.transferFrom(msg.sender, address(this), amount));
+    }
+
+    /// An account borrows only one asset, up to three quarters of its collateral.
+    function borrow(IERC20 asset, uint256 amount) external {
+        Reserve storage reserve = accrued(asset);
+        uint256 shares = amount * ONE / reserve.debtIndex;
+        require(loanOf[msg.sender] == asset || address(loanOf[msg.sender]) == address(0));
+        loanOf[msg.sender] = asset;
+        uint256 debt = (debts[asset][msg.sender] += shares) * reserve.debtIndex;
+        IERC20 collateral = collateralOf[msg.sender];
+        require(4 * debt <= 3 * supplies[collateral][msg.sender] * reserves[collateral].supplyIndex);
+        reserve.borrowed += uint128(shares);
+        setRate(reserve);
+        require(asset.transfer(msg.sender, amount));
+    }
+
+    function accrued(IERC20 asset) private returns (Reserve storage reserve) {
+        reserve = reserves[asset];
+        if (reserve.updatedAt == block.timestamp) return reserve;
+        if (reserve.updatedAt == 0) {
+            (reserve.supplyIndex, reserve.debtIndex) = (ONE, ONE);
+        } else {
+            uint256 interest = (block.timestamp - reserve.updatedAt) * reserve.ratePerSecond * reserve.debtIndex / ONE;
+            reserve.debtIndex += uint128(interest);
+            reserve.supplyIndex += uint128(interest * reserve.borrowed / reserve.supplied);
+        }
+        reserve.updatedAt = uint64(block.timestamp);
+    }
+
+    function setRate(Reserve storage reserve) private {
+        reserve.ratePerSecond = uint128(uint256(reserve.borrowed) * RATE_WHEN_ALL_IS_LENT / reserve.supplied);
+    }
+}
+
+/// Sells copies of listed items for ether. A purchase names the item, and only the storage names its seller.
+contract Market {
+    struct Listing { address seller; uint64 price; uint32 sold; }
+
+    Listing[] public listings;
+    mapping(uint256 => mapping(address => uint256)) public owned;
+
+    event Bought(uint256 indexed item, address buyer);
+
+    function list(Listing[] calldata more) external {
+        for (uint256 i; i < more.length; i++) listings.push(more[i]);
+    }
+
+    function buy(uint256 item) external payable {
+        Listing storage listing = listings[item];
+        require(msg.value == listing.price);
+        listing.sold++;
+        owned[item][msg.sender]++;
+        (bool isPaid,) = listing.seller.call{value: msg.value}("");
+        require(isPaid);
+        emit Bought(item, msg.sender);
+    }
 }

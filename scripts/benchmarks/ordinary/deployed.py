@@ -35,7 +35,7 @@ class DeployedTraffic:
     ) -> None:
         self.load: Final = load
         self.users: Final = users
-        self._dapp: Final = dapp(users)
+        self._dapp: Final = dapp(users, is_spread=load.whole is not None)
         self._min_epoch_ms: Final = min_epoch_ms
         self._made = 0
 

@@ -19,6 +19,8 @@ from quarkparsec.errors import Rejected, Unavailable
 
 CONNECTIONS: Final = 4
 """To each gateway."""
+AHEAD_PER_SENDER_MAX: Final = 1_000
+"""Batches overtake each other, and a txpool keeps only 1,024 transactions of an account behind a missing nonce."""
 STALL_S: Final = 60
 """The time for which a cluster may commit nothing."""
 RECEIPTS: Final = 5
@@ -47,8 +49,13 @@ class Flood:
     """Sends transactions in batches, as fast as blocks take them."""
 
     def __init__(
-        self, unsent: Iterator[tuple[Kind, Signed]], shares: Mapping[Kind, float], backlog: int
+        self,
+        unsent: Iterator[tuple[Kind, Signed]],
+        shares: Mapping[Kind, float],
+        backlog: int,
+        senders: int | None = None,
     ) -> None:
+        """`senders`: the accounts that take turns. By default, each transaction of the backlog has its own."""
         self.blocks: Final[list[SeenBlock]] = []
         """From the first one with a transaction on."""
         self.head = 0
@@ -58,7 +65,10 @@ class Flood:
         self._shares: Final = shares
         self._backlog: Final = backlog
         self._batch: Final = min(CALLS_PER_BATCH, backlog)
+        self._ahead_max: Final = AHEAD_PER_SENDER_MAX * (senders or backlog)
         self._sent = 0
+        self._unanswered: Final[set[int]] = set()
+        """For each batch on its way, the number of its first transaction."""
         self._waiting: Final[dict[str, tuple[Kind, float]]] = {}
         self._committed: Final = Counter[Kind]()
         self._to_check: Final[dict[str, Kind]] = {}
@@ -90,6 +100,8 @@ class Flood:
 
     def has_room(self) -> bool:
         """Whether another batch may be sent. The slowest kind sets the pace, so that a mixture keeps its shares."""
+        if self._sent - min(self._unanswered, default=self._sent) >= self._ahead_max:
+            return False
         paced = min(self._committed[kind] / share for kind, share in self._shares.items())
         return not self._waiting or self._sent + self._batch <= paced + self._backlog
 
@@ -114,10 +126,13 @@ class Flood:
             while not self.has_room():
                 self._progress.clear()
                 await self._progress.wait()
+            self._unanswered.add(first := self._sent)
             if not (batch := self.take_batch()):
                 self.is_used_up = True
                 return
             await client.all(("eth_sendRawTransaction", [data(each.raw)]) for each in batch)
+            self._unanswered.remove(first)
+            self._progress.set()
 
     async def _follow(
         self,

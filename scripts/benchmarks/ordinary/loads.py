@@ -62,6 +62,8 @@ class Load(NamedTuple):
     is_weth_spread: bool = True
     dapp: type[dapps.Dapp] | None = None
     """Without one, it is a best case."""
+    whole: str | None = None
+    """For a dapp's spread variant, the name of the load that spreads nothing."""
 
     @property
     def label(self) -> str:
@@ -73,9 +75,14 @@ class Load(NamedTuple):
 
         A dapp's `backlog` is about one full block. A busy cluster begins an epoch before its clients have replaced
         the last block, so it commits at most half of its backlog in each. So up to four shards get two blocks each.
-        Larger clusters get fewer, because they gain less, and the model's time grows with the backlog.
+        Larger clusters get fewer, because they gain less, and the model's time grows with the backlog. On 16 shards,
+        that allows ten times the rate of one, and a spread variant fourteen times.
         """
-        return self.backlog * (min(2 * shards + 1, shards + 4) if self.dapp else shards)
+        if not self.dapp:
+            return self.backlog * shards
+        blocks = max(min(2 * shards + 1, shards + 4), 7 * shards // 4 if self.whole else 0)
+        wanted = self.backlog * blocks
+        return min(wanted, self.dapp.backlog_max or wanted)
 
     def users_for(self, epochs: int, backlog: int) -> int:
         """The users for each shard. In a best case, nobody sends twice in so many epochs, however fast they are.
@@ -94,7 +101,7 @@ def _deployed(title: str, dapp: type[dapps.Dapp], backlog: int, kind: Kind = Kin
 
 
 _MIXED: Final = {Kind.PAYMENT: 0.3, Kind.SPREAD_TOKEN: 0.2, Kind.MANY_TOKENS: 0.25}
-LOADS: Final = {
+_DAPPS: Final = {
     "ether": _deployed("payments of ether", dapps.Ether, 2_900, Kind.PAYMENT),
     "coin": _deployed("transfers of a stablecoin", dapps.Coin, 1_100),
     "shops": _deployed("the stablecoin, a third to five merchants", dapps.Shops, 1_100),
@@ -103,6 +110,22 @@ LOADS: Final = {
     "swaps": _deployed("Uniswap v2 swaps on pairs of one factory", dapps.Swaps, 650),
     "mint": _deployed("mints of NFTs with one counter", dapps.Mint, 1_000),
     "vault": _deployed("deposits in one vault", dapps.Vault, 800),
+    "book": _deployed("orders in the 32 markets of one book", dapps.Book, 900),
+    "fee": _deployed("the stablecoin, with a fee to a treasury", dapps.Fee, 1_000),
+    "payroll": _deployed("the stablecoin, paid by one sender", dapps.Payroll, 1_100),
+    "pool": _deployed("Uniswap v2 swaps on one pair", dapps.OnePair, 650),
+    "hops": _deployed("Uniswap v2 swaps over two pairs", dapps.Hops, 400),
+    "lending": _deployed("supplies and loans in one lending pool", dapps.Lending, 750),
+    "market": _deployed("purchases in one marketplace", dapps.Market, 950),
+    "factory": _deployed("creations of Safes by one factory", dapps.Factory, 270),
+}
+_SPREAD: Final = {
+    f"{name}-spread": _DAPPS[name]._replace(title=f"{_DAPPS[name].title}, spread", whole=name)
+    for name in ("coin", "safes", "relayers", "swaps", "mint", "fee", "payroll", "book")
+}
+LOADS: Final = {
+    **_DAPPS,
+    **_SPREAD,
     "pay": Load("payments", {Kind.PAYMENT: 1}, 2_900),
     "token": Load("transfers of one spread ERC-20 token", {Kind.SPREAD_TOKEN: 1}, 900),
     "plain-token": Load("transfers of one plain ERC-20 token", {Kind.PLAIN_TOKEN: 1}, 300),

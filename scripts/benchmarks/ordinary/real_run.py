@@ -56,4 +56,6 @@ class SignedLoad:
     def _set_up(self, node: Node, backlog: int) -> RealRun:
         node.run(self._traffic.set_up)
         unsent = zip(self._kinds, self._signed, strict=True)
-        return RealRun(node, Flood(unsent, self._traffic.load.shares, backlog))
+        return RealRun(
+            node, Flood(unsent, self._traffic.load.shares, backlog, len(self._traffic.users))
+        )

@@ -67,7 +67,7 @@ async def _load(
     setting: Setting,
     runs: Counter[int],
 ) -> Modelled:
-    flood = Flood(_transactions(traffic), traffic.load.shares, setting.backlog)
+    flood = Flood(_transactions(traffic), traffic.load.shares, setting.backlog, len(traffic.users))
     processes = [each for kind in cluster.processes.values() for each in kind]
     marks: list[_Mark] = []
     growing = Growing(cluster, flood, setting)

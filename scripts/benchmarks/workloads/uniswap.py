@@ -164,9 +164,14 @@ def adding_liquidity(one: Recipient, other: Recipient, owner: Wallet) -> bytes:
 
 def swap_on_v2(sold: Recipient, bought: Recipient, amount: int, to: Recipient) -> bytes:
     """Calldata for the router of v2, which swaps on one pair."""
+    return swap_along((sold, bought), amount, to)
+
+
+def swap_along(path: Sequence[Recipient], amount: int, to: Recipient) -> bytes:
+    """Calldata for the router of v2, which swaps each token of the path for the next."""
     signature = "swapExactTokensForTokens(uint256,uint256,address[],address,uint256)"
     path_offset = 5 * 32
-    return calldata(signature, amount, 1, path_offset, to, UNLIMITED, 2, sold, bought)
+    return calldata(signature, amount, 1, path_offset, to, UNLIMITED, len(path), *path)
 
 
 class UniswapV3(Uniswap):

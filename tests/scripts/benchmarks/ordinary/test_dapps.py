@@ -8,7 +8,7 @@ from collections import Counter
 import orjson
 import pytest
 from benchmarks.local_cluster import LocalCluster
-from benchmarks.ordinary.dapps import DEPLOYER
+from benchmarks.ordinary.dapps import DEPLOYER, PAIRS, PAYMENT
 from benchmarks.ordinary.deployed import traffic_of
 from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS
@@ -20,6 +20,7 @@ from click.testing import CliRunner
 from cluster.commands import new_genesis
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
+from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import Recipient
 
 DAPPS = [name for name, load in LOADS.items() if load.dapp]
@@ -73,8 +74,23 @@ def test_eight_relayers_send_in_the_order_of_their_nonces_for_many_holders():
     assert len({each.unsigned.data[4:36] for each in orders}) > 600
 
 
+def test_amounts_range_from_half_to_double_and_repeat_in_another_run():
+    first, second = (traffic_of(LOADS["ether"], 1, USERS).orders(1_000) for _ in range(2))
+    amounts = [each.unsigned.value / PAYMENT for each in first]
+    assert (min(amounts), max(amounts)) == pytest.approx((0.5, 2), rel=0.02)
+    assert first == second
+
+
 @needs_npm
-@pytest.mark.parametrize("name", DAPPS)
+@pytest.mark.parametrize("name", [each for each in DAPPS if LOADS[each].whole])
+def test_a_spread_variant_spreads_only_its_tokens_or_its_one_contract(name):
+    dapp = LOADS[name].dapp(addresses(8), is_spread=True)
+    listing = [(each.to, each.listed) for stage in dapp.set_up for each in stage if each.listed]
+    assert listing == [(b"", (SPREAD_ADDRESS,))] * (1 + PAIRS if name == "swaps-spread" else 1)
+
+
+@needs_npm
+@pytest.mark.parametrize("name", [each for each in DAPPS if not LOADS[each].whole])
 def test_no_transaction_chooses_a_place(name):
     dapp = LOADS[name].dapp(addresses(8))
     actions = [each for stage in dapp.set_up for each in stage] + [dapp.action(0)]
