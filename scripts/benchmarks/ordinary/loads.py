@@ -30,6 +30,8 @@ from quarkparsec.types import Recipient
 CONTRACTS_PER_SHARD: Final = 4
 """The tokens or pairs of a kind that has many."""
 TIP, FEE_CAP = 10**6, 10**11
+USUAL_PACE_MS: Final = 500
+"""A dapp's `backlog` is for this pace. `new-genesis` gives quicker blocks less gas, but at least half as much."""
 
 
 class Kind(Enum):
@@ -70,7 +72,7 @@ class Load(NamedTuple):
         """The title, for a place where dapps and best cases stand together."""
         return self.title if self.dapp else f"{self.title} (best case)"
 
-    def backlog_for(self, shards: int) -> int:
+    def backlog_for(self, shards: int, min_epoch_ms: int | None = None) -> int:
         """The backlog of a whole cluster.
 
         A dapp's `backlog` is about one full block. A busy cluster begins an epoch before its clients have replaced
@@ -81,7 +83,8 @@ class Load(NamedTuple):
         if not self.dapp:
             return self.backlog * shards
         blocks = max(min(2 * shards + 1, shards + 4), 7 * shards // 4 if self.whole else 0)
-        wanted = self.backlog * blocks
+        gas_share = 1 if min_epoch_ms is None else min(1, max(1 / 2, min_epoch_ms / USUAL_PACE_MS))
+        wanted = round(self.backlog * blocks * gas_share)
         return min(wanted, self.dapp.backlog_max or wanted)
 
     def users_for(self, epochs: int, backlog: int) -> int:

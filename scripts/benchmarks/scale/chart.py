@@ -14,7 +14,7 @@ from benchmarks.ordinary.loads import LOADS
 def draw(rates: Mapping[str, Mapping[int, float]], path: Path) -> None:
     """Draw a line for each load, from its rates by the number of slaves. Best cases come last, and are dashed.
 
-    Each rate is divided by that of the same load on the fewest slaves.
+    Each rate is divided by that of the same load on the fewest slaves. On one slave, that load spreads nothing.
     """
     figure = new_chart(height_inches=5)
     axes = figure.add_subplot(xscale="log", yscale="log")
@@ -22,8 +22,13 @@ def draw(rates: Mapping[str, Mapping[int, float]], path: Path) -> None:
     fewest = sizes[0]
     for name in sorted(rates, key=lambda each: LOADS[each].dapp is None):
         own, load = rates[name], LOADS[name]
-        multiples = [each / own[fewest] for each in own.values()]
-        style = "o-" if load.dapp else "o--"
+        base = rates[load.whole] if load.whole and fewest == 1 else own
+        multiples = [each / base[fewest] for each in own.values()]
+        if load.dapp and len(own) < len(
+            sizes
+        ):  # it has run only as the unit of its spread variant
+            continue
+        style = "s-." if load.whole else "o-" if load.dapp else "o--"
         axes.plot(list(own), multiples, style, markersize=4, label=load.label)
     linear = [size / fewest for size in sizes]
     axes.plot(sizes, linear, ":", color=INK, linewidth=0.8, label="linear growth")

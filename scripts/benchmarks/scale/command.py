@@ -13,7 +13,7 @@ import click
 
 from benchmarks.baseline import checked_out
 from benchmarks.options import count_option, pace_option
-from benchmarks.ordinary.loads import LOADS
+from benchmarks.ordinary.loads import LOADS, Load
 from benchmarks.results import Results, benchmark
 from benchmarks.scale.chart import draw
 from benchmarks.scale.check import CASES, Checked, check
@@ -21,6 +21,7 @@ from benchmarks.scale.model import Modelled, Setting
 from benchmarks.scale.running import run_all
 from cluster import ROOT
 from cluster.command_line.options import NumberRange, UserPath
+from cluster.commands.loadtest.options import Decorator
 from quarkparsec.limits import SHARDS_MAX
 
 SIZES: Final = [2**power for power in range(SHARDS_MAX.bit_length())]
@@ -30,8 +31,9 @@ CHECKED_EPOCHS: Final = 3
 """The check's real clusters count so many times as many epochs, because they are noisy."""
 ROUND_TRIP_MS: Final = 0.2
 """Within a data centre. The check's loopback is shorter, but both are nothing beside an epoch."""
-DEFAULT_LOADS: Final = ("coin", "shops", "relayers", "safes", "swaps", "mint", "pairs")
+DEFAULT_LOADS: Final = ("coin", "shops", "relayers", "safes", "swaps", "mint", "book", "pairs")
 TITLE: Final = "a model with a core for each process"
+SPREAD_TITLE, BEST_TITLE = f"spread contracts in {TITLE}", f"best cases in {TITLE}"
 
 
 class Sizing(NamedTuple):
@@ -44,14 +46,33 @@ class Sizing(NamedTuple):
     round_trip_ms: float
     own_cores: bool
     min_epoch_ms: int | None
+    replicas: int = 1
 
     def setting(self, name: str, slaves: int) -> Setting:
         load = LOADS[name]
         factor = LONE_BACKLOG_FACTOR if slaves == 1 and not load.dapp else 1
-        backlog = self.backlog or factor * load.backlog_for(slaves) // slaves
+        backlog = self.backlog or factor * load.backlog_for(slaves, self.min_epoch_ms) // slaves
         users = self.users or load.users_for(self.warm + self.epochs, backlog)
         rest = self.warm, self.epochs, self.round_trip_ms, not self.own_cores, self.min_epoch_ms
-        return Setting(name, slaves, users * slaves, backlog * slaves, *rest)
+        replicas = self.replicas if slaves > 1 else 1
+        return Setting(name, slaves, users * slaves, backlog * slaves, *rest, replicas=replicas)
+
+    def settings(self, names: Sequence[str], sizes: Sequence[int]) -> list[Setting]:
+        """Each load at each size, and the single shards that spread variants are compared with."""
+        cases = [(name, size) for name in names for size in sorted(sizes)]
+        cases += [(LOADS[name].whole or name, 1) for name in names if 1 in sizes]
+        return [self.setting(*case) for case in dict.fromkeys(cases)]
+
+
+def sizes_option(*default: int) -> Decorator:
+    return click.option(
+        "--slaves",
+        "sizes",
+        multiple=True,
+        type=click.Choice(SIZES),
+        default=default,
+        help="Number of slaves, each with a shard. Can be repeated.",
+    )
 
 
 @benchmark("scale")
@@ -63,14 +84,7 @@ class Sizing(NamedTuple):
     default=DEFAULT_LOADS,
     help="A load. Can be repeated.",
 )
-@click.option(
-    "--slaves",
-    "sizes",
-    multiple=True,
-    type=click.Choice(SIZES),
-    default=(1, 2, 4, 16),
-    help="Number of slaves, each with a shard and a gateway. Can be repeated.",
-)
+@sizes_option(1, 2, 4, 16)
 @count_option("--backlog", 0, "transactions without a block, for each shard; 0 suits the load", 0)
 @count_option("--users", 0, "users for each shard; 0 suits the load", 0)
 @count_option("--warm", 15, "epochs before those that count")
@@ -80,6 +94,12 @@ class Sizing(NamedTuple):
     type=NumberRange(0, 500),
     default=ROUND_TRIP_MS,
     help="Between any two processes.",
+)
+@click.option(
+    "--replicas",
+    type=click.Choice([1, 3, 5]),
+    default=1,
+    help="Copies of each shard, on the same slaves. One slave alone has one.",
 )
 @pace_option
 @click.option(
@@ -106,21 +126,27 @@ def scale(
     One account deploys a dapp by transactions, on a chain of new-genesis. The loads from pay on are best cases: the
     genesis file places their contracts, and every user and every payee is new.
 
+    Spreading only costs a single shard time, so a dapp's spread variant is compared with one shard that spreads
+    nothing. One shard may stop at its gas limit: a busy shard has its rate, divided by its slave's busy share.
+
     The node's own master, slaves and gateways run in one thread. Each has a virtual clock, which advances by the CPU
     time of its work, as if it had a core. Then small clusters run both in the model and as real processes, which
     needs a quiet machine.
     """
     shared = Sizing(**sizing)
-    settings = [shared.setting(name, size) for name in names for size in sorted(set(sizes))]
+    if any(1 < size < shared.replicas for size in sizes):
+        raise click.UsageError(f"{shared.replicas} replicas need as many slaves; choose --slaves")
+    settings = shared.settings(names, sizes)
     with checked_out(baseline) if baseline else nullcontext() as code:
         found = dict(zip(settings, run_all(settings, jobs, ROOT), strict=True))
         before = run_all(settings, jobs, code) if code else []
     results.saved["scale"] = [each._asdict() | found[each]._asdict() for each in found]
     results.saved["baseline"] = before
     others = {baseline: dict(zip(settings, before, strict=True))} if baseline else {}
-    for title, is_dapp in (TITLE, True), (f"best cases in {TITLE}", False):
-        if some := {one: found[one] for one in found if bool(LOADS[one.load].dapp) == is_dapp}:
-            _show(results, title, some, others)
+    alone = {setting.load: each for setting, each in found.items() if setting.slaves == 1}
+    for title in TITLE, SPREAD_TITLE, BEST_TITLE:
+        if some := {one: found[one] for one in found if _title_of(LOADS[one.load]) == title}:
+            _show(results, title, some, alone, others)
     if chart:
         rates: dict[str, dict[int, float]] = {}
         for setting, each in found.items():
@@ -132,7 +158,7 @@ def scale(
 
 def _checks(shared: Sizing, found: Mapping[Setting, Modelled]) -> list[Checked]:
     """Compare real processes with the very runs that are shown, or with further ones where those are missing."""
-    near = shared._replace(round_trip_ms=ROUND_TRIP_MS)
+    near = shared._replace(round_trip_ms=ROUND_TRIP_MS, replicas=1)
     longer = near._replace(epochs=CHECKED_EPOCHS * near.epochs)
     checks = []
     for case in CASES:
@@ -142,29 +168,42 @@ def _checks(shared: Sizing, found: Mapping[Setting, Modelled]) -> list[Checked]:
     return checks
 
 
+def _title_of(load: Load) -> str:
+    """The title of the load's table."""
+    if load.dapp is None:
+        return BEST_TITLE
+    return SPREAD_TITLE if load.whole else TITLE
+
+
 def _show(
     results: Results,
     title: str,
     found: Mapping[Setting, Modelled],
+    alone: Mapping[str, Modelled],
     others: Mapping[str, Mapping[Setting, Modelled]],
 ) -> None:
     rows = []
-    alone = {setting.load: each.per_s for setting, each in found.items() if setting.slaves == 1}
     for setting, each in found.items():
-        load, one = LOADS[setting.load], alone.get(setting.load)
+        load = LOADS[setting.load]
+        one = alone.get(load.whole or setting.load)
         rates = each.per_s, *(own[setting].per_s for own in others.values())
         busy = fmean(each.busy["slave"]), max(each.busy["slave"]), each.busy["master"][0]
         cells = (
-            f"{each.per_s / one:.2f}" if one else "",
-            f"{each.per_s / one / setting.slaves:.0%}" if one else "",
+            f"{each.per_s / one.per_s:.2f}" if one else "",
+            f"{each.per_s / one.per_s * one.busy['slave'][0]:.2f}" if one else "",
+            f"{each.per_s / one.per_s / setting.slaves:.0%}" if one else "",
             f"{each.runs:.2f}",
             *(f"{share:.0%}" for share in busy),
         )
         rows.append((load.title, setting.slaves, *rates, *cells, each.wait_ms))
         if each.has_repeated and not load.dapp:
             results.misses.append(f"users of {setting.load} have sent twice; raise --users")
-    first = "load", "slaves", "committed/s", *others, "× one shard", "of linear", "runs each"
-    results.show(title, (*first, "slaves busy", "busiest", "master busy", "wait, p50, ms"), rows)
+    first = "load", "slaves", "committed/s", *others, "× one shard", "× a busy shard", "of linear"
+    results.show(
+        title,
+        (*first, "runs each", "slaves busy", "busiest", "master busy", "wait, p50, ms"),
+        rows,
+    )
 
 
 def _show_check(results: Results, checks: Sequence[Checked]) -> None:
@@ -173,12 +212,12 @@ def _show_check(results: Results, checks: Sequence[Checked]) -> None:
     rates, multiples = [], []
     for each in checks:
         case = LOADS[each.setting.load].label, each.setting.slaves
-        rates.append((*case, *_compared(each.model_per_s, each.real_per_s, ",.0f")))
+        rates.append((*case, *compared(each.model_per_s, each.real_per_s, ",.0f")))
         if (one := alone.get(each.setting.load, each)) is not each:
             rate = each.model_per_s / one.model_per_s, each.real_per_s / one.real_per_s
             cost = each.model_cpu_us / one.model_cpu_us, each.real_cpu_us / one.real_cpu_us
-            multiples.append((*case, "the rate", *_compared(*rate, ".2f")))
-            multiples.append((*case, "the slaves' time for each", *_compared(*cost, ".2f")))
+            multiples.append((*case, "the rate", *compared(*rate, ".2f")))
+            multiples.append((*case, "the slaves' time for each", *compared(*cost, ".2f")))
     results.show(
         "the error of the model's rates, beside real, pinned processes on this machine",
         ("load", "slaves", "model/s", "real/s", "error"),
@@ -191,5 +230,6 @@ def _show_check(results: Results, checks: Sequence[Checked]) -> None:
     )
 
 
-def _compared(model: float, real: float, form: str) -> tuple[str, str, str]:
+def compared(model: float, real: float, form: str) -> tuple[str, str, str]:
+    """The cells for two figures, and for the error of the first."""
     return f"{model:{form}}", f"{real:{form}}", f"{model / real - 1:+.0%}"

@@ -54,7 +54,12 @@ def measure(world: World, folder: Path, setting: Setting, runs: Counter[int]) ->
     users = [Recipient(keccak(each.to_bytes(64))[12:]) for each in range(setting.users)]
     traffic = traffic_of(LOADS[setting.load], setting.slaves, users, setting.min_epoch_ms)
     cluster = VirtualCluster(
-        world, folder, traffic.genesis(setting.slaves), setting.slaves, setting.joining
+        world,
+        folder,
+        traffic.genesis(setting.slaves),
+        setting.slaves,
+        setting.joining,
+        setting.replicas,
     )
     clients = VirtualProcess(world, "clients", is_free=True)
     return world.run(clients.start(_load(world, cluster, traffic, setting, runs)))

@@ -34,6 +34,8 @@ class Setting(NamedTuple):
     """For a dapp's chain, instead of the default of `new-genesis`."""
     joining: int = 0
     """Further slaves, which start after the counted epochs. The autopilot may make a shard for each."""
+    replicas: int = 1
+    """The copies of each shard. With several, the master also waits as if its log were in etcd."""
 
 
 class Stage(NamedTuple):
@@ -67,13 +69,18 @@ class Modelled(NamedTuple):
     waiting: str = ""
     """Why the autopilot went no further, if it didn't use all slaves."""
 
+    @property
+    def slaves_cpu_us(self) -> float:
+        """The time of all slaves for a transaction."""
+        return 1e6 * sum(self.busy["slave"]) / self.per_s
+
 
 def main(folder: Path) -> None:
     """Read setting.json in a folder, and write modelled.json."""
     setting = msgspec.json.decode((folder / "setting.json").read_bytes(), type=Setting)
     world = World(setting.round_trip_ms / 2_000)
     replace_library(world)
-    runs = replace_in_node(world)
+    runs = replace_in_node(world, has_etcd=setting.replicas > 1)
     from benchmarks.scale.measuring import measure
 
     logging.basicConfig(level=logging.WARNING)

@@ -44,8 +44,12 @@ def replace_library(world: World) -> None:
     patch.object(functools, "lru_cache", _lru_cache_for_each_process(world)).start()
 
 
-def replace_in_node(world: World) -> Counter[int]:
-    """Charge for syncs and signatures instead of making them. Returns a counter of transactions' runs, by block."""
+def replace_in_node(world: World, *, has_etcd: bool = False) -> Counter[int]:
+    """Charge for syncs and signatures instead of making them. Returns a counter of transactions' runs, by block.
+
+    `has_etcd`: each of the master's durable writes also takes a round trip to etcd's leader, and one from there to
+    its followers; the sync stands for theirs. The work of etcd, of its client and of standby masters is left out.
+    """
     from cluster.disk.leveldb import LevelDBStore
     from cluster.slave import shard_copy, verification
     from cluster.slave.calls import Calls
@@ -61,6 +65,8 @@ def replace_in_node(world: World) -> Counter[int]:
         real_write(store, batch, sync=False)
         if sync:
             world.sync()
+            if has_etcd and world.running.name.startswith("master"):
+                world.wait(4 * world.one_way_s)
 
     def recover(digest: bytes, signature: bytes) -> bytes | None:
         if signature[32:36] != SIGNATURE_MARK:

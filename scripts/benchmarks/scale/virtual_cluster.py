@@ -41,11 +41,19 @@ class VirtualCluster:
     """
 
     def __init__(
-        self, world: World, folder: Path, genesis: bytes, slaves: int, joining: int = 0
+        self,
+        world: World,
+        folder: Path,
+        genesis: bytes,
+        slaves: int,
+        joining: int = 0,
+        replicas: int = 1,
     ) -> None:
         """`joining`: further slaves, for `start_joining`. Their gateways run from the start."""
         self._world: Final = world
-        self._whole: Final = load_identity(_write_files(folder, genesis, slaves + joining))
+        self._whole: Final = load_identity(
+            _write_files(folder, genesis, slaves + joining, replicas)
+        )
         config = replace(self._whole.config, slaves=self._whole.config.slaves[:slaves])
         if joining:
             config = replace(config, autopilot=True, max_shards=slaves + joining)
@@ -118,7 +126,7 @@ def totals_of(exposition: str) -> dict[str, float]:
     return dict(totals)
 
 
-def _write_files(folder: Path, genesis: bytes, slaves: int) -> Path:
+def _write_files(folder: Path, genesis: bytes, slaves: int, replicas: int) -> Path:
     """Write a data directory, and return the path of its configuration."""
     ports = itertools.count(FIRST_PORT)
 
@@ -130,6 +138,7 @@ def _write_files(folder: Path, genesis: bytes, slaves: int) -> Path:
         "secret": "secret",
         "token": "token",
         "format": DATA_FORMAT,
+        "replicas": replicas,
         "masters": [place(name="master-0")],
         "slaves": [place(name=f"slave-{each}") for each in range(slaves)],
         "gateways": [

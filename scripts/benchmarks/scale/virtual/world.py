@@ -72,12 +72,16 @@ class World:
             self._base_s += seconds
 
     def sync(self) -> None:
-        """Count a sync of a file. A thread waits for it without the core, but the event loop stands still."""
+        """Count a sync of a file."""
         self.charge(costs.SYNC_S)
+        self.wait(costs.SYNC_WAIT_S)
+
+    def wait(self, seconds: float) -> None:
+        """Count a call that blocks. A thread waits for it without the core, but the event loop stands still."""
         if self.job is not None and self._is_running:
-            self.job.wait_s += costs.SYNC_WAIT_S
+            self.job.wait_s += seconds
         else:
-            self.charge(costs.SYNC_WAIT_S)
+            self.charge(seconds)
 
     def begin_piece(self, at_s: float) -> None:
         self._is_running = self.is_timed and not self.running.is_free

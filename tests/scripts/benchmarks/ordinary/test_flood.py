@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from itertools import count, cycle
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from benchmarks.local_cluster import LocalCluster
@@ -41,6 +43,21 @@ def test_a_batch_that_lacks_a_kind_is_not_the_last():
     flood = Flood(unsent, {Kind.PAYMENT: 0.9, Kind.HOT_PAIR: 0.1}, backlog=3)
     flood.note_block(sendable(flood))
     assert len(sendable(flood)) == 3
+
+
+def test_one_senders_batches_do_not_run_far_ahead_of_an_unanswered_one():
+    numbers = count()
+    unsent = ((Kind.PAYMENT, Signed(b"", each.to_bytes(32))) for each in numbers)
+    flood = Flood(unsent, {Kind.PAYMENT: 1}, backlog=5_000, senders=1)
+
+    async def send():
+        silent, quick = Mock(all=lambda _: asyncio.Event().wait()), AsyncMock()
+        await asyncio.wait(
+            [asyncio.create_task(flood._send(each)) for each in (silent, quick)], timeout=0
+        )
+
+    asyncio.run(send())
+    assert next(numbers) == 1_000
 
 
 def test_the_first_block_only_starts_the_clock():

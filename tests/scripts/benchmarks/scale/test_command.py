@@ -79,11 +79,42 @@ def test_the_table_compares_with_one_shard_and_with_linear_growth(asked, tmp_pat
     saved = results_of(
         "scale --load pairs --slaves 4 --slaves 1 --backlog 50 --no-check", tmp_path
     )
-    assert [row[1:8] for row in saved["tables"][0]["rows"]] == [
-        ["1", "1,000", "1.00", "100%", "1.00", "40%", "60%"],
-        ["4", "1,300", "1.30", "32%", "1.00", "40%", "60%"],
+    assert [row[1:9] for row in saved["tables"][0]["rows"]] == [
+        ["1", "1,000", "1.00", "0.20", "100%", "1.00", "40%", "60%"],
+        ["4", "1,300", "1.30", "0.26", "32%", "1.00", "40%", "60%"],
     ]
     assert [each.backlog for each in asked] == [50, 200]
+
+
+def test_a_spread_variant_is_compared_with_one_shard_that_spreads_nothing(tmp_path, monkeypatch):
+    rates = {("coin", 1): 1_000, ("coin-spread", 1): 800, ("coin-spread", 4): 3_000}
+    found = Modelled(0, 5, 1, {"master": [0.1], "slave": [0.5]}, [], False, {})
+    monkeypatch.setattr(
+        command, "run_all", lambda some, *_: [found._replace(per_s=rates[one[:2]]) for one in some]
+    )
+    options = f"--load coin-spread --slaves 1 --slaves 4 --no-check --chart '{tmp_path}/a.svg'"
+    _, spread = results_of(f"scale {options}", tmp_path)["tables"]
+    assert [row[3:5] for row in spread["rows"]] == [["0.80", "0.40"], ["3.00", "1.50"]]
+
+
+def test_the_backlog_suits_spreading_the_pace_and_a_single_txpool():
+    assert LOADS["coin-spread"].backlog_for(16) == 2 * 14 * 1_100
+    assert LOADS["coin-spread"].backlog_for(16, min_epoch_ms=250) == 14 * 1_100
+    assert LOADS["payroll-spread"].backlog_for(64) < 16_384
+
+
+def test_replicas_need_as_many_slaves_but_one_slave_alone_has_none(asked, tmp_path):
+    results_of("scale --load coin --slaves 1 --slaves 4 --replicas 3 --no-check", tmp_path)
+    assert [each.replicas for each in asked] == [1, 3]
+    done = CliRunner().invoke(main, "scale --slaves 2 --replicas 3")
+    assert (done.exit_code, "need as many slaves" in done.output) == (2, True)
+
+
+@pytest.mark.processes
+def test_three_replicas_make_a_payment_wait_for_further_round_trips():
+    single = Setting("ether", 4, 20, 20, 2, 4, round_trip_ms=50, min_epoch_ms=0)
+    one, three = run_all([single, single._replace(replicas=3)], jobs=1)
+    assert three.wait_ms > one.wait_ms + 100
 
 
 def test_without_one_shard_alone_nothing_is_compared_with_it(asked, tmp_path):
