@@ -10,6 +10,7 @@ running          starts those processes
 check            the same loads on real, pinned processes
 chart            multiples of one shard against slaves
 command          `scripts/bench scale`
+call_cost        `scripts/bench call-cost`
 growth           `scripts/bench growth`
 aliases          the commands that it has replaced
 """

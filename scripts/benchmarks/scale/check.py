@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping, Set
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from typing import Final, NamedTuple
 
 import psutil
@@ -41,15 +41,34 @@ class Checked(NamedTuple):
     real_cpu_us: float
 
 
+class Measured(NamedTuple):
+    """The counted epochs of real processes."""
+
+    per_s: float
+    cpu_us: float
+    """The time of all slaves for a transaction."""
+    block: float
+    """The mean number of transactions in a block."""
+
+
 def check(setting: Setting, modelled: Modelled) -> Checked:
     """Run real processes, to compare them with a run of the model. Raises Rejected, Unavailable."""
+    real = on_processes(setting, is_pinned=True)
+    return Checked(setting, modelled.per_s, real.per_s, modelled.slaves_cpu_us, real.cpu_us)
+
+
+def on_processes(setting: Setting, *, is_pinned: bool) -> Measured:
+    """Run a setting's load on real slaves. Raises Rejected, Unavailable."""
     blocks, slaves = setting.warm + setting.epochs, setting.slaves
     traffic = traffic_of(
         LOADS[setting.load], slaves, addresses(setting.users), setting.min_epoch_ms
     )
     # No block takes more than the backlog.
     signed = SignedLoad(traffic, (blocks + 2) * setting.backlog, setting.backlog)
-    with signed.on_cluster(slaves, slaves) as run, _pinned(run.node.processes):
+    with (
+        signed.on_cluster(slaves, slaves) as run,
+        _pinned(run.node.processes) if is_pinned else nullcontext(),
+    ):
         processes, seen, spent_s = _slaves_among(run.node.processes), run.flood.blocks, []
 
         def is_over() -> bool:
@@ -61,13 +80,10 @@ def check(setting: Setting, modelled: Modelled) -> Checked:
     if run.flood.is_used_up:
         raise Rejected(f"the users of {setting.load} were used up; raise --users")
     committed = sum(len(each.waits_s) for each in seen[setting.warm :])
-    return Checked(
-        setting,
-        modelled.per_s,
-        rate_of(seen[setting.warm - 1 :]),
-        US_PER_S * sum(modelled.busy["slave"]) / modelled.per_s,
-        US_PER_S * (spent_s[1] - spent_s[0]) / committed,
-    )
+    if not committed:
+        raise Rejected(f"the counted blocks of {setting.load} were empty; raise --epochs")
+    cpu_us = US_PER_S * (spent_s[1] - spent_s[0]) / committed
+    return Measured(rate_of(seen[setting.warm - 1 :]), cpu_us, committed / setting.epochs)
 
 
 def _slaves_among(processes: Mapping[str, int]) -> dict[str, int]:
