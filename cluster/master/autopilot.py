@@ -43,7 +43,7 @@ class MasterAutopilot:
     ) -> None:
         """`before`: what the last leading master has told."""
         defaults = identity.config.autopilot_defaults
-        self._autopilot: Final = Autopilot(now_ms(), defaults, machine.balancer.minute, before)
+        self._autopilot: Final = Autopilot(now_ms(), defaults, machine.minute, before)
         self.hear: Final = self._autopilot.hear
         self.lacking_room: Final = self._autopilot.lacking_room
         self._genesis: Final = identity.genesis

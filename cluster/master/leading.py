@@ -298,7 +298,7 @@ class Master:
             case ReadMeasurements():
                 return await self._measure(connection)
             case ReadLoad():
-                minute, away = self.machine.balancer.minute, self.machine.shards.away
+                minute, away = self.machine.minute, self.machine.shards.away
                 return report_load(minute, now_ms(), self._topology, away)
             case Follow():
                 self._health.hear(connection, message, self.machine.head.number)
@@ -389,7 +389,7 @@ class Master:
         if report.address is not None:
             self._addresses.hear(name, *report.address, report.zone)
         if report.cores is not None:
-            self.machine.balancer.cores.hear(name, report.cores, self._topology)
+            self.machine.minute.cores.hear(name, report.cores, self._topology)
 
     def _look_around(self) -> None:
         """Look at the time, at the disk, and who is there. Repeat that regularly.

@@ -159,7 +159,7 @@ def _pooled(waiting: Pooled | Stranded) -> PooledTransaction:
     return PooledTransaction(
         candidate.transaction.raw,
         candidate.transaction.sender,
-        candidate.lasting_key,
+        candidate.frame_key,
         candidate.runs_code,
         candidate.needs,
         waited_ms=now_ms() - waiting.arrived_ms,

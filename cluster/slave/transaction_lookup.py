@@ -33,7 +33,7 @@ class TransactionLookup:
         """The transaction, in a block or in a pool. Raises Elsewhere, Unavailable."""
         result = await self._search(WHERE, _find, request)
         for shard in filter(None, map(self._registry.led.get, request.likely)):
-            if (key := shard.machine.caches.routed.get(Hash32(request.hash))) is not None:
+            if (key := shard.machine.caches.dealt.get(Hash32(request.hash))) is not None:
                 return TransactionResponse(*result, routed_to=key)
         return TransactionResponse(*result)
 

@@ -20,7 +20,7 @@ Source: PArSEC's agent. That the last participant decides, and for many transact
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from typing import Any, ClassVar, Final
 
@@ -69,7 +69,6 @@ class Agent:
         """When the last message that needs an answer was sent."""
         self._wanted: Mapping[ShardId, Needs] | None = None
         """The locks of the next attempt; None if there will be none."""
-        self._awaited_slots: Set[bytes] | None = None
         self._awaited: dict[ShardId, lanes.LaneItem] = {}
         """The messages without an answer."""
         self._fetches = 0
@@ -77,11 +76,9 @@ class Agent:
 
     # --- orders
 
-    def lock(
-        self, now_ms: int, locks: Mapping[ShardId, Needs], awaited: Set[bytes] | None = None
-    ) -> list[Outgoing]:
-        """Begin an attempt with these locks, in place of any that it holds. `awaited`: as in TryLock."""
-        self._now_ms, self._wanted, self._awaited_slots = now_ms, locks, awaited
+    def lock(self, now_ms: int, locks: Mapping[ShardId, Needs]) -> list[Outgoing]:
+        """Begin an attempt with these locks, in place of any that it holds."""
+        self._now_ms, self._wanted = now_ms, locks
         return self._roll_back(self.locks.keys() - locks.keys())
 
     def fetch(self, now_ms: int, needs: Mapping[ShardId, Needs]) -> list[Outgoing]:
@@ -152,16 +149,12 @@ class Agent:
         self.locks, self.copies, self.position = locks, {}, 0
         if not locks:
             return self._execute()
-        said = self._await(AgentStage.LOCKING, {it: self._try_lock(locks[it]) for it in locks})
+        asked = {it: lanes.TryLock(self.ticket, self.attempt, locks[it]) for it in locks}
+        said = self._await(AgentStage.LOCKING, asked)
         if len(locks) == 1:
             # It waits for no other shard, so it may be prepared as soon as it has its locks. That saves a round trip.
             said += [(shard, lanes.Prepare(self.ticket, self.attempt)) for shard in locks]
         return said
-
-    def _try_lock(self, needs: Needs) -> lanes.TryLock:
-        slots = self._awaited_slots
-        awaited = None if slots is None else tuple([it.key for it in needs if it.key in slots])
-        return lanes.TryLock(self.ticket, self.attempt, needs, awaited)
 
     def _locked(self, source: ShardId, item: lanes.Locked) -> list[Outgoing]:
         self.copies[source] = item.copies

@@ -13,7 +13,7 @@ durable, everything is committed. So PArSEC's table of recovery has only two row
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Set
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Final
@@ -79,16 +79,11 @@ class Broker:
         return not self._live()
 
     def lock(
-        self,
-        now_ms: int,
-        agent: Agent,
-        locks: Mapping[ShardId, Needs],
-        deadline_ms: int | None,
-        awaited: Set[bytes] | None = None,
+        self, now_ms: int, agent: Agent, locks: Mapping[ShardId, Needs], deadline_ms: int | None
     ) -> list[Outgoing]:
         """Begin an attempt of a ticket, and lead it from now on."""
         self._agents[agent.ticket], agent.deadline_ms = agent, deadline_ms
-        return agent.lock(now_ms, locks, awaited)
+        return agent.lock(now_ms, locks)
 
     def hear(self, now_ms: int, source: ShardId, item: Any) -> list[Outgoing]:
         """Handle a shard's answer."""

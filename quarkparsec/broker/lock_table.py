@@ -166,10 +166,6 @@ class LockTable:
             self._wound(holder, ticket, key)
         return verdict, self._take_replies()
 
-    def held_against(self, ticket: int, keys: Mapping[bytes, LockType]) -> set[bytes]:
-        """Which of these keys other tickets hold, and `ticket` can't share with them."""
-        return {key for _, key in self._holders_against(ticket, keys)}
-
     def skip_to(self, position: int) -> None:
         """Let this shard's next transaction come after a position that another shard has committed."""
         self.position = max(self.position, position)

@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
-from typing import Any, Final
+from typing import Any, Final, Protocol, TypeVar
 
 from msgspec.structs import replace
 
@@ -227,9 +227,25 @@ class _Prefix:
         return has_grown
 
 
+class _Signed(Protocol):
+    """What decides a transaction's place."""
+
+    @property
+    def hash(self) -> Hash32: ...
+
+    @property
+    def sender(self) -> bytes: ...
+
+    @property
+    def nonce(self) -> int: ...
+
+
+_Ordered = TypeVar("_Ordered", bound=_Signed)
+
+
 def order_of(
-    candidates: Sequence[TransactionCandidate], seed: Hash32 | None, ahead: int = 0
-) -> tuple[TransactionCandidate, ...]:
+    candidates: Sequence[_Ordered], seed: Hash32 | None, ahead: int = 0
+) -> tuple[_Ordered, ...]:
     """The candidates in the order in which they get their numbers; those of one sender in the order of their nonces.
 
     Without a `seed`, the order is that of arrival. With one, the first `ahead` candidates stay before the others.
@@ -239,19 +255,17 @@ def order_of(
         places = _shuffled(candidates[:ahead], seed) + _shuffled(candidates[ahead:], seed)
     if len({candidate.sender for candidate in candidates}) == len(candidates):
         return tuple(places)
-    by_sender: dict[bytes, list[TransactionCandidate]] = {}
+    by_sender: dict[bytes, list[_Ordered]] = {}
     for candidate in candidates:
         by_sender.setdefault(candidate.sender, []).append(candidate)
     rows = {sender: iter(_in_nonce_order(row)) for sender, row in by_sender.items()}
     return tuple([next(rows[place.sender]) for place in places])
 
 
-def _shuffled(
-    candidates: Sequence[TransactionCandidate], seed: Hash32
-) -> list[TransactionCandidate]:
+def _shuffled(candidates: Sequence[_Ordered], seed: Hash32) -> list[_Ordered]:
     content = keccak(seed + b"".join(sorted(candidate.hash for candidate in candidates)))
     return sorted(candidates, key=lambda candidate: keccak(content + candidate.hash))
 
 
-def _in_nonce_order(candidates: Iterable[TransactionCandidate]) -> list[TransactionCandidate]:
+def _in_nonce_order(candidates: Iterable[_Ordered]) -> list[_Ordered]:
     return sorted(candidates, key=lambda candidate: candidate.nonce)

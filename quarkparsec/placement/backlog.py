@@ -135,7 +135,10 @@ def _most_serial(minute: Period, *, calls_leave: bool) -> tuple[float, str]:
         serial = f"the calls that change {name} run one after another"
     return max(
         (slot_us + lone_us, serial),
-        (sum([each.held_us for each in contracts]), "the calls can't be predicted"),
+        (
+            sum([it.time_us for it in contracts if 2 * it.hindered > it.calls]),
+            "the calls can't be predicted",
+        ),
         (home_us / LENDER_SLAVES, "one slave lends the state for most calls"),
         (home_us * (not calls_leave), "this chain's rules keep calls in their contracts' shards"),
     )

@@ -39,10 +39,11 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import base_fee_after
 from quarkparsec.chain.rules import RUNS_ANYWHERE, ChainRules, revision_of
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.types import Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
+from quarkparsec.wire.census import LegPlan
 from quarkparsec.wire.epoch import LaneEnded
-from quarkparsec.wire.routing import NO_ROUTES, Routes
 
 _SEED_DOMAIN: Final = b"quarkparsec epoch seed"
 
@@ -77,7 +78,8 @@ class EpochPlan(NamedTuple):
     turn_gas: int = 0
     """The gas that every shard keeps free for it."""
 
-    routes: Routes = NO_ROUTES
+    summed_calls_min: int = 0
+    """From so many calls on, lane 2 runs them by sums; 0 for never."""
 
     @property
     def is_true(self) -> bool:
@@ -103,6 +105,14 @@ class EpochPlan(NamedTuple):
         """This plan with its final rules. Those of the first true block may change its base fee."""
         base_fee = self.base_fee if parent.is_true else base_fee_after(parent, rules)
         return self._replace(rules=rules, base_fee=base_fee)
+
+    def legs(
+        self, ended: Iterable[LaneEnded], missing: Iterable[ShardId]
+    ) -> dict[ShardId, LegPlan]:
+        """The plans for the sums after these reports, by shard. `missing`: the shards that are enlisted anyway."""
+        census = dict(sorted([(each.shard_id, each.census) for each in ended if each.census]))
+        taking_part, rotation = {*self.participants, *missing}, int.from_bytes(self.seed)
+        return plan_legs(census, taking_part, self.present, rotation, self.summed_calls_min)
 
     def splits(self, parent: RootBlock) -> bool:
         """Whether the given block splits the shards."""

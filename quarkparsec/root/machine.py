@@ -126,7 +126,7 @@ class RootMachine:
             self._rule_changes,
         )
         self.pace: Final = self._schedule.pace
-        self.balancer: Final = self._schedule.balancer
+        self.minute: Final = self._schedule.minute
 
     # --- what can be read
 
@@ -472,7 +472,9 @@ class RootMachine:
             return self._open(now.enlist(first), first)
         if lane is None:
             return self._seal(now)
-        following = AwaitingLane(now.plan, lane, {}).enlist(missing)
+        following = now.followed_by(lane, missing)
+        if not self._shards.have_joined(following.late):
+            return self._abort(now)
         return self._open(following, following.plan.participants)
 
     def _seal(self, now: AwaitingLane) -> State:

@@ -50,7 +50,7 @@ def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open
         plan.blocks.get(shard_id),
         shard_id == plan.turn,
         plan.turn_gas,
-        routes=plan.routes,
+        summed_calls_min=plan.summed_calls_min,
     )
 
 
@@ -208,7 +208,7 @@ class Orders:
         plan, shard_id, lane = now.plan, shard.shard_id, None
         if now.lane != Lane.IN_SHARD:
             known = plan.participants if plan.enlists_late else None
-            lane = wire.OpenLane(shard_id, plan.round, now.lane, known)
+            lane = wire.OpenLane(shard_id, plan.round, now.lane, known, now.legs_for(shard_id))
             if shard_id not in now.late:
                 return lane
         is_behind = shard.was_dormant and shard.applied != self._head.number

@@ -45,12 +45,13 @@ from quarkparsec.broker.ticket_machine import TicketMachine
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import is_outdated
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import RUNS_ANYWHERE
+from quarkparsec.chain.rules import CHECKED_PLACES, RUNS_ANYWHERE, revision_of
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
-from quarkparsec.root.load.balancer import Balancer
+from quarkparsec.root.load import leg_plan
+from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.rule_changes import RuleChanges
 from quarkparsec.root.shard_tracker import ShardTracker, TrackedShard
@@ -337,7 +338,7 @@ class Schedule:
     ) -> None:
         self._genesis: Final = genesis
         self.pace: Final = Pace(genesis)
-        self.balancer: Final = Balancer(genesis.min_epoch_ms)
+        self.minute: Final = LastMinute(genesis.min_epoch_ms)
         self._term: Final = term
         self._tickets: Final = tickets
         self._shards: Final = shards
@@ -388,8 +389,12 @@ class Schedule:
         topology = self._rearrangement.topology
         slow = self.pace.slow_work(now_ms, self._shards.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
-        routes = self.balancer.plan(now_ms, self._shards.present, topology)
-        plan = plan._replace(turn=slow.turn, turn_gas=slow.turn_gas, routes=routes)
+        plan = plan._replace(turn=slow.turn, turn_gas=slow.turn_gas)
+        runs_anywhere = (
+            self._genesis.contract_calls == "any_key" and revision_of(rules) >= CHECKED_PLACES
+        )
+        if runs_anywhere and self._rule_changes.is_upgraded and head.shard_count > 1:
+            plan = plan._replace(summed_calls_min=leg_plan.SUMMED_CALLS_MIN)
         return plan.under(rules, head)
 
     def next_round(self, head: RootBlock) -> Round:
@@ -399,7 +404,7 @@ class Schedule:
     def lanes_ended(self, now_ms: int, reports: Collection[LaneEnded]) -> None:
         """The participants of the attempt have ended their last lane."""
         self.pace.lanes_ended(tuple(reports))
-        self.balancer.hear(now_ms, {each.shard_id: each.tallies for each in reports})
+        self.minute.add(now_ms, {each.shard_id: each.tallies for each in reports})
 
     def aborted(self) -> None:
         """The attempt has failed."""
@@ -413,7 +418,7 @@ class Schedule:
         count = sum(block.summaries[shard].transaction_count for shard in block.participants)
         has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
         self.pace.committed(now_ms, count, has_room=has_room)
-        self.balancer.minute.committed(count, block.header.gas_used / block.header.gas_limit)
+        self.minute.committed(count, block.header.gas_used / block.header.gas_limit)
         # Older gateways never ask to hurry. And what a block had no room for mustn't wait.
         if count > 1 and has_room and block.revision >= RUNS_ANYWHERE:
             self.pace.linger(now_ms)

@@ -16,7 +16,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from typing import Any, NamedTuple, TypeGuard, Union, get_args
 
 from quarkparsec.chain.block import RootBlock, ShardSummary
@@ -33,6 +33,7 @@ from quarkparsec.root.topology import Topology
 from quarkparsec.types import Demand, Hash32, Lane, ShardId, Wei
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire.amounts import from_amount
+from quarkparsec.wire.census import LegPlan
 from quarkparsec.wire.epoch import Committed, Down, HasWork, Join, LaneEnded, Sealed, Working
 from quarkparsec.wire.root_queries import Hurry
 
@@ -54,6 +55,22 @@ class AwaitingLane(NamedTuple):
     """The answers so far."""
     late: frozenset[ShardId] = frozenset()
     """The participants that have been enlisted for this lane, and begin with it."""
+    legs: Mapping[ShardId, LegPlan] = {}
+    """The plans for the sums with which this lane 2 begins."""
+
+    def followed_by(self, lane: int, missing: Collection[ShardId]) -> AwaitingLane:
+        """The next lane, with the missing shards and those that get a leg."""
+        legs = self.plan.legs(self.ended.values(), missing) if lane == Lane.TICKETS else {}
+        return AwaitingLane(self.plan, lane, {}, legs=legs).enlist(
+            self.plan.outsiders([*missing, *legs])
+        )
+
+    def legs_for(self, shard_id: ShardId) -> LegPlan | None:
+        """A shard's plan for the sums. One that is enlisted later only owns keys."""
+        other = next(iter(self.legs.values()), None)
+        return self.legs.get(
+            shard_id, other and LegPlan(other.legs, other.owners, other.ticket_share)
+        )
 
     def enlist(self, shards: Collection[ShardId]) -> AwaitingLane:
         """The lane with more participants."""

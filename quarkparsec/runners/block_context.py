@@ -113,7 +113,7 @@ class BlockContext(NamedTuple):
 
     @property
     def runs_anywhere(self) -> bool:
-        """Whether a call may run under another key than its contract's (shard/lanes/routes.py)."""
+        """Whether a call may run under another key than its contract's (shard/lanes/sums/)."""
         return self.any_key and self.revision >= RUNS_ANYWHERE
 
     @property

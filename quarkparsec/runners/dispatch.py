@@ -11,6 +11,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from functools import cache
+from types import SimpleNamespace
+from typing import cast
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
@@ -95,6 +97,16 @@ def execute_ticketed(
         return the_evm()(state.journal, transaction, block, terms, trial)
     finally:
         state.borrowed.end_loan()
+
+
+def terms_on(journal: Journal, transaction: Transaction, block: BlockContext) -> GasTerms:
+    """Check a transaction without explicit keys, which needs no more than a journal. Raises Rejected, KeysNeeded."""
+    return check(
+        cast("WorkingState", SimpleNamespace(journal=journal)),
+        transaction,
+        block,
+        transaction.gas_limit,
+    )
 
 
 def _not_run(obstacle: Rejected | KeysNeeded) -> Failed | NeedKeys:

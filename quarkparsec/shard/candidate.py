@@ -24,7 +24,7 @@ from msgspec.structs import replace
 from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.state.missing import was_stopped
-from quarkparsec.types import Hash32, Recipient, ShardKey
+from quarkparsec.types import Hash32, ShardKey
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.queries import Submission
 
@@ -115,15 +115,8 @@ class Candidate(Struct, frozen=True, gc=False):
     setbacks: int = 0
     """Counts its turns that have ended without a result, and without more progress than the one before."""
     stage: Stage = Stage.ORDINARY
-    usual_key: ShardKey | None = None
-    """The key that it had before it took a route (`lanes.routes`). If that equals `frame_key`, its key is final."""
-    sought: Recipient | None = None
-    """The contract to whose home its route leads, because this shard doesn't know where that lives."""
-
-    @property
-    def lasting_key(self) -> ShardKey:
-        """The key with which it enters another pool, which knows nothing of its route."""
-        return self.frame_key if self.usual_key is None else self.usual_key
+    is_pinned: bool = False
+    """Whether a run or the transaction itself has named its key, which then needn't be that of its contract."""
 
     @property
     def is_ranked(self) -> bool:
@@ -165,30 +158,12 @@ class Candidate(Struct, frozen=True, gc=False):
             misses=self.misses + misses_of(gas_used, needs or (), self.misses),
         )
 
-    def routed(self, key: ShardKey, sought: Recipient | None) -> Candidate:
-        """The candidate on a route. What it has lacked in another shard says nothing there."""
-        usual_key = None if key == self.lasting_key else self.lasting_key
-        return replace(
-            self,
-            frame_key=key,
-            usual_key=usual_key,
-            sought=sought,
-            runs_code=True,
-            needs=(),
-            delays=0,
-        )
-
-    def seeking(self, contract: Recipient) -> Candidate:
-        """The candidate whose destination is to say where a contract lives."""
-        return replace(self, sought=contract)
-
     def pinned(self, key: ShardKey) -> Candidate:
         """The candidate with its final key."""
         return replace(
             self.after(Finding.HAS_FINAL_KEY),
             frame_key=key,
-            usual_key=key,
-            sought=None,
+            is_pinned=True,
             runs_code=True,
             needs=(),
             misses=min(self.misses, 1),

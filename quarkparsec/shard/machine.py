@@ -298,13 +298,12 @@ class ShardMachine:
     def _begin_round(self, event: wire.Open) -> State:
         self._round = event.round
         self.pool.expire(self._now_ms)
-        open_round = self._chain.begin(event, self.pool)
+        open_round = self._chain.begin(event, self.pool, self._quarantine)
         open_round.early.extend([each for each in self._early if each.round == event.round])
         self._early.clear()
         if (given := event.given) is not None:
             work = partial(import_round, self._genesis, self.shard_state, open_round, given)
             return Executing(open_round, self._run(open_round, lambda _: work()))
-        open_round.work.probation = self._quarantine.probation(event.round, open_round.lane_router)
         if event.late is not None:
             # no job, because it has no candidates
             run_first(self.shard_state, open_round, STOPPED)

@@ -31,6 +31,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.open_round import OpenRound, begin_round
 from quarkparsec.shard.lanes.opening import open_block, open_block_again
+from quarkparsec.shard.lanes.quarantine import Quarantine
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.state.history_contract import HistoryContract, oldest_in_history
 from quarkparsec.state.shard_state import ShardState
@@ -114,7 +115,7 @@ class ShardChain:
         """Whether a round is an attempt at the epoch after the head."""
         return round_.epoch == self.root_head.epoch + 1
 
-    def begin(self, event: wire.Open, pool: Pool) -> OpenRound:
+    def begin(self, event: wire.Open, pool: Pool, quarantine: Quarantine) -> OpenRound:
         """Begin the round that the master's `Open` describes."""
         follows = event.parent_hash == self.root_head.root_hash
         is_divided = event.shard_count == self.state.shard_count
@@ -129,6 +130,7 @@ class ShardChain:
             self.state,
             pool,
             self.caches,
+            quarantine,
             is_crowded=is_crowded,
             min_epoch_ms=self._genesis.min_epoch_ms,
         )

@@ -264,6 +264,19 @@ class Journal:
             self._set(entry, "spread", account.spread)
         del self.undo[checkpoint:]
 
+    def adopt_account(self, entry: Entry, nonce: int, balance: int) -> None:
+        """Like `overwrite`, for a resident's nonce and balance alone."""
+        if not entry.exists:
+            entry.exists, entry.shard_key = True, home_key(entry.recipient)
+        entry.nonce, entry.balance = nonce, balance
+        self.dirty.add(entry.recipient)
+
+    def adopt_words(self, entry: Entry, words: Mapping[Slot, int]) -> None:
+        """Like `overwrite`, for a resident's loaded slots alone."""
+        entry.storage.update(words)
+        self.dirty.add(entry.recipient)
+        self.version = object()
+
     def spread_creations(self, user: Recipient, *, is_on: bool) -> None:
         """Choose whether the contracts are spread that a user's later transactions create."""
         entry = self._written(user)
@@ -489,20 +502,6 @@ class Journal:
             found[key] = found[key[:RECIPIENT_BYTES]] = LockType.READ
         written = *self.originals, *self.touched, *self.row_credits
         return found | dict.fromkeys(written, LockType.WRITE)
-
-    def changed(self) -> set[bytes]:
-        """The accounts and slots that the last transaction has written, and hasn't put back as they were."""
-        fields = {
-            (it, str(name)): old for it, name, old in self.undo[::-1] if isinstance(it, Entry)
-        }
-        found: set[bytes] = {
-            entry.recipient for (entry, name), old in fields.items() if getattr(entry, name) != old
-        }
-        for key, before in self.originals.items():
-            entry = self.entries[Recipient(key[:RECIPIENT_BYTES])]
-            if entry.storage.get(Slot(key[RECIPIENT_BYTES:])) != before:
-                found.add(key)
-        return found
 
     # --- writes
 

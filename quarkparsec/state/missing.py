@@ -118,15 +118,20 @@ class StaleCopies:
 
     def remember(self, copy: EntryCopy) -> None:
         """Keep what another shard has lent."""
-        recipient, account = copy.recipient, account_of(copy)
-        if account is None or not account.has_code or delegate_of(copy.code) is not None:
+        self.remember_contract(copy.recipient, account_of(copy), copy.code)
+        for slot, word in copy.slots:
+            self._words.put(copy.recipient + slot, word)
+
+    def remember_contract(
+        self, recipient: Recipient, account: Account | None, code: bytes = b""
+    ) -> None:
+        """Keep an account if it is a contract's, and otherwise forget it."""
+        if account is None or not account.has_code or delegate_of(code) is not None:
             self._contracts.pop(recipient)
         else:
             self._contracts.put(recipient, account)
-            if copy.code:
-                self._codes.put(recipient, copy.code)
-        for slot, word in copy.slots:
-            self._words.put(recipient + slot, word)
+            if code:
+                self._codes.put(recipient, code)
 
     def contract(self, recipient: Recipient) -> Account | None:
         """A contract's account, which also says where it lives."""
@@ -146,7 +151,3 @@ class StaleCopies:
         """The word in a recipient ‖ slot; None if it has never been seen."""
         word = self._words.get(key)
         return None if word is None else int.from_bytes(word, "big")
-
-    def remember_word(self, key: bytes, word: bytes) -> None:
-        """Keep the word in a recipient ‖ slot."""
-        self._words.put(key, word)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.state.account import Account, Spread, delegate_of, is_portable
+from quarkparsec.state.account import Account, Spread, is_portable
 from quarkparsec.state.copies import account_of, has_final_code
 from quarkparsec.state.entry import EntryChange
 from quarkparsec.state.history_contract import HISTORY_ADDRESS, HistoryContract
@@ -72,14 +72,6 @@ class WorkingState:
             return self.shard.is_portable(contract)
         lent = self.borrowed.lent_contract(recipient)
         return lent is not None and self._is_referable(recipient, lent)
-
-    def code_without_reference(self, recipient: Recipient) -> bytes:
-        """The code of a borrowed contract, if this shard has it, but no reference to the contract. Else empty."""
-        contract = self.borrowed.lent_contract(recipient)
-        if contract is None or self.shard.row(recipient).exists:
-            return b""
-        code = self.borrowed.code_at_hand(contract.code_hash)
-        return code if delegate_of(code) is None else b""
 
     # --- execution legs
 

@@ -46,8 +46,9 @@ from msgspec import Meta, Struct
 
 from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.amounts import AmountField, to_amount
+from quarkparsec.wire.census import Census, LegPlan
 from quarkparsec.wire.development import AccountChange
-from quarkparsec.wire.routing import NO_ROUTES, Routes, Tally
+from quarkparsec.wire.routing import Routes, Tally
 
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
 CountField = Annotated[int, Meta(ge=0)]
@@ -156,6 +157,9 @@ class LaneEnded(Struct, frozen=True, tag=True):
 
     tallies: tuple[Tally, ...] = ()
     """The calls that it has executed in this epoch, if no later lane can add any."""
+
+    census: Census | None = None
+    """After lane 1 of an epoch that allows sums."""
 
 
 class Enlist(Struct, frozen=True, tag=True):
@@ -281,7 +285,11 @@ class Open(Struct, frozen=True, tag=True):
     late: OpenLane | None = None
     """The lane in which the shard begins, if lane 1 is over. Then it only serves other shards, not its pool."""
 
-    routes: Routes = NO_ROUTES
+    routes: Routes = Routes()
+    """Unused. Release 0.10.0 sends it."""
+
+    summed_calls_min: CountField = 0
+    """From so many calls on, lane 2 runs them by sums. 0 if the rules or older processes don't allow that."""
 
 
 class OpenLane(Struct, frozen=True, tag=True):
@@ -292,6 +300,8 @@ class OpenLane(Struct, frozen=True, tag=True):
     lane: CountField
     participants: tuple[ShardId, ...] | None = None
     """The shards that need no `Enlist`. None stands for all."""
+    legs: LegPlan | None = None
+    """Only if this lane 2 begins with sums."""
 
 
 class Seal(Struct, frozen=True, tag=True):

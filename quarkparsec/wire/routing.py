@@ -1,9 +1,4 @@
-"""What decides where calls run: shards tally their calls, and the master answers with routes.
-
-    shard ── LaneEnded, with tallies ──> master ── Open, with routes ──> every shard
-
-So all shards of an epoch have the same routes. Blocks contain nothing of either.
-"""
+"""What the master hears about the load: the shards' tallies of their calls, and the slaves' use of cores."""
 
 from __future__ import annotations
 
@@ -28,32 +23,28 @@ class Tally(Struct, frozen=True, array_like=True):
     """The shared slot that they have changed: contract ‖ slot, or an account for its balance. b"" if there is
     none."""
     home: ShardId
-    """The shard that has this slot. Without one, the shard of their main contract (shard/lanes/routes.py)."""
+    """The shard that has this slot. Without one, the shard of their main contract."""
     calls: _Count
     time_us: _Count
     """The time of their runs."""
     hindered: _Count = 0
-    """How many of them had a run that was undone, or had to let the batch of another shard go first."""
+    """How many of them had to run again under a ticket, or for other sums."""
     holder: bytes = b""
     """The address whose entry of a mapping the slot is, if a formula knows it."""
     fill: float = 0
     """The share of the block's gas limit that they have used."""
     is_lone: bool = False
     """Whether all are from one sender, so that the block can't show what several would share."""
+    is_sum: bool = False
+    """Whether the calls only add to their shared slot, so that they can run in several shards at once."""
 
 
 class Routes(Struct, frozen=True, array_like=True):
-    """Where the calls of one epoch run, unless that is their home."""
+    """Where release 0.10.0 runs calls. Later ones only read past this."""
 
     meetings: dict[bytes, ShardId] = {}
-    """For each hot slot, the shard in which the calls meet that change it. The hottest comes first."""
     leaving: dict[bytes, bool] = {}
-    """For busy contracts, whether their calls without a hot slot run in their senders' shards."""
     crowded: tuple[ShardId, ...] = ()
-    """The shards whose other contracts' calls do that."""
-
-
-NO_ROUTES: Final = Routes()
 
 
 class CoreUse(Struct, frozen=True, array_like=True):

@@ -7,7 +7,6 @@ encoding, and the money of all shards is added up.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from functools import partial
 from random import Random
 from typing import Any, Final, NamedTuple
 
@@ -19,7 +18,9 @@ from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
+from quarkparsec.interfaces.effects import STOPPED
 from quarkparsec.interfaces.store import MemoryStore
+from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings
 from quarkparsec.shard.blocks.replay import replay
@@ -27,10 +28,12 @@ from quarkparsec.shard.candidate import Candidate, Invalid, Stage
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.open_round import CandidateOrder, OpenRound
 from quarkparsec.shard.lanes.opening import Opening
-from quarkparsec.shard.lanes.run import ticket_lane_ms
+from quarkparsec.shard.lanes.run import run_first, ticket_lane_ms
+from quarkparsec.shard.lanes.sums.lane import SumLane
+from quarkparsec.shard.lanes.sums.source import Source
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.shard.lanes.worklist import Worklist
@@ -54,8 +57,7 @@ from quarkparsec.types import (
     shard_of,
 )
 from quarkparsec.wire.epoch import Tickets
-from quarkparsec.wire.routing import NO_ROUTES, Routes
-from tests.shard.shuffling import Lane, Shuffling
+from tests.shard.shuffling import ROUND, Lane, Shuffling
 from tests.simulation.wallet import CHAIN_ID, Wallet, wallets
 
 SHARD_COUNT: Final = 4
@@ -275,42 +277,39 @@ class Neighbours:
         delay_ms: int = 0,
         turn: int | None = None,
         ticket_lead: int = 0,
-        routes: Routes = NO_ROUTES,
+        sums_from: int = 0,
+        plan: Any = plan_legs,
     ) -> Settled:
         """Run and commit one round, with these transactions in the pools of their senders' shards.
 
         `ticket_lead`: by how many tickets each shard is older than the next, as if that had used so many more.
         `turn`: the shard that gets the turn, and all of whose transactions want it. Otherwise, shards get turns in
         the order in which they have asked.
+        `sums_from`: from so many calls on, they run by sums, in the legs that `plan` gives.
         """
         here = tuple(map(ShardId, present))
-        works = self._run_in_shard(transactions, here, turn, routes)
+        rounds = self._run_in_shard(transactions, here, turn, sums_from)
+        works = {each: it.work for each, it in rounds.items()}
         network = Shuffling(random or Random(0), lost, repeated, delay_ms)
-        asks = self.context().asks_homes
-        neighbourhoods = {
-            each: LaneRouter(each, SHARD_COUNT, frozenset(here), asks) for each in here
-        }
-        tickets: dict[ShardId, Lane] = {
-            each: TicketLane(
-                works[each],
-                neighbourhoods[each],
+        census = {each: it.source.census for each, it in rounds.items() if it.source.census}
+        self.plans = plan(census, here, here, self.epoch, sums_from)
+        second: dict[ShardId, Lane] = {}
+        for each, it in rounds.items():
+            it.time.renew()
+            tickets = TicketLane(
+                it.work,
+                it.lane_router,
                 Tickets(1 + each + each * ticket_lead * SHARD_COUNT, SHARD_COUNT, 1_000),
-                ticket_lane_ms(self.caches[each].round_trips.longest_ms(0), deadline_ms),
-                BlockTime(),
-                self.caches[each],
-                self.states[each].slots_after,
+                ticket_lane_ms(it.caches.round_trips.longest_ms(0), deadline_ms),
+                it.time,
+                it.caches,
+                it.slots_after,
             )
-            for each in here
-        }
-        network.run(tickets)
-        transfers: dict[ShardId, Lane] = {
-            each: TransferLane(works[each], neighbourhoods[each]) for each in here
-        }
-        network.run(transfers)
+            second[each] = SumLane(it, self.plans[each], tickets) if self.plans else tickets
+        network.run(second)
+        network.run({each: TransferLane(it.work, it.lane_router) for each, it in rounds.items()})
         self.tallies = {
-            each: work.tallies.report(
-                partial(self.caches[each].predictor.holder_of, work.draft.state.shard)
-            )
+            each: work.tallies.report(self.caches[each].predictor, each)
             for each, work in works.items()
         }
         return self._commit(works, network)
@@ -320,8 +319,8 @@ class Neighbours:
         transactions: Iterable[Transaction | Candidate],
         here: tuple[ShardId, ...],
         turn: int | None,
-        routes: Routes,
-    ) -> dict[ShardId, Worklist]:
+        sums_from: int,
+    ) -> dict[ShardId, OpenRound]:
         self.epoch += 1
         pools: dict[ShardId, list[Pooled]] = {shard_id: [] for shard_id in here}
         for each in transactions:
@@ -332,17 +331,23 @@ class Neighbours:
             pools[origin].append(Pooled.of(candidate, RULES, 0, 0, Epoch(1)))
         if turn is None and self.wanting_turns:
             turn = self.wanting_turns.pop(0)
-        works = {}
+        rounds = {}
         for shard_id in here:
             state, context = self.states[shard_id], self.context()
             stale = self.caches[shard_id].stale if len(here) == SHARD_COUNT else None
             draft = BlockDraft(context.working_state(state, state.place, stale), context)
-            work = Worklist(draft, routes, has_turn=shard_id == turn)
-            lane_router = LaneRouter(shard_id, SHARD_COUNT, frozenset(here), context.asks_homes)
+            work, time = Worklist(draft, has_turn=shard_id == turn), BlockTime()
+            router = LaneRouter(
+                shard_id, SHARD_COUNT, frozenset(here), context.asks_homes, context.permissions
+            )
             caches = self.caches[shard_id]
-            run_in_shard(work, pools[shard_id], lane_router, BlockTime(), caches)
-            works[shard_id] = work
-        return works
+            caches.begin_block(self.epoch)
+            source = Source(work, router, time, caches, sums_from)
+            order = CandidateOrder(source.hold_back(pools[shard_id]), None)
+            parts = work, router, order, source, Tickets(0, 1, 0), time, caches, state.slots_after
+            rounds[shard_id] = OpenRound(ROUND, self.opening(), *parts, [], set())
+            run_first(state, rounds[shard_id], STOPPED)
+        return rounds
 
     def _commit(self, works: Mapping[ShardId, Worklist], network: Shuffling) -> Settled:
         before = self.supply()

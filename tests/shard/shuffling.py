@@ -12,13 +12,14 @@ from typing import Any, Final
 
 import msgspec
 
+from quarkparsec.shard.lanes.sums.lane import SumLane
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.epoch import Round
 from quarkparsec.wire.lanes import LaneMessages, Outgoing
 
-Lane = TicketLane | TransferLane
+Lane = SumLane | TicketLane | TransferLane
 
 ROUND: Final = Round(Epoch(1), 1, 0)
 STEPS_MAX: Final = 50_000
@@ -81,6 +82,8 @@ class Shuffling:
         lane = lanes[shard_id]
         for outgoing in lane.step(self.now_ms, items):
             self._under_way.append(self._sent(lane, shard_id, outgoing))
+        if isinstance(lane, SumLane) and lane.is_paused:
+            self._step(lanes, shard_id, [])
 
     def _sent(self, lane: Lane, source: ShardId, outgoing: Outgoing) -> bytes:
         destination, item = outgoing

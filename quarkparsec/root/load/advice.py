@@ -14,7 +14,6 @@ from statistics import median
 from typing import Final
 
 from quarkparsec.codec.quantities import data
-from quarkparsec.root.load.cores import SPARE_FROM
 from quarkparsec.root.load.minute import SLOTS_MAX, LastMinute, Period
 from quarkparsec.root.topology import Topology
 from quarkparsec.state.missing import is_variable
@@ -110,7 +109,7 @@ class _Analysis:
         self._is_pressed: Final = used >= (
             STARVED_CORES if idle < IDLE_CORES_MIN else PRESSED_CORES
         )
-        self._has_core: Final = total >= self._slave_count - 1 + SPARE_FROM
+        self._has_core: Final = total >= self._slave_count + NEARLY_ALL
         """Whether one more slave would have a core."""
 
     def verdict(self) -> _Verdict:
@@ -136,7 +135,7 @@ class _Analysis:
         return "the blocks are full" if self._busy.fill >= full and not self._is_pressed else ""
 
     def _slot(self) -> _Verdict | None:
-        if not (slots_us := self._busy.slots_us):
+        if not (slots_us := +self._busy.serial_us):
             return None
         (slot, time_us), total_us = self._busy.hottest_slot(), self._busy.time_us
         name = slot_name(slot, self._busy.holders.get(slot, b""))
@@ -155,9 +154,6 @@ class _Analysis:
     def _prediction(self) -> _Verdict | None:
         contracts = self._busy.contracts
         reason = "they can't be predicted or keep waiting for each other"
-        if 2 * sum(each.held_us for each in contracts.values()) > self._peak_us:
-            name = _contract_name(max(contracts, key=lambda it: contracts[it].held_us))
-            return Limit.PREDICTION, f"{_WONT}: the calls of {name} stay at home, because {reason}"
         if 2 * sum(each.hindered for each in contracts.values()) > self._busy.calls:
             name = _contract_name(max(contracts, key=lambda it: contracts[it].hindered))
             return (

@@ -1,8 +1,4 @@
-"""How many cores the slaves can have: those that they use, and the idle ones of their hosts.
-
-That sum stays the same when calls move between slaves. Idle cores alone would vanish as soon as they were used, and
-the calls would swing back and forth.
-"""
+"""How many cores the slaves can have: those that they use, and the idle ones of their hosts."""
 
 from __future__ import annotations
 
@@ -10,12 +6,6 @@ from typing import Final, NamedTuple
 
 from quarkparsec.root.topology import Topology
 from quarkparsec.wire.routing import CoreUse
-
-SPARE_FROM: Final = 1.8
-"""With so many cores for the slaves, there is one to spare beside the bottleneck's."""
-
-SPARE_UNTIL: Final = 1.6
-"""A core stays to spare until the slaves have fewer than these."""
 
 
 class CoreSample(NamedTuple):
@@ -33,8 +23,6 @@ class Cores:
 
     def __init__(self) -> None:
         self._uses: Final[dict[str, CoreUse]] = {}
-        self.has_spare = False
-        """Whether two slaves can work at once."""
         self.sample = CoreSample()
 
     def hear(self, slave: str, use: CoreUse, topology: Topology) -> None:
@@ -42,8 +30,6 @@ class Cores:
         self._uses[slave] = use
         for name in self._uses.keys() - {each.name for each in topology.slaves}:
             del self._uses[name]
-        usable = sum(min(len(names), self._on_host(names)) for names in topology.hosts())
-        self.has_spare = usable >= (SPARE_UNTIL if self.has_spare else SPARE_FROM)
         used, total = [each.own for each in self._uses.values()], self.total(topology)
         self.sample = CoreSample(max(used, default=0), total - sum(used), total)
 

@@ -1,12 +1,9 @@
-"""The last minute: a sliding window of the shards' tallies, in one bucket of bounded size for each second.
-
-Heat forgets within seconds, because routes must follow the load. People look later, and want sums.
-"""
+"""The last minute: a sliding window of the shards' tallies, in one bucket of bounded size for each second."""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -46,8 +43,6 @@ class ContractSums:
     time_us: int = 0
     away_us: int = 0
     """The time of those that ran outside their home shard."""
-    held_us: int = 0
-    """The time of those that ran while the balancer held them at home."""
     shards: int = 0
     """A bit for each shard that ran any."""
     lone_us: int = 0
@@ -59,7 +54,6 @@ class ContractSums:
         self.hindered += other.hindered
         self.time_us += other.time_us
         self.away_us += other.away_us
-        self.held_us += other.held_us
         self.lone_us += other.lone_us
         self.shards |= other.shards
 
@@ -78,6 +72,8 @@ class Period:
     )
     slots_us: Counter[tuple[bytes, bytes]] = field(default_factory=Counter)
     """By the contract that the calls have entered, and their shared slot."""
+    serial_us: Counter[bytes] = field(default_factory=Counter)
+    """By the shared slot on which calls depend, so that they run one after another."""
     holders: dict[bytes, bytes] = field(default_factory=dict)
     ran_us: Counter[ShardId] = field(default_factory=Counter)
     """By the shard that ran the calls."""
@@ -104,26 +100,15 @@ class Period:
         return self.ran_us.total()
 
     def hottest_slot(self) -> tuple[bytes, int]:
-        """The shared slot whose calls took most time, whichever contract they entered, and that time."""
-        times_us = Counter[bytes]()
-        for (_, slot), time_us in self.slots_us.items():
-            times_us[slot] += time_us
-        return times_us.most_common(1)[0] if times_us else (b"", 0)
+        """The slot whose calls took most time one after another, whichever contract they entered, and that time."""
+        return self.serial_us.most_common(1)[0] if self.serial_us.total() else (b"", 0)
 
-    def count(self, shard_id: ShardId, tally: Tally, *, is_held: bool) -> None:
+    def count(self, shard_id: ShardId, tally: Tally) -> None:
         """Count calls that a shard has run."""
         time_us, away_us = tally.time_us, tally.time_us * (shard_id != tally.home)
-        lone_us = time_us * (tally.is_lone and not tally.slot)
+        lone_us = time_us * (tally.is_lone and not (tally.slot or tally.is_sum))
         self.contracts[tally.contract].add(
-            ContractSums(
-                tally.calls,
-                tally.hindered,
-                time_us,
-                away_us,
-                time_us * is_held,
-                1 << shard_id,
-                lone_us,
-            )
+            ContractSums(tally.calls, tally.hindered, time_us, away_us, 1 << shard_id, lone_us)
         )
         self.ran_us[shard_id] += time_us
         self.home_us[tally.home] += time_us
@@ -131,6 +116,7 @@ class Period:
         self.fills[shard_id] += tally.fill
         if tally.slot:
             self.slots_us[tally.contract, tally.slot] += time_us
+            self.serial_us[tally.slot] += time_us * (not tally.is_sum)
         if tally.holder:
             self.holders[tally.slot] = tally.holder
 
@@ -143,6 +129,7 @@ class Period:
         for contract, sums in other.contracts.items():
             self.contracts[contract].add(sums)
         self.slots_us.update(other.slots_us)
+        self.serial_us.update(other.serial_us)
         self.holders.update(other.holders)
         self.ran_us.update(other.ran_us)
         self.home_us.update(other.home_us)
@@ -161,6 +148,7 @@ class Period:
         for (contract, slot), time_us in self.slots_us.items():
             slots_us[contract if contract in self.contracts else OTHER_CONTRACTS, slot] += time_us
         self.slots_us = Counter(dict(slots_us.most_common(slots_max)))
+        self.serial_us = Counter(dict(self.serial_us.most_common(slots_max)))
         self.holders = {it: self.holders[it] for _, it in self.slots_us if it in self.holders}
 
     def rows(self) -> tuple[BusyContract, ...]:
@@ -183,24 +171,22 @@ class Period:
 class LastMinute:
     """What one master has heard in the last minute."""
 
-    def __init__(self, min_epoch_ms: int, cores: Cores) -> None:
-        self.cores: Final = cores
+    def __init__(self, min_epoch_ms: int) -> None:
+        self.cores: Final = Cores()
         self._pause_ms: Final = max(BUCKET_MS, min_epoch_ms)
         self._heard_ms: int | None = None
         self._buckets: Final = deque[tuple[int, Period]](maxlen=WINDOW_MS // BUCKET_MS)
         """Each with the time of its first epoch."""
 
-    def add(
-        self, now_ms: int, tallies: Mapping[ShardId, Iterable[Tally]], held: Container[bytes]
-    ) -> None:
-        """Count the calls of an epoch whose lanes end now. `held`: the contracts whose calls had to stay at home."""
+    def add(self, now_ms: int, tallies: Mapping[ShardId, Iterable[Tally]]) -> None:
+        """Count the calls of an epoch whose lanes end now."""
         if not self._buckets or now_ms >= self._buckets[-1][0] + BUCKET_MS:
             self._buckets.append((now_ms, Period()))
         bucket, longest_us = self._buckets[-1][1], 0
         for shard_id, some in tallies.items():
             before_us = bucket.ran_us[shard_id]
             for tally in some:
-                bucket.count(shard_id, tally, is_held=tally.contract in held)
+                bucket.count(shard_id, tally)
             longest_us = max(longest_us, bucket.ran_us[shard_id] - before_us)
         # An epoch has had the time since the last one, unless the chain has rested meanwhile.
         span_ms = max(self._pause_ms, _EPOCH_PER_RUNS * longest_us // 1_000)

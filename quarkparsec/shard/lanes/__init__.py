@@ -2,12 +2,12 @@
 
     0  sweep      rewrites some of the entries that a split has left behind: `legs`
     1  in_shard   executes transactions that need no other shard
-    2  tickets    executes transactions that need several shards, under locks; that folder has a map of its own
+    2  sums       executes the calls of a busy epoch in all shards at once, without locks
+       tickets    executes the other transactions that need several shards, under locks
     3  transfers  sends money to other shards
     4  credits    receives money from other shards, and the epoch's tips: `legs`
 
-The `lane_router` decides which lane a transaction takes. The `predictor` guesses what a call will use, `routes` says
-in which shard it runs, and `tallies` counts what it has cost. All lanes write to the `draft` of a block, and keep the
-transactions that aren't in it yet in a `worklist`. An `open_round` has everything that the lanes work on, and `run`
-runs them in their order.
+The `lane_router` decides which lane a transaction takes. `predicting` guesses what a call will use, and `tallies`
+counts what it has cost. All lanes write to the `draft` of a block, and keep the transactions that aren't in it yet in
+a `worklist`. An `open_round` has everything that the lanes work on, and `run` runs them in their order.
 """

@@ -30,6 +30,9 @@ so under a flood of calls between shards, this keeps its wait below half a secon
 UNPAID_TIME_MS: Final = LATER_LANE_TIME_MS // 2
 """The share of lane 1 for abandoned heavy runs, and of lane 2 for those of calls that miss again and again."""
 
+PLANNED_TIME_SHARE: Final = 0.8
+"""The share of its time for which a leg gets calls. A call that finds no time breaks the leg's promise."""
+
 
 def paced_ms(usual_ms: int, min_epoch_ms: int) -> int:
     """What becomes of one of a block's times on a chain with this pace."""
@@ -80,12 +83,25 @@ class BlockTime:
         """The time that transactions of a kind have left."""
         return self._left_ms[kind] - (self.run_ms if kind is self._kind else 0)
 
-    def renew(self) -> None:
+    def renew(self, share: float = 1) -> None:
         """Renew the time for payments and light transactions when another lane begins. Heavy ones get no more."""
         self._unpaid_ms = 0.0
         for kind in (Kind.PAYMENT, Kind.LIGHT):
-            self._left_ms[kind] = float(self._later_ms)
+            self._left_ms[kind] = share * self._later_ms
             self._begun.discard(kind)
+
+    def renew_for_sums(self) -> None:
+        """The calls of a leg have skipped lane 1, so they get its time."""
+        self.renew(self._first_ms / self._later_ms)
+
+    def is_far_over(self, kind: Kind) -> bool:
+        """Whether transactions of a kind have taken twice their time. Until then, a leg may run calls again."""
+        return self._left_ms[kind] < -self._first_ms
+
+    def affordable(self, gas: int) -> int | None:
+        """The gas for the next leg, after one with this much; None if time is no limit."""
+        share = 1 - min(self._left_ms[Kind.LIGHT], self._left_ms[Kind.HEAVY]) / self._first_ms
+        return int(gas * PLANNED_TIME_SHARE / share) if 2 * share > PLANNED_TIME_SHARE else None
 
     @contextmanager
     def job(self, watch: Stopwatch) -> Iterator[None]:

@@ -1,7 +1,8 @@
 """The key that a transaction's frames must have. A producer asks this after each run, and so do its followers.
 
-Gateways and routes only guess a key. It can change a result in three ways: new contracts get it, under `same_key` it
-says what can be called, and it decides in which shard a named account is found. Otherwise, any key will do.
+Gateways only guess a key, and a leg of sums takes any of its shard. A key can change a result in three ways: new
+contracts get it, under `same_key` it says what can be called, and it decides in which shard a named account is found.
+Otherwise, any key will do.
 
     the transaction                                           its key
     names one, unless it calls a contract under any_key       the one that it names
@@ -78,7 +79,7 @@ class FrameKeys:
     ) -> ShardKey | None:
         """The key that the last run should have had, if another one can change its result. Raises KeysNeeded.
 
-        `usual_key`: the key that the transaction had before it took a route. `lender`: that of the run.
+        `usual_key`: its key before a shard of release 0.10.0 sent it elsewhere. `lender`: that of the run.
         """
         state, context, had = self._draft.state, self._draft.context, self._draft.journal.frame_key
         if (

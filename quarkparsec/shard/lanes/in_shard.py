@@ -12,8 +12,7 @@ which keys are resolved. When it is taken, a transaction is
 - *invalid*: the runner refuses it. The pool drops it once the block is committed;
 - *deferred* to lanes 2 and 3, with the later ones of its sender, because it needs other shards, or because it is
   heavy and abandoned runs of heavy calls have used up their share of this lane;
-- *rerouted*, because its contract has another key than was known when it was sent, or has portable code, or
-  because its route leads to another shard (`routes`);
+- *rerouted*, because its contract has another key than was known when it was sent, or has portable code;
 - *given another place*, because it touched a key outside its label. It is rolled back, and runs again with a larger
   label. The later ones of its sender follow it. If it misses again, its label becomes the whole shard.
 
@@ -59,13 +58,14 @@ from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import can_route
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.predicting.predictor import function_of
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
-from quarkparsec.shard.lanes.routes import Router
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.missing import KeysNeeded
-from quarkparsec.types import SELECTOR_BYTES, Epoch, Hash32, Recipient, ShardKey, shard_of
+from quarkparsec.state.word_table import WordTable
+from quarkparsec.types import Epoch, Hash32, Recipient, shard_of
 from quarkparsec.wire.borrowing import Need
 
 STRAND_LENGTH: Final = 1_024
@@ -74,6 +74,9 @@ work on one journal in order anyway, and within a strand nothing waits for an ac
 
 SCOUTS_MAX: Final = 8
 """After so many calls of a function in a row have lacked something, its further ones go to lane 2 without a run."""
+
+STUDIED_CALLS: Final = 8
+"""One in so many calls of a block is studied if it has no pattern, so that tallies can say what divides."""
 
 IN_JOURNAL: Final = None
 """The timeline's value for every key: the real one is in the journal."""
@@ -108,7 +111,6 @@ def run_in_shard(
     )
     engines.step(TransactionRequest(tuple(candidates)))
     engines.step(SealOrder(seed, ahead))
-    taker.router.gather()
 
 
 class Taker:
@@ -128,21 +130,19 @@ class Taker:
         self._shard_count: Final = lane_router.shard_count
         self._time: Final = time
         self._predictor: Final = caches.predictor
+        self._stale: Final = caches.stale
         self._passed_over: set[Recipient] = set()
         self._again: dict[Recipient, set[int]] = {}
         """By sender, the nonces of transactions that get another place."""
         self._missed: set[Hash32] = set()
         """Transactions that have touched keys outside their label once."""
-        self._lacked: Final = Counter[tuple[Recipient | None, bytes]]()
-        """By contract and selector, the calls in a row that have lacked something of other shards."""
-        self.router: Final = Router(work, lane_router, caches.predictor)
+        self._lacked: Final = Counter[bytes]()
+        """By function, the calls in a row that have lacked something of other shards."""
 
     def take(self, pooled: Pooled, _: Values) -> Ending:
         """Execute a transaction at its place. All keys of its label are resolved."""
         draft = self._draft
         candidate = self._work.newest(pooled.candidate)
-        if candidate.usual_key is not None and self._has_failed_route(candidate):
-            candidate = self._pin(candidate, candidate.usual_key)
         transaction = candidate.transaction
         if transaction.sender in self._passed_over:
             return PASSED_OVER
@@ -180,8 +180,9 @@ class Taker:
             candidate = self._with_true_key(candidate)
         elif not candidate.runs_code:
             return self._choose_lane(candidate, label)
-        if candidate.usual_key != candidate.frame_key and can_route(transaction, draft.context):
-            candidate = self._routed(candidate)
+        key = requested_key(transaction) if transaction.access_list else None
+        if key is not None and not candidate.is_pinned and can_route(transaction, draft.context):
+            candidate = candidate.pinned(key)
         if self._will_borrow(candidate):
             return self._defer(candidate)
         return self._choose_lane(candidate, label)
@@ -189,29 +190,10 @@ class Taker:
     def _with_true_key(self, candidate: Candidate) -> Candidate:
         """The candidate with the right key, in case this shard knows better where its contract is."""
         key = self._work.keys.true_key(candidate.transaction, candidate.frame_key)
-        if key == candidate.frame_key or candidate.usual_key is not None:
+        if key == candidate.frame_key or candidate.is_pinned:
             return candidate
         self._work.learn(rerouted := replace(candidate, frame_key=key, runs_code=True))
         return rerouted
-
-    def _routed(self, candidate: Candidate) -> Candidate:
-        """A call with the key that it requests for new contracts, or else with that of its route."""
-        transaction = candidate.transaction
-        if transaction.access_list and (key := requested_key(transaction)) is not None:
-            return candidate.pinned(key)
-        return self.router.routed(candidate)
-
-    def _has_failed_route(self, candidate: Candidate) -> bool:
-        """Whether batches can't finish a call on its route, or that would make it wait for an absent shard."""
-        is_routed = candidate.frame_key != candidate.usual_key
-        # The usual shard of a spread contract's call is its sender's, which has no more of the contract than another.
-        gains = candidate.needs_turn and candidate.usual_key != candidate.transaction.origin_key
-        return is_routed and (gains or not self._lane_router.can_serve(candidate))
-
-    def _pin(self, candidate: Candidate, key: ShardKey) -> Candidate:
-        self._predictor.forget_route(candidate.transaction, self._draft.state.shard)
-        self._work.learn(pinned := candidate.pinned(key))
-        return pinned
 
     def _line_up(self, candidate: Candidate, pooled: Pooled) -> NoEffect | None:
         """Note a transaction's rank, and ask for the turn of lane 2 or take it if it wants one.
@@ -236,21 +218,16 @@ class Taker:
     def _will_borrow(self, candidate: Candidate) -> bool:
         """Whether a call will probably need something of other shards, so that a run in this lane would be wasted.
 
-        If its sender's earlier ones go there, it follows them in any case. So does one whose contract's other calls
-        have left this shard: they can't begin before this lane has ended.
+        If its sender's earlier ones go there, it follows them in any case.
         """
         transaction = candidate.transaction
         is_next = transaction.sender not in self._work.deferred
         if not is_next or candidate.needs or not self._is_here(candidate):
             return False
-        leaves = self.router.leaves(transaction, candidate.lasting_key)
-        if leaves and can_route(transaction, self._draft.context):
+        if self._lacked and self._lacked[function_of(transaction)] >= SCOUTS_MAX:
             return True
-        if self._lacked and self._lacked[_function_of(transaction)] >= SCOUTS_MAX:
-            return True
-        return self._predictor.borrows(
-            transaction, self._draft.state.shard, self._lane_router.is_other
-        )
+        needs = self._predictor.needs(transaction, self._table()) if self._shard_count > 1 else ()
+        return bool(needs and self._lane_router.elsewhere(needs))
 
     def _choose_lane(self, candidate: Candidate, label: Label) -> Ending:
         """Execute the transaction now, or leave it to a later lane or to another block."""
@@ -267,7 +244,14 @@ class Taker:
             return self._defer(candidate)
         if self._time.is_up_for(kind):
             return self._pass_over(transaction)
+        is_busy = self._work.tallies.count % STUDIED_CALLS == STUDIED_CALLS - 1
+        if is_busy and candidate.runs_code and self._predictor.match(transaction)[0] is None:
+            self._predictor.learn_before_run(transaction, self._table(), self._draft.context)
+            self._time.switch_to(kind)
         return self._execute(candidate, label)
+
+    def _table(self) -> WordTable:
+        return WordTable(self._draft.state.shard, self._stale, {})
 
     def _execute(self, candidate: Candidate, label: Label) -> Ending:
         draft, transaction = self._draft, candidate.transaction
@@ -286,7 +270,7 @@ class Taker:
             return self._miss(candidate, outcome.gas_used, with_keys(label, beyond))
         if isinstance(outcome, Done):
             try:
-                key = self._work.keys.due_key(transaction, candidate.usual_key)
+                key = self._work.keys.due_key(transaction)
                 needs = self._unsent(outcome) if outcome.row_credits else ()
             except KeysNeeded as lacking:
                 key, needs = None, lacking.needs
@@ -297,12 +281,12 @@ class Taker:
                 return INCLUDED
             draft.journal.rollback(0)
             if key is not None:
-                self._pin(self._abandon(candidate, outcome.gas_used), key)
+                self._work.learn(self._abandon(candidate, outcome.gas_used).pinned(key))
                 return self._pass_over(transaction)
             outcome = NeedKeys(needs, outcome.gas_used)
         candidate = self._abandon(candidate, outcome.gas_used, outcome.needs)
         self._work.learn(candidate)
-        self._lacked[_function_of(transaction)] += 1
+        self._lacked[function_of(transaction)] += 1
         if not self._lane_router.can_reach(outcome.needs):
             return self._wait_for_shards(transaction)
         return self._defer(candidate)
@@ -317,9 +301,9 @@ class Taker:
 
     def _note_call(self, candidate: Candidate) -> None:
         """The block has included a transaction that may have run code."""
-        self._work.tallies.note(candidate.transaction, candidate.lasting_key, self._time)
+        self._work.tallies.note(candidate.transaction, self._time.run_ms)
         if self._lacked:
-            self._lacked.pop(_function_of(candidate.transaction), None)
+            self._lacked.pop(function_of(candidate.transaction), None)
 
     def _unsent(self, done: Done) -> tuple[Need, ...]:
         """The rows that a run has credited, if the shard of one is away."""
@@ -363,7 +347,3 @@ class Taker:
             return False
         nonces.discard(transaction.nonce)  # this is its next place
         return any(nonce < transaction.nonce for nonce in nonces)
-
-
-def _function_of(call: Transaction) -> tuple[Recipient | None, bytes]:
-    return call.to, call.data[:SELECTOR_BYTES]

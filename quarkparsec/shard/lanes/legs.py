@@ -50,14 +50,11 @@ def run_in_leg(
     trial: Trial = FIRST_TRIAL,
     *,
     lender: Lender | None = None,
-    hashed: dict[int, bytes] | None = None,
 ) -> Outcome:
     """Execute a transaction, with these copies and those that its leg has already. `rollback(0)` can undo it.
 
-    `lender` gives further copies when the run asks for them. `hashed` gets the short inputs that the run hashes.
+    `lender` gives further copies when the run asks for them.
     """
-    if hashed is not None:
-        trial = trial._replace(hashed=hashed)
     return execute_ticketed(
         draft.state, transaction, frame_key, draft.context, draft.gas_left, borrowed, trial, lender
     )

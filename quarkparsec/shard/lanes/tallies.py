@@ -1,8 +1,7 @@
-"""Counts what the calls of a block change, and what they cost. The master chooses routes by that (`root.load`).
+"""Counts what the calls of a block change, and what they cost. The master reports that (`root.load`).
 
-A slot is *shared* if several senders have changed it in the block, or a call had to wait for it. A call counts for
-the shared slot that most calls have changed. So a pool's reserves stand for its balances, too, which change with
-them.
+A slot is *shared* if several senders have changed it in the block. A call counts for the shared slot that most
+calls have changed. So a pool's reserves stand for its balances, too, which change with them.
 """
 
 from __future__ import annotations
@@ -10,18 +9,18 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from itertools import chain
-from typing import Final
+from typing import Any, Final
 
 from msgspec import Struct
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.predicting.predictor import Predictor
+from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import Entry
-from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import is_variable
-from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, ShardKey, Slot, shard_of
-from quarkparsec.wire.borrowing import is_slot
+from quarkparsec.state.word_table import WordTable
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, ShardKey, Slot
 from quarkparsec.wire.routing import OTHER_CONTRACTS, Tally
 
 UNSAMPLED_MAX: Final = 128
@@ -36,11 +35,9 @@ SHARED_MAX: Final = 64
 CONTRACTS_MAX: Final = 32
 """A contract gets tallies of its own if it has at least one in so many of a block's calls."""
 
-HOLDERS_MAX: Final = 8
-"""The shared slots whose holders are looked up. Each takes as long as a prediction."""
-
-Changes = Mapping[bytes, Entry]
-"""The slots that a call has changed, and the accounts whose balances it has. Each with the entry that has it."""
+Changes = Mapping[bytes, ShardKey | None]
+"""The slots that a call has changed, and the accounts whose balances it has. Each with the key of its contract,
+unless it is in a part, a row or a user's account, as those are in all shards."""
 
 
 class _Call(Struct, gc=False):
@@ -48,7 +45,6 @@ class _Call(Struct, gc=False):
 
     transaction: Transaction
     changes: Changes
-    usual_key: ShardKey
     gas: int
     took_ms: float
     was_hindered: bool
@@ -61,35 +57,46 @@ class Tallies:
 
     def __init__(self, draft: BlockDraft) -> None:
         self._draft: Final = draft
-        self._journal: Final = draft.journal
-        self._shard_count: Final = draft.state.shard_count
         self._calls: Final[list[_Call]] = []
-        self._spread: Final[dict[bytes, Recipient]] = {}
-        """For the slots of parts, their spread contracts."""
-        self.contended: Final[set[bytes]] = set()
-        """The slots that calls have waited for, because a ticket of another shard held them."""
+        self.count = 0
 
     def note(
         self,
         call: Transaction,
-        usual_key: ShardKey,
-        time: BlockTime,
+        took_ms: float,
+        summed: tuple[Iterable[bytes], WordTable] | None = None,
         *,
         was_hindered: bool = False,
     ) -> None:
-        """Count the call that the block has just included."""
+        """Count the call that the block has just included. `summed`: the keys that it has changed in a table."""
+        self.count += 1
         if len(self._calls) >= UNSAMPLED_MAX and (last := self._calls[-1]).weight < SAMPLE_STRIDE:
             last.weight += 1
             return
-        journal, gas = self._journal, self._draft.receipts[-1].gas_used
-        changes = changes_of(journal, call)
-        self._calls.append(_Call(call, changes, usual_key, gas, time.run_ms, was_hindered))
-        if journal.contracts.spread_slots:
-            self._spread.update(journal.contracts.spread_slots)
+        changed, look_up = (summed[0], summed[1].contracts.get) if summed else self._in_journal()
+        changes = {
+            key: _key_of(look_up(key[:RECIPIENT_BYTES])) for key in changed if key != call.sender
+        }
+        self._calls.append(
+            _Call(call, changes, self._draft.receipts[-1].gas_used, took_ms, was_hindered)
+        )
 
-    def report(self, holder_of: Callable[[Transaction, bytes], bytes]) -> tuple[Tally, ...]:
-        """The tallies. `holder_of` gives the holder of a slot that a call has changed, or b""."""
-        ranks = self._shared()
+    def _in_journal(self) -> tuple[Iterable[bytes], Callable[[Any], Entry | None]]:
+        journal = self._draft.journal
+        changed: list[bytes] = sorted(
+            journal.touched.difference(
+                it[:RECIPIENT_BYTES] for it in journal.contracts.spread_slots
+            )
+        )
+        for key, before in journal.originals.items():
+            holder, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
+            if journal.entries[holder].storage.get(slot) != before:
+                changed.append(journal.contracts.spread_slots.get(key, holder) + slot)
+        return changed, journal.entries.get
+
+    def report(self, predictor: Predictor, here: ShardId) -> tuple[Tally, ...]:
+        """The tallies of this shard."""
+        ranks, context = self._shared(), self._draft.context
         entered = Counter([each.transaction.to or OTHER_CONTRACTS for each in self._calls])
         least = len(self._calls) / CONTRACTS_MAX
         named = {contract for contract, count in entered.items() if count >= least}
@@ -97,24 +104,24 @@ class Tallies:
         for each in self._calls:
             shared = ranks.keys() & each.changes
             slot = min(shared, key=ranks.__getitem__) if shared else b""
-            entry = each.changes[slot] if shared else main_contract(each.changes, each.usual_key)
-            home = shard_of(
-                each.usual_key if entry is None else entry.shard_key, self._shard_count
-            )
+            keys = [key for key in each.changes.values() if key is not None]
+            home = ShardId(max(keys, key=keys.count, default=here) % self._draft.state.shard_count)
             to = each.transaction.to
             groups[to if to in named else OTHER_CONTRACTS, slot, home].append(each)
         tallies = []
         for (contract, slot, home), calls in groups.items():
-            name = self._spread.get(slot, slot[:RECIPIENT_BYTES]) + slot[RECIPIENT_BYTES:]
-            is_asked = ranks.get(slot, HOLDERS_MAX) < HOLDERS_MAX and not _is_variable(slot)
+            pattern, _ = predictor.match(calls[0].transaction)
+            is_sum = context.runs_anywhere and pattern is not None and not pattern.anchor_names
             time_us = int(1_000 * sum([each.weight * each.took_ms for each in calls]))
             hindered = sum([each.weight * each.was_hindered for each in calls])
-            holder = holder_of(calls[0].transaction, name) if is_asked else b""
+            holder = pattern.holder_of(calls[0].transaction, slot) if pattern and slot else b""
             count = sum([each.weight for each in calls])
-            fill = sum([each.weight * each.gas for each in calls]) / self._draft.context.gas_limit
+            fill = sum([each.weight * each.gas for each in calls]) / context.gas_limit
             is_lone = all(each.transaction.sender == calls[0].transaction.sender for each in calls)
             tallies.append(
-                Tally(contract, name, home, count, time_us, hindered, holder, fill, is_lone)
+                Tally(
+                    contract, slot, home, count, time_us, hindered, holder, fill, is_lone, is_sum
+                )
             )
         return tuple(tallies)
 
@@ -122,10 +129,7 @@ class Tallies:
         """The shared slots with their ranks. That of the slot that most calls have changed is 0."""
         counts = Counter(chain.from_iterable([each.changes for each in self._calls]))
         repeated = {key for key, count in counts.items() if count > 1}
-        shared, senders = self.contended & counts.keys(), dict[bytes, Recipient]()
-        for each in self._calls if shared else ():
-            if not self.contended.isdisjoint(each.changes):
-                shared.update(filter(_is_variable, each.changes))
+        shared, senders = set[bytes](), dict[bytes, Recipient]()
         for each in self._calls if repeated else ():
             sender = each.transaction.sender
             for key in repeated.intersection(each.changes):
@@ -138,38 +142,12 @@ class Tallies:
         return {key: rank for rank, key in enumerate(ranked)}
 
 
-def changes_of(journal: Journal, call: Transaction) -> Changes:
-    """What the journal's last call has changed, apart from its sender's account."""
-    entries = journal.entries
-    changes = {
-        key: entry
-        for key, before in journal.originals.items()
-        if (entry := entries[Recipient(key[:RECIPIENT_BYTES])]).storage.get(
-            Slot(key[RECIPIENT_BYTES:])
-        )
-        != before
-    }
-    if len(journal.touched) > 1:
-        changes.update({each: entries[each] for each in sorted(journal.touched - {call.sender})})
-    return changes
-
-
-def main_contract(changes: Changes, usual_key: ShardKey) -> Entry | None:
-    """The contract in whose shard a call has its home; None if that is its usual shard.
-
-    It is one whose variables the call has changed, such as a pool's reserves, because all its callers change those.
-    Without one, it is the contract with the most changed slots. Rows and parts don't count: they are in all shards.
-    """
-    for entry in changes.values():
-        if entry.shard_key != usual_key:
-            break
-    else:
-        return None
-    slots = {key: entry for key, entry in changes.items() if is_slot(key) and entry.has_code}
-    variables = {entry: 1 for key, entry in slots.items() if _is_variable(key)}
-    counts = variables or Counter(slots.values())
-    main = max(counts, key=lambda it: (counts[it], it.shard_key == usual_key), default=None)
-    return None if main is None or main.shard_key == usual_key else main
+def _key_of(entry: Entry | None) -> ShardKey | None:
+    return (
+        entry.shard_key
+        if entry and entry.has_code and entry.spread is not Spread.STORAGE
+        else None
+    )
 
 
 def _leading(ranked: list[bytes], calls: Iterable[Changes]) -> list[bytes]:

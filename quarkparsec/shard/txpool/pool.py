@@ -31,6 +31,7 @@ from msgspec.structs import replace
 from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
+from quarkparsec.limits import BLOCK_CANDIDATES_MAX
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.shard.candidate import Candidate, Invalid, Kind, kind_by_gas, kind_of
 from quarkparsec.shard.txpool.account_queue import AccountQueue
@@ -50,6 +51,9 @@ from quarkparsec.shard.txpool.rules import (
 from quarkparsec.state.account import Account
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Wei, shard_of
 from quarkparsec.wire.epoch import Work
+
+BUSY_SENDER_CALLS: Final = 16
+"""With more waiting transactions than this on average, a pool's senders are relayers or scripts."""
 
 HEAVY_CANDIDATES_MAX: Final = 64
 """Heavy transactions that a block is offered. A few use up their time, unless they do little."""
@@ -174,7 +178,9 @@ class Pool:
         queue = self._accounts.get(sender)
         return self._work(queue, base_fee) if queue else Work.NONE
 
-    def candidates(self, base_fee: Wei, count_max: int, min_epoch_ms: int = 0) -> list[Pooled]:
+    def candidates(
+        self, base_fee: Wei, count_max: int, min_epoch_ms: int = 0, blocks: int = 1
+    ) -> list[Pooled]:
         """At most `count_max` pending transactions, in the order in which a block should try them.
 
         The highest effective tip comes first, then the earliest arrival; each sender's transactions are in nonce
@@ -183,11 +189,15 @@ class Pool:
 
         A ranked transaction may never pay (`ranking`). So neither its tip counts, nor those of its sender's later
         ones. It is offered by its rank, and lane 2 decides how much time it gets.
+
+        `blocks`: how many shards' blocks can take the calls. Only a few busy senders leave room in those of others.
         """
         heads, ranks = self._heads(base_fee)
         chosen: list[Pooled] = []
         heavy_max = max(HEAVY_CANDIDATES_MAX, HEAVY_CANDIDATES_PER_MS * min_epoch_ms)
-        left = [count_max, count_max // 2, min(count_max, heavy_max), TURN_CANDIDATES_MAX]
+        is_few = len(self) > BUSY_SENDER_CALLS * len(heads)
+        light_max = min(BLOCK_CANDIDATES_MAX, count_max * blocks) if is_few else count_max
+        left = [count_max, light_max // 2, min(count_max, heavy_max), TURN_CANDIDATES_MAX]
         share, gas_by_target = count_max * TRANSACTION_GAS // 2, dict[Recipient | None, int]()
         payment = Kind.PAYMENT
         while heads and left[payment]:

@@ -41,7 +41,7 @@ def copy_of(waiting: Pooled | Stranded) -> TransactionCopy:
         transaction.raw,
         transaction.sender,
         transaction.origin_key,
-        candidate.lasting_key,
+        candidate.frame_key,
         candidate.runs_code,
         waiting.arrived_ms,
         waiting.replaced,

@@ -62,7 +62,7 @@ class ContractReader(Protocol):
     def spread_slots(self) -> dict[bytes, Recipient]:
         """part ‖ slot → contract, for the slots of spread contracts that the running transaction has used."""
 
-    def begin(self) -> None:
+    def begin(self) -> object:
         """A transaction begins."""
 
     def contract(self, recipient: Recipient) -> Entry:

@@ -154,7 +154,7 @@ class ShardReader:
         row = self.row(recipient)
         is_named = row.exists and row.shard_key == shard_key and self.owns(shard_key)
         if self.is_resident(row) or is_named:
-            account = _as_lent(row).encode() if row.exists else b""
+            account = as_lent(row).encode() if row.exists else b""
             words = tuple([(slot, scalar_bytes(self.word(row, slot))) for slot in slots])
             return EntryCopy(recipient, account, False, words, self._lent_code(row, with_code))
         if self.is_reference(row):
@@ -168,7 +168,7 @@ class ShardReader:
         return code if wanted or delegate_of(code) is not None else b""
 
 
-def _as_lent(row: Entry) -> Account:
+def as_lent(row: Entry) -> Account:
     """An account with a storage root that says whether it has any storage now."""
     account = row.to_account()
     if account.storage_root == EMPTY_TRIE_ROOT and any(row.storage.values()):

@@ -4,12 +4,12 @@ The way of a transaction that lane 1 has deferred:
 
     the sender's shard     the executing shard                                 each lender
 
-    submitter ─ Submit ─→  batcher    forms a `batch`; the `broker` locks ──→  participant   grants, with copies
+    submitter ─ Submit ─→  batcher    forms a batch; the `broker` locks   ──→  participant   grants, with copies
                            decider    runs each `task` on that `loan`     ←──
                            batcher    commits what the batch has changed  ──→  participant   adopts the changes
     submitter ←─ answer ─  batcher    says which weren't executed, and why
 
-Lane 1 has chosen the executing shard, by what it predicts the call to write, and by the load (`lanes.routes`).
+The executing shard is that of the transaction's contract. In a busy epoch, most calls run by `sums` before this.
 
 Every shard plays all these roles at once, and `lane` passes the messages between them. A transaction that batches
 can't finish goes to `turn` instead of the batcher, and runs on a `fetching_loan`.
@@ -17,8 +17,8 @@ can't finish goes to `turn` instead of the batcher, and runs on a `fetching_loan
 Nobody knows beforehand what a transaction needs. Three things find that out, in this order. They change how often it
 runs, never its result:
 
-1. *The predictor* (`lanes.predictor`), before the first run. The batch also locks what follows from the call's sender
-   and data. The `learner` corrects the predictor after a run.
+1. *The predictor* (`lanes.predicting`), before the first run. The batch also locks what follows from the call's
+   sender and data.
 2. *Stale copies* (`state.missing`), during a run, also in lane 1. A run that lacks something goes on with what this
    shard has last seen of it, and so finds nearly everything at once. That is a *miss*: the run is undone, and the
    next batch locks what it has found.

@@ -4,9 +4,8 @@ A batch locks all that its transactions are predicted to need of other shards, t
 Then they run one after the other on that loan, and one commit returns what they have changed. So a batch takes the
 same few messages for each lender, however many transactions it has, as in Calvin and Aria.
 
-A transaction that lacks something, meets another ticket, or is postponed (`batch`), is left to the next batch with
-the later ones of its sender. If a batch has executed nothing, the next one keeps its ticket, and so its place in the
-lenders' queues.
+A transaction that lacks something, or meets an older ticket, is left to the next batch with the later ones of its
+sender. If a batch has executed nothing, the next one keeps its ticket, and so its place in the lenders' queues.
 
 If each transaction changes what the next one needs, as when they append to a list in another shard, only the first of
 a batch can succeed. So a batch ends early when too many miss for a second time, and the next one is smaller. If that
@@ -21,7 +20,9 @@ The transactions of each shard have the lane's time, from the arrival of its fir
 from __future__ import annotations
 
 from collections import Counter, deque
-from typing import Final
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import Final, NamedTuple
 
 from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker
@@ -32,16 +33,13 @@ from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import likely_lookups
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.predictor import NO_NEEDS, NO_PREDICTION
-from quarkparsec.shard.lanes.tickets.batch import Batch, Sender, Submission, WaitingCall
 from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
 from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.worklist import Worklist
-from quarkparsec.state.copies import account_of
+from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import Recipient, ShardId
-from quarkparsec.wire.borrowing import is_code
-from quarkparsec.wire.lanes import Obstacle, Outgoing, Places, Submit, SubmitResponse
+from quarkparsec.wire.lanes import Obstacle, Outgoing, Submit, SubmitResponse
 
 BATCH_MAX: Final = 256
 """Transactions of one batch: enough to make its messages cheap, few enough to run in a fraction of the lane."""
@@ -55,11 +53,47 @@ SLICE_MS: Final = 4
 LONE_SLICE_MS_MAX: Final = 32
 """A pause costs as much as a call. So slices double up to this time, while no other shard has asked for a lock."""
 
-SCOUTS_MAX: Final = 16
-"""How often in a round the calls of a contract are postponed because another one has missed."""
-
 CHANGED_PATHS_MAX: Final = 2
 """If this many calls of a contract have missed on a changed path, batches give up on its calls that have missed."""
+
+Sender = tuple[ShardId, Recipient]
+
+
+@dataclass(slots=True, eq=False)
+class Submission:
+    """A Submit that this shard has heard."""
+
+    source: ShardId
+    number: int
+    tasks: list[Task]
+    deadline_ms: int
+    commits: list[Agent] = field(default_factory=list)
+    """Agents whose commits must finish before this submission is answered."""
+
+
+class WaitingCall(NamedTuple):
+    """A transaction that waits here."""
+
+    task: Task
+    submission: Submission
+    sender: Sender
+
+
+@dataclass(slots=True)
+class Batch:
+    """A batch that hasn't been committed yet."""
+
+    calls: deque[WaitingCall]
+    """The transactions that are still to run."""
+    left_ms: float
+    """The time that the block had left for light calls when the batch was formed."""
+    loan: Loan | None = None
+    held_back: set[Sender] = field(default_factory=set)
+    """The senders whose next transaction wasn't executed."""
+    executed: int = 0
+    missed_again: int = 0
+    has_rivals: bool = False
+    """Whether a submission has arrived since the batch was formed."""
 
 
 class Batcher:
@@ -102,8 +136,6 @@ class Batcher:
         self._size = BATCH_MAX
         self._changed_paths: Final = Counter[Recipient | None]()
         """By contract, how many more calls have missed on a changed path than were executed."""
-        self._scouted: Final = Counter[Recipient | None]()
-        """By contract, how often a call has missed for others."""
 
     def wake_ms(self, now_ms: int) -> int | None:
         """When transactions that wait for other tickets have to be dismissed."""
@@ -121,10 +153,6 @@ class Batcher:
             Task(*each, self._draft.context.chain_id) for each in enumerate(item.transactions)
         ]
         self._decider.screen(tasks)
-        predictor, shard = self._caches.predictor, self._draft.state.shard
-        for index, footprint in item.lessons:
-            if not predictor.knows(tasks[index].transaction, shard):
-                predictor.learn(tasks[index].transaction, footprint, shard)
         deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
         submission = Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
@@ -176,8 +204,7 @@ class Batcher:
             return agent.release(now_ms)
         self._batch = Batch(calls, self._time.left_ms(Kind.LIGHT))
         deadline_ms = max(each.submission.deadline_ms for each in calls)
-        awaited = self._batch.awaited()
-        return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms, awaited)
+        return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms)
 
     def _gather(self, ticket: int) -> tuple[deque[WaitingCall], Wanted]:
         calls, wanted = deque[WaitingCall](), Wanted(self._lane_router)
@@ -197,19 +224,9 @@ class Batcher:
                 calls.append(call)
                 shares[call.submission] -= task.submitted.gas_limit
         shard, context = self._draft.state.shard, self._draft.context
-        predictor = self._caches.predictor
-        words = predictor.words(shard)
-        for task, _, _ in calls:
-            transaction, usual_key = task.transaction, task.submitted.usual_key
-            target_key = None if usual_key == transaction.origin_key else usual_key
-            if not task.misses and predictor.is_at_home(transaction):
-                task.prediction = NO_NEEDS
-            else:
-                task.prediction = predictor.predict(transaction, shard, words, target_key)
-                wanted.suggest(task.prediction.needs)
-            if task.misses and any(map(is_code, task.needs)):
-                # or each code would take another run
-                wanted.suggest(task.prediction.codes())
+        table = WordTable(shard, self._caches.stale, {})
+        for transaction in [call.task.transaction for call in calls]:
+            wanted.suggest(self._caches.predictor.needs(transaction, table))
             if transaction.to is None or transaction.to in context.everywhere:
                 wanted.suggest(likely_lookups(shard, transaction, context))
         return calls, wanted
@@ -235,11 +252,12 @@ class Batcher:
     ) -> bool:
         """Decide a transaction, or leave it to the next batch. Returns False if the batch must wait for a ticket."""
         task, submission, sender = call
-        if batch.leaves_out(task, sender):
+        if sender in batch.held_back or task.refusal is not None:
+            batch.held_back.add(sender)
             return True
         has_missed, is_first = task.has_missed, not (batch.executed or batch.held_back)
         decision = self._decider.decide(task, agent.ticket, loan, wounds, is_first=is_first)
-        if decision is Decision.WAITS and (task.insists or not task.postpone()):
+        if decision is Decision.WAITS:
             return False
         if decision is Decision.EXECUTED:
             batch.executed += 1
@@ -248,11 +266,11 @@ class Batcher:
             if agent not in submission.commits:
                 submission.commits.append(agent)
             return True
-        batch.held_back[sender] = task
+        batch.held_back.add(sender)
         self._work.tickets.retries += decision is not Decision.REFUSED
         if decision is Decision.MISSED:
             batch.missed_again += has_missed
-            self._note_miss(batch, task)
+            self._note_miss(task)
         return True
 
     def _ends_early(self, batch: Batch) -> bool:
@@ -265,14 +283,9 @@ class Batcher:
             return True
         return batch.missed_again > batch.executed + 1
 
-    def _note_miss(self, batch: Batch, task: Task) -> None:
+    def _note_miss(self, task: Task) -> None:
         """Remember a run that has lacked something. If calls of its contract disturb each other, they need a turn."""
         to = task.transaction.to
-        if self._scouted[to] < SCOUTS_MAX and batch.spare_followers(task):
-            self._scouted[to] += 1
-        prediction = task.prediction
-        if prediction is NO_PREDICTION or prediction.guesses:
-            return  # a formula may yet explain its path, or has done so
         self._changed_paths[to] += task.has_changed_path
         has_turns = self._draft.context.revision >= ONLY_GAS_DECIDES
         if has_turns and self._changed_paths[to] >= CHANGED_PATHS_MAX:
@@ -286,11 +299,8 @@ class Batcher:
         for copies in agent.copies.values():
             for copy in copies:
                 self._caches.stale.remember(copy)
-                if copy.is_reference and (account := account_of(copy)) is not None:
-                    self._caches.predictor.learn_places([(copy.recipient, account.shard_key)])
-        loan = Loan(agent.locks, agent.copies)
-        self._work.tallies.contended.update(batch.open(loan))
-        return loan
+        batch.loan = Loan(agent.locks, agent.copies)
+        return batch.loan
 
     def _commit(self, now_ms: int, batch: Batch, agent: Agent) -> list[Outgoing]:
         size = batch.executed + batch.missed_again if batch.calls else self._size
@@ -298,9 +308,11 @@ class Batcher:
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None
-        if batch.has_guesses:  # the next batch's counters go on from there
-            for key, word in batch.loan.changed_words():
-                self._caches.stale.remember_word(key, word)
+        for writes in chain(
+            *batch.loan.writes.values()
+        ):  # the next predictions count on from there
+            for copy in writes.returned:
+                self._caches.stale.remember(copy)
         return agent.commit(now_ms, self._locks.position, batch.loan.writes)
 
     # --- between batches
@@ -332,32 +344,9 @@ class Batcher:
         said: list[Outgoing] = []
         for each in [each for each in self._open if each not in waiting]:
             if all(agent.stage is AgentStage.FINISHED for agent in each.commits):
-                answer = self._response(each)
+                refusals = tuple([it.refusal for it in each.tasks if it.refusal is not None])
+                answer = SubmitResponse(each.number, self._draft.gas_left, refusals)
                 self._answers[each.source, each.number] = answer
                 self._open.remove(each)
                 said.append((each.source, answer))
         return said
-
-    def _response(self, submission: Submission) -> SubmitResponse:
-        tasks = submission.tasks
-        return SubmitResponse(
-            submission.number,
-            self._draft.gas_left,
-            tuple([task.refusal for task in tasks if task.refusal is not None]),
-            lessons=tuple([(task.index, task.lesson) for task in tasks if task.lesson]),
-            places=self._places(
-                {each.submitted.sought for each in tasks if each.submitted.sought}
-            ),
-            executed=len(self._draft.entries),
-        )
-
-    def _places(self, sought: set[Recipient]) -> Places:
-        """Where the sought contracts live, and those that other shards have lately sought here.
-
-        So a shard learns the markets of a home with one call, instead of one for each market.
-        """
-        shard, lately = self._draft.state.shard, self._caches.sought
-        named = sorted(sought.union(lately)) if sought else []
-        found = {each: known.shard_key for each in named if (known := shard.contract(each))}
-        lately.extend([each for each in found if each not in lately])
-        return (*found.items(),)

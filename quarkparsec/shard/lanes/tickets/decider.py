@@ -5,8 +5,7 @@ accessed:
 
 - If no other ticket holds them, the transaction is committed at once. A younger ticket that isn't prepared loses its
   locks, and doesn't count.
-- If a younger ticket that is prepared holds one, the run is undone. The batch waits until a holder changes, if the
-  transaction insists (`batch`).
+- If a younger ticket that is prepared holds one, the run is undone. The batch waits until a holder changes.
 - If an older ticket holds one, the run is undone, and the transaction is left to a later batch.
 
 So a popular contract of this shard is never locked for a round trip. The transaction doesn't run again before the
@@ -26,26 +25,23 @@ from enum import Enum, auto
 from itertools import chain
 from typing import Final
 
-from msgspec.structs import replace
-
 from quarkparsec.broker.lock_table import Verdict
 from quarkparsec.chain.legs import ExecutionLeg
-from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.runners.named_targets import is_between_own_accounts
 from quarkparsec.runners.outcome import Done, Failed, Outcome
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN, MISSES_MAX, Kind, misses_of
+from quarkparsec.shard.candidate import MISSES_MAX, Kind, misses_of
 from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import can_share_leg, end_leg, include_in_leg, run_in_leg
-from quarkparsec.shard.lanes.predictor import Predictor
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
-from quarkparsec.shard.lanes.tickets.learner import Learner
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import LockType, ShardKey, home_key
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
@@ -78,7 +74,7 @@ class Decider:
         participant: Participant,
         lane_router: LaneRouter,
         time: BlockTime,
-        predictor: Predictor,
+        caches: LaneCaches,
         take_number: Callable[[], int | None],
     ) -> None:
         """`take_number` gives each leg the ticket under which blocks know it."""
@@ -89,7 +85,7 @@ class Decider:
         self._lane_router: Final = lane_router
         self._time: Final = time
         self._take_number: Final = take_number
-        self._learner: Final = Learner(work, lane_router, predictor)
+        self._caches: Final = caches
         self._leg: ExecutionLeg | None = None
         """The position and the ticket of the leg that the next transaction joins."""
 
@@ -221,30 +217,11 @@ class Decider:
             state, transaction, self._draft.context
         ):
             return Failed(_NOT_A_CALL % transaction.to_key, True)
-        outcome = self._run_on(loan, task, transaction)
-        if not (isinstance(outcome, Done) and self._learner.wants_recording(task, outcome)):
-            return outcome
-        if task.kind is Kind.HEAVY:
-            # Recording takes the slow interpreter, so it gets only the gas of a light call, in a run of its own.
-            self._run_again(loan, task, replace(transaction, gas_limit=HEAVY_GAS_MIN), task.hashed)
-            return self._run_again(loan, task, transaction, None)
-        return self._run_again(loan, task, transaction, task.hashed)
-
-    def _run_again(
-        self, loan: Loan, task: Task, transaction: Transaction, hashed: dict[int, bytes] | None
-    ) -> Outcome:
-        self._draft.journal.rollback(0)
-        self.end_leg(loan)
-        return self._run_on(loan, task, transaction, hashed)
-
-    def _run_on(
-        self,
-        loan: Loan,
-        task: Task,
-        transaction: Transaction,
-        hashed: dict[int, bytes] | None = None,
-    ) -> Outcome:
-        state = self._draft.state
+        if (
+            task.misses and task.kind is not Kind.IN_TURN
+        ):  # the stale copies now have what it has lacked
+            table = WordTable(state.shard, self._caches.stale, {})
+            self._caches.predictor.learn_before_run(transaction, table, self._draft.context)
         loan.begin(task.places)
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
         origin_key = transaction.origin_key
@@ -257,7 +234,6 @@ class Decider:
             transaction,
             task.submitted.frame_key,
             lender=loan,
-            hashed=hashed,
         )
 
     def _review(self, task: Task, done: Done, loan: Loan) -> tuple[ShardKey | None, Needs]:
@@ -308,8 +284,7 @@ class Decider:
             wounds += self._participant.answers(replies)
             if verdict is not Verdict.PROCEED:
                 self._draft.journal.rollback(0)
-                task.accessed, task.has_given_way = accessed, True
-                self._work.tallies.contended.update(locks.held_against(ticket, accessed))
+                task.accessed = accessed
                 return _HELD_BACK[verdict]
         if self._leg is None:
             number = self._take_number()
@@ -323,11 +298,7 @@ class Decider:
             self._work.witnesses.update([need.shard_key for need in self._homes(task, loan)])
         include_in_leg(self._draft, transaction, done)
         if task.kind is not Kind.PAYMENT:
-            was_hindered = task.has_missed or task.has_given_way
-            self._work.tallies.note(
-                transaction, task.usual_key, self._time, was_hindered=was_hindered
-            )
-        self._learner.learn(task, loan, done)
+            self._work.tallies.note(transaction, self._time.run_ms, was_hindered=task.has_missed)
         loan.keep()
         task.is_executed = True
         return Decision.EXECUTED

@@ -51,17 +51,17 @@ class TicketLane:
         self._here: Final = lane_router.shard_id
         broker = self._broker = Broker(tickets, work.tickets, caches.round_trips)
         participant = self._participant = Participant(work.draft, slots_after)
-        decider = Decider(
-            work, participant, lane_router, time, caches.predictor, broker.youngest_number
-        )
+        decider = Decider(work, participant, lane_router, time, caches, broker.youngest_number)
         self._batcher: Final = Batcher(
             work, lane_router, broker, participant.locks, decider, time, caches, lane_ms
         )
         self._turn: Final = Turn(
             work, lane_router, broker, participant.locks, decider, time, lane_ms
         )
-        self._submitter: Final = Submitter(work, lane_router, lane_ms, caches)
+        self._submitter: Final = Submitter(work, lane_router, lane_ms)
         self._now_ms = 0
+        self.take_number: Final = broker.youngest_number
+        self.skip_to: Final = participant.locks.skip_to
 
     @property
     def has_ended(self) -> bool:

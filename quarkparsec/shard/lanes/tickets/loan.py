@@ -8,9 +8,9 @@ has changed goes back into the loan for the next leg, and with the commit to the
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from itertools import chain, islice
+from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
@@ -29,7 +29,7 @@ from quarkparsec.types import (
     Slot,
     home_key,
 )
-from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code, is_slot
+from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_code
 from quarkparsec.wire.lanes import CallWrites, Needs
 
 LOAN_KEYS_MAX: Final = 4_096
@@ -86,22 +86,6 @@ class Loan:
         if not self._kept:
             self._taken.clear()
 
-    def skipped(self) -> set[bytes]:
-        """The slots that were asked for, but that the lenders have skipped."""
-        slots = [key for key in chain(self._writable, self._read_only) if is_slot(key)]
-        return {
-            key
-            for key in slots
-            if (lent := self._lent.get(Recipient(key[:RECIPIENT_BYTES])))
-            and key[RECIPIENT_BYTES:] not in lent.words
-            and not lent.copy.is_reference
-        }
-
-    def has(self, key: bytes, word: int | None) -> bool:
-        """Whether the loan has this word in a recipient ‖ slot."""
-        lent = self._lent.get(Recipient(key[:RECIPIENT_BYTES]))
-        return lent is not None and lent.words.get(Slot(key[RECIPIENT_BYTES:]), -1) == word
-
     # --- what a run asks for
 
     def account(
@@ -147,10 +131,6 @@ class Loan:
         """The last transaction is in the block, so what it has taken belongs to the leg."""
         self._kept = len(self._taken)
 
-    def has_lent(self, keys: Iterable[bytes]) -> bool:
-        """Whether the leg has taken any of these keys."""
-        return not self._taken.keys().isdisjoint(keys)
-
     def used(
         self, accessed: Iterable[bytes], locks: Mapping[bytes, LockType] | None = None
     ) -> Needs:
@@ -163,11 +143,6 @@ class Loan:
         shared = sorted(taken.keys() & accessed)
         keys = dict.fromkeys([*own, *[key[:RECIPIENT_BYTES] for key in shared], *shared])
         return tuple([Need(key, taken[key].shard_key, locks.get(key, _READ)) for key in keys])
-
-    def add_code(self, recipient: Recipient, code: bytes) -> None:
-        """Let the leg have the code of an account that it has taken, although the shard knows that code."""
-        self._taken[recipient].code = code
-        self.code(recipient)
 
     def read_only(self, keys: Iterable[bytes]) -> set[bytes]:
         """Which of these keys are locked only for reading."""
@@ -204,13 +179,6 @@ class Loan:
         for recipient, some in words.items():
             found[recipient] = replace(found[recipient], slots=tuple(some))
         return tuple(found.values())
-
-    def changed_words(self) -> Iterator[tuple[bytes, bytes]]:
-        """What the legs have written, by recipient ‖ slot, in their order."""
-        for leg in chain.from_iterable(self.writes.values()):
-            yield from (
-                (it.recipient + slot, word) for it in leg.returned for slot, word in it.slots
-            )
 
     def settle(self, position: int, ticket: int, returned: Iterable[EntryCopy]) -> None:
         """End the leg: adopt what it has changed, and keep that for the commit."""
@@ -278,7 +246,7 @@ class Wanted:
             self._lock(key, lock_type)
         return True
 
-    def suggest(self, needs: Needs) -> None:
+    def suggest(self, needs: Iterable[Need]) -> None:
         """Add what a transaction may need, as far as it fits."""
         locks = self._locks
         for need in () if self.is_full else needs:

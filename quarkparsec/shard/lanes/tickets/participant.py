@@ -3,10 +3,6 @@
 The lock table decides which ticket holds a key. The participant sends its replies to the tickets' agents. A granted
 lock comes with a copy of what it covers, and a commit brings back the copies that the transaction has changed.
 
-A batch needs hundreds of slots, and another batch mostly holds one of them. If it waited for that, batches would run
-one after the other. So such a slot is *skipped*, as by SQL's SKIP LOCKED, unless the batch awaits it. It gets neither
-lock nor copy, so no run can use it.
-
 Every ticket also takes a shared lock on the whole shard: an *intention lock*. So a turn (`turn`) excludes all other
 tickets by locking that one key for writing. Then it can fetch copies of anything.
 """
@@ -59,14 +55,12 @@ class Participant:
         self._agents: Final[dict[int, ShardId]] = {}
         """The shard of each ticket's agent."""
         self._committed: Final[set[int]] = set()
-        self._skipped: Final[dict[tuple[int, int], set[bytes]]] = {}
-        """By ticket and attempt, the slots that others held when it asked for them."""
 
     def hear(self, source: ShardId, command: TicketCommand) -> list[Outgoing]:
         """Carry out a command of a ticket's agent."""
         self._agents[command.ticket] = source
         if isinstance(command, TryLock):
-            command = replace(command, needs=(*self._without_skipped(command), _INTENTION))
+            command = replace(command, needs=(*command.needs, _INTENTION))
         replies = self.locks.apply(command)
         if isinstance(command, CommitTicket):
             self._commit(command, replies)
@@ -90,22 +84,6 @@ class Participant:
             for reply in replies
             if not isinstance(reply, CommandRefused)
         ]
-
-    def _without_skipped(self, command: TryLock) -> Needs:
-        """What a ticket gets of its needs. A repeated request must get the same, or it would wait after all."""
-        if command.awaited is None:
-            return command.needs
-        name = command.ticket, command.attempt
-        if name not in self._skipped:
-            wanted = {need.key: need.lock_type for need in command.needs}
-            held = self.locks.held_against(command.ticket, wanted).difference(command.awaited)
-            self._skipped[name] = set(filter(is_slot, held))
-        skipped = self._skipped[name]
-        return (
-            tuple([it for it in command.needs if it.key not in skipped])
-            if skipped
-            else command.needs
-        )
 
     def _commit(self, command: CommitTicket, replies: Iterable[Reply]) -> None:
         """Change this shard's entries as the transaction has changed its copies, once."""

@@ -5,11 +5,6 @@ sender, then a second, and so on. A sender's next transactions for another desti
 nonces stay in order. Transfers to other shards are only submitted if a call follows them; the others are left to lane
 3, which needs no locks. If a transaction isn't executed, it and the later ones of its sender wait for another epoch.
 
-A call that is submitted in vain costs both shards time. So, as in TCP, there is a *window*: a destination that had no
-time for all light calls gets only half as many again as it has executed, or as this shard's share of its block, if
-others have come first. The other calls stay in the pool, however many they are. One round halves the window at most.
-While it is too small, it doubles with each round.
-
 If the shard has the epoch's turn (`turn`), one more submission follows all others. It has the transactions that want
 a turn and share their destination with the first of them.
 
@@ -20,9 +15,9 @@ The pool has given those their places in line (`txpool.ranking`).
 from __future__ import annotations
 
 from collections import Counter, defaultdict, deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import count, islice, zip_longest
+from itertools import count, zip_longest
 from typing import Final
 
 from msgspec.structs import replace
@@ -31,13 +26,10 @@ from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
 from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Finding, Kind, Stage, kind_of
-from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.tickets.task import LESSONS_MAX
 from quarkparsec.shard.lanes.worklist import Worklist
-from quarkparsec.types import Recipient, ShardId, ShardKey
+from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.lanes import (
-    Footprint,
     NotExecuted,
     Obstacle,
     Outgoing,
@@ -48,9 +40,6 @@ from quarkparsec.wire.lanes import (
 
 SUBMISSION_BYTES_MAX: Final = TRANSACTION_BYTES_MAX
 """The size of a submission with several transactions. It fits in a frame wherever a single transaction does."""
-
-WINDOW_MIN: Final = 4
-"""A destination may have executed nothing because it has waited for locks. Then a few calls cost as much as one."""
 
 ALWAYS_NEW: Final = (
     "dropped unpaid: what it reads of other shards keeps changing, and is too much for one block"
@@ -75,10 +64,7 @@ class _Sent:
 class Submitter:
     """The submissions of one shard in a round."""
 
-    def __init__(
-        self, work: Worklist, lane_router: LaneRouter, lane_ms: int, caches: LaneCaches
-    ) -> None:
-        self._caches: Final = caches
+    def __init__(self, work: Worklist, lane_router: LaneRouter, lane_ms: int) -> None:
         self._work: Final = work
         self._draft: Final = work.draft
         self._lane_router: Final = lane_router
@@ -90,14 +76,12 @@ class Submitter:
         self._sent: Final[dict[ShardId, _Sent]] = {}
         self._gas_left: Final = defaultdict[ShardId, int](lambda: work.draft.context.gas_limit)
         """What each destination's block had left at its last answer."""
-        self._offered: Final = Counter[ShardId]()
-        """How many calls have counted against each destination's window."""
         self._executed: Final = Counter[tuple[ShardId, Kind]]()
         """How many transactions of each kind a destination has executed for this shard."""
-        self._windows: Final = caches.windows.copy()
-        """The windows of this round. The next one keeps only those that prove too small, or too large."""
-        caches.windows.clear()
         self._for_turn: Final = deque[Recipient]()
+
+    def _line_up_all(self) -> None:
+        """Only when the first submission is due, because sums may take transactions until then."""
         ranks, queues = self._work.ranks, self._work.deferred
         by_rank = sorted(ranks.keys() & queues.keys(), key=lambda each: (ranks[each], each))
         for sender in by_rank if self._work.has_turn else ():
@@ -124,6 +108,7 @@ class Submitter:
         said: list[Outgoing] = []
         if self._deadline_ms is None:
             self._deadline_ms = now_ms + self._lane_ms
+            self._line_up_all()
         for destination, sent in self._sent.items():
             if now_ms - sent.said_ms >= RESEND_MS:
                 sent.said_ms = now_ms
@@ -159,16 +144,6 @@ class Submitter:
                 if index not in refused
             ]
         )
-        late = [each.index for each in answer.refusals if each.obstacle is Obstacle.OUT_OF_TIME]
-        if any(_is_windowed(sent.candidates[index]) for index in late):
-            share = answer.executed // max(1, len(self._lane_router.present) - 1)
-            served = max(self._executed[source, Kind.LIGHT], share)
-            before, self._windows[source] = self._windows.get(source, len(late)), 0
-            self._caches.windows[source] = max(WINDOW_MIN, served * 3 // 2, before // 2)
-        predictor, shard = self._caches.predictor, self._draft.state.shard
-        predictor.learn_places(answer.places)
-        for index, footprint in answer.lessons:
-            predictor.learn(sent.candidates[index].transaction, footprint, shard)
         put_off: set[Recipient] = set()
         for refusal in answer.refusals:
             sender = sent.candidates[refusal.index].transaction.sender
@@ -207,27 +182,9 @@ class Submitter:
         *,
         is_turn: bool = False,
     ) -> Outgoing:
-        lessons = tuple(islice(self._lessons(destination, candidates), LESSONS_MAX))
-        transactions = tuple(map(self._submitted, candidates))
-        item = Submit(next(self._numbers), transactions, is_turn, lessons)
-        routed = [each for each in candidates if each.usual_key is not None]
-        self._caches.routed.put_all({each.transaction.hash: each.frame_key for each in routed})
+        item = Submit(next(self._numbers), tuple(map(self._submitted, candidates)), is_turn)
         self._sent[destination] = _Sent(item, candidates, now_ms)
         return destination, item
-
-    def _lessons(
-        self, destination: ShardId, candidates: Iterable[Candidate]
-    ) -> Iterator[tuple[int, Footprint]]:
-        """The lessons for a destination. Without them, it would find the contracts of a call one in each run."""
-        predictor, shard = self._caches.predictor, self._draft.state.shard
-        for index, each in enumerate(candidates):
-            is_routed = each.frame_key != each.lasting_key and self._lane_router.is_other(
-                destination
-            )
-            if is_routed and (
-                lesson := predictor.first_lesson(each.transaction, destination, shard)
-            ):
-                yield index, lesson
 
     def _line_up(self, sender: Recipient) -> None:
         queue = self._work.deferred[sender]
@@ -253,8 +210,7 @@ class Submitter:
             if chosen and size + more > SUBMISSION_BYTES_MAX:
                 break
             line.popleft()
-            is_outside = not is_turn and self._is_outside_window(destination, queue[0])
-            if is_outside or transaction.gas_limit > self._gas_left[destination]:
+            if transaction.gas_limit > self._gas_left[destination]:
                 queue.clear()
                 continue
             gas, size = gas - transaction.gas_limit, size + more
@@ -266,16 +222,6 @@ class Submitter:
                 again.append(transaction.sender)
         return chosen
 
-    def _is_outside_window(self, destination: ShardId, candidate: Candidate) -> bool:
-        """Count a transaction against its destination's window, and say whether that is full."""
-        if destination not in self._windows or not _is_windowed(candidate):
-            return False
-        self._offered[destination] += 1
-        if self._offered[destination] <= self._windows[destination]:
-            return False
-        self._caches.windows.setdefault(destination, 2 * self._windows[destination])
-        return True
-
     def _submitted(self, candidate: Candidate) -> Submitted:
         transaction = candidate.transaction
         return Submitted(
@@ -286,8 +232,7 @@ class Submitter:
             self._lane_router.needs_of(candidate),
             misses=candidate.misses,
             fields=fields_of(transaction),
-            usual_key=candidate.usual_key,
-            sought=candidate.sought,
+            usual_key=candidate.frame_key if candidate.is_pinned else None,
             delays=candidate.delays,
         )
 
@@ -313,8 +258,12 @@ class Submitter:
             known = _without_room(known)
         elif obstacle is Obstacle.SHARD_AWAY:
             self._work.stuck.add(transaction.hash)
-        elif refusal.shard_key is not None:
-            known = self._with_key(known, refusal.shard_key)
+        elif (key := refusal.shard_key) is not None:
+            known = (
+                known.pinned(key)
+                if known.is_pinned
+                else replace(known, frame_key=key, runs_code=True)
+            )
         is_dropped = known.stage is Stage.DROPPED
         ending = TicketEnding.DROPPED if is_dropped else _ENDINGS.get(obstacle, TicketEnding.LATER)
         self._work.tickets.endings[ending] += 1
@@ -322,18 +271,6 @@ class Submitter:
             self._work.refuse(transaction, refusal.reason or ALWAYS_NEW)
         elif known is not candidate:
             self._work.learn(known)
-
-    def _with_key(self, candidate: Candidate, key: ShardKey) -> Candidate:
-        """The candidate with the key that its destination has named. That ends its route, if it has taken one."""
-        if candidate.usual_key is None:
-            return replace(candidate, frame_key=key, runs_code=True)
-        self._caches.predictor.forget_route(candidate.transaction, self._draft.state.shard)
-        return candidate.pinned(key)
-
-
-def _is_windowed(candidate: Candidate) -> bool:
-    """Whether a transaction counts against its destination's window. The others have other times there."""
-    return kind_of(candidate.transaction) is Kind.LIGHT and not candidate.is_ranked
 
 
 def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> list[Recipient]:

@@ -7,17 +7,9 @@ from typing import Final
 
 from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.shard.candidate import REPEATED_MISSES, Kind, kind_by_gas
-from quarkparsec.shard.lanes.predictor import NO_PREDICTION
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
-from quarkparsec.wire.lanes import Footprint, Needs, NotExecuted, Obstacle, Submitted
-
-LESSONS_MAX: Final = 8
-"""The lessons that go with a submission, or with its answer. It takes longer to learn one than to run a call, and one
-mostly serves for all calls of a function."""
-
-POSTPONEMENTS_MAX: Final = 2
-"""A transaction that was postponed this often in a round waits for its slots, and runs on whatever it gets."""
+from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Submitted
 
 _NOTHING_YET: Final = {WHOLE_SHARD_KEY: LockType.READ}
 """What every run accesses. So none begins while a turn has locked the shard."""
@@ -52,35 +44,8 @@ class Task:
         self.has_changed_path = False
         """Whether that run has come to none of the slots that the one before had lacked."""
         self.is_executed = False
-        self.prediction = NO_PREDICTION
-        """What its last batch has locked for it on a guess."""
-        self.has_given_way = False
-        """Whether it, or an earlier one of its sender, has met a slot that another ticket held."""
-        self._postponements = 0
-        """How often a batch of this round has left it to the next one, instead of waiting for a slot."""
-        self.hashed: Final[dict[int, bytes]] = {}
-        """What its runs have hashed, if one has recorded that."""
-        self.may_teach: Final = index < LESSONS_MAX
-        self.lesson: Footprint | None = None
-        """The footprint for the sender's shard, if the transaction should have been executed in another shard."""
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
-
-    @property
-    def usual_key(self) -> ShardKey:
-        """The key that it would have without a route."""
-        usual_key = self.submitted.usual_key
-        return self.submitted.frame_key if usual_key is None else usual_key
-
-    @property
-    def insists(self) -> bool:
-        """Whether its batch waits for the slots that it needs, if other tickets hold them."""
-        return not self.index or self._postponements >= POSTPONEMENTS_MAX
-
-    def postpone(self) -> bool:
-        """Leave it to the next batch, unless that has happened too often. Returns whether it is postponed."""
-        self._postponements += 1
-        return self._postponements <= POSTPONEMENTS_MAX
 
     def count_misses(self, count: int) -> None:
         """Count an abandoned run as this many misses."""
@@ -109,10 +74,6 @@ class Task:
             self.places[need.recipient] = need.shard_key
             if self.needs.get(need.key) is not LockType.WRITE:
                 self.needs[need.key] = need.lock_type
-
-    def expected_keys(self) -> list[bytes]:
-        """What it is known or predicted to need."""
-        return [*self.needs, *[need.key for need in self.prediction.needs]]
 
     def known_needs(self) -> Needs:
         places, locks = self.places, self.needs.items()

@@ -1,0 +1,159 @@
+"""Plans the legs of an epoch from its census alone: which shards execute, in which order, and whose calls.
+
+1. *Choose* as many legs as the calls are worth, where most of them or their contracts are.
+2. *Place* each group in one leg: at home, unless that has its share already.
+3. *Admit* gas by descending tips, as far as there is room.
+4. *Deal* the calls without a group. They stay in their shard, and only a surplus moves.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from math import ceil
+from typing import Final
+
+from quarkparsec.types import ShardId
+from quarkparsec.wire.census import NO_GROUP, SEVERAL_GROUPS, Census, LegPlan
+
+SUMMED_CALLS_MIN: Final = 16
+"""Fewer calls in an epoch take tickets, which concern only the shards that they need."""
+
+EVEN_RATIO: Final = 1.05
+"""A leg may have so many times the average. Moving a call costs more than evening out the rest gains."""
+
+TICKET_SHARE_MIN: Final = 0.1
+"""After sums, tickets get their senders' share of lane 2's time, and at least this."""
+
+_Gas = Counter[ShardId]
+
+
+def plan_legs(
+    census: Mapping[ShardId, Census],
+    participants: Collection[ShardId],
+    present: Sequence[ShardId],
+    rotation: int,
+    calls_min: int = SUMMED_CALLS_MIN,
+) -> dict[ShardId, LegPlan]:
+    """The plan for each shard that takes part from the start; empty if all calls take tickets."""
+    calls = sum(each.calls for each in census.values())
+    if not calls or calls < calls_min:
+        return {}
+    # A leg exchanges messages with every participant, and each costs about as much as a call.
+    rooms = _choose(census, participants, present, calls // max(2 * calls_min, len(participants)))
+    places = _place(census, rooms)
+    grouped, admitted = _admit(census, rooms, places)
+    free = _deal(admitted, rooms, sum(grouped.values(), _Gas()))
+    sources = {leg: [it for it in census if grouped[it][leg] or free[it][leg]] for leg in rooms}
+    legs = _rotated([leg for leg in rooms if sources[leg]], rotation)
+    legs.sort(key=lambda leg: leg == places.get(SEVERAL_GROUPS))
+    owners = tuple(sorted({*participants, *legs})) if legs else ()
+    others = sum(each.ticket_senders for each in census.values())
+    share = others / (others + sum(each.summing_senders for each in census.values()))
+    return {
+        owner: LegPlan(
+            tuple(legs),
+            owners,
+            max(TICKET_SHARE_MIN, share),
+            tuple(_rotated(sources.get(owner, []), rotation)),
+            {it: places[it] for it in census.get(owner, Census(0)).homes if it != NO_GROUP},
+            dict(+grouped[owner]),
+            dict(+free[owner]),
+        )
+        for owner in owners
+    }
+
+
+def _rotated(shards: list[ShardId], rotation: int) -> list[ShardId]:
+    ordered, first = sorted(shards), rotation % max(1, len(shards))
+    return ordered[first:] + ordered[:first]
+
+
+def _choose(
+    census: Mapping[ShardId, Census],
+    participants: Collection[ShardId],
+    present: Sequence[ShardId],
+    count: int,
+) -> _Gas:
+    """The legs with their rooms. A dormant shard is only woken if the others would be more than half full."""
+    nearby, reserved, total = _Gas(), _Gas(), 0
+    for source, each in census.items():
+        reserved.update(each.reserved)
+        for _, group, gas in each.demands:
+            total += gas
+            nearby[each.homes[group]] += gas
+            nearby[source] += gas // 2 * (group == NO_GROUP)
+    usual, rooms = max(each.room for each in census.values()), _Gas()
+    for shard_id in sorted(present, key=lambda it: (-nearby[it], it not in participants)):
+        is_worthwhile = len(rooms) < count and (nearby[shard_id] or shard_id in participants)
+        if not is_worthwhile and rooms.total() >= 2 * total:
+            break
+        room = census[shard_id].room if shard_id in census else usual
+        rooms[shard_id] = max(room // 2, room - reserved[shard_id])
+    return rooms
+
+
+def _place(census: Mapping[ShardId, Census], rooms: _Gas) -> dict[int, ShardId]:
+    """The leg of each group. The largest groups choose first."""
+    gases, homes = Counter[int](), dict[int, ShardId]()
+    for each in census.values():
+        homes |= each.homes
+        for _, group, gas in each.demands:
+            gases[group] += gas
+    even = EVEN_RATIO * gases.total() / len(rooms)
+    del gases[NO_GROUP]
+    places, loads = dict[int, ShardId](), dict.fromkeys(+rooms or rooms, 0)
+    for group, gas in gases.most_common():
+        if (home := homes[group]) in loads and (not loads[home] or loads[home] + gas <= even):
+            places[group] = home
+            loads[home] += gas
+    for group, gas in gases.most_common():
+        if group not in places:
+            leg = places[group] = min(loads, key=loads.__getitem__)
+            loads[leg] += gas
+    return places
+
+
+def _admit(
+    census: Mapping[ShardId, Census], rooms: _Gas, places: Mapping[int, ShardId]
+) -> tuple[Mapping[ShardId, _Gas], _Gas]:
+    """For each source, the gas of its groups that each leg takes, and that of its other calls."""
+    by_tip = defaultdict[int, defaultdict[ShardId | None, _Gas]](lambda: defaultdict(_Gas))
+    for source, each in census.items():
+        for tip_class, group, gas in each.demands:
+            by_tip[tip_class][places.get(group)][source] += gas
+    grouped, free = defaultdict[ShardId, _Gas](_Gas), _Gas()
+    left, all_left = rooms.copy(), rooms.total()
+    for _, by_leg in sorted(by_tip.items(), reverse=True):
+        fitting = {
+            leg: max(0, min(wanted.total(), all_left if leg is None else left[leg]))
+            for leg, wanted in by_leg.items()
+        }
+        scale = min(1, max(0, all_left) / max(1, sum(fitting.values())))
+        for leg, wanted in by_leg.items():
+            share = scale * fitting[leg] / wanted.total()
+            for source, gas in wanted.items():
+                all_left -= (granted := ceil(gas * share))
+                if leg is None:
+                    free[source] += granted
+                else:
+                    grouped[source][leg] += granted
+                    left[leg] -= granted
+    return grouped, free
+
+
+def _deal(admitted: _Gas, rooms: _Gas, loads: _Gas) -> Mapping[ShardId, _Gas]:
+    """For each source, the gas of its calls without a group that each leg takes."""
+    even = ceil(EVEN_RATIO * (admitted.total() + loads.total()) / len(rooms))
+    dealt, left = defaultdict[ShardId, _Gas](_Gas), admitted.copy()
+    own = [(source, source) for source in admitted if source in rooms]
+    for level in max([even, *loads.values()]), rooms.total():
+        for source, leg in [*own, *[(source, leg) for source in +left for leg in rooms]]:
+            if (
+                left[source]
+                and (gas := min(left[source], min(level, rooms[leg]) - loads[leg])) > 0
+            ):
+                dealt[source][leg] += gas
+                left[source] -= gas
+                loads[leg] += gas
+    return dealt

@@ -1,0 +1,126 @@
+"""A pattern: formulas (`runners.prediction`) for the keys that similar calls use, and for what they add to each."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.prediction import Formulas, Values
+from quarkparsec.shard.lanes.word_runner import WordRun
+from quarkparsec.state.word_table import MASKS, WordTable
+from quarkparsec.types import SLOT_BYTES, Recipient
+
+SAMPLES_MAX: Final = 16
+"""The runs against which a pattern is checked. They show what was chance in the studied call."""
+
+Sample = tuple[Transaction, WordRun]
+
+
+class Amount(NamedTuple):
+    """A constant, or with a `start`, that multiple of a word in a call's data ‖ value."""
+
+    factor: int
+    start: int | None = None
+
+    def of(self, call: Transaction) -> int:
+        factor, start = self
+        if start is None:
+            return factor
+        word = call.data[start : start + SLOT_BYTES]
+        return factor * (int.from_bytes(word) if word else call.value)
+
+
+class Use(NamedTuple):
+    """One key. The numbers are those of formulas, and an account's slot is empty."""
+
+    account: int
+    slot: int
+    amount: Amount | None
+    """None if the calls only read the word."""
+    is_anchor: bool = False
+    """Whether the calls change the word, and what they add anywhere depends on it, as on a pool's reserves."""
+
+    def key(self, values: Values) -> bytes:
+        return values[self.account] + values[self.slot]
+
+
+class Pattern:
+    """What the calls of one function use."""
+
+    def __init__(self, formulas: Formulas, uses: list[Use], callees: list[int], gas: int) -> None:
+        self.formulas: Final = formulas
+        self.callees: Final = callees
+        """The contracts whose code the calls need."""
+        self.gas = gas
+        """What such a call has lately used, on average."""
+        offsets = {formulas.offset_of(each) for each in callees}
+        self.named: Final = sorted([each for each in offsets if each is not None])
+        """Where the data names contracts. Two tokens may keep their balances in different slots."""
+        self._studied: Final = uses
+        self._samples = 1
+        self._adopt(uses)
+
+    def promise(self, call: Transaction, table: WordTable) -> dict[bytes, int]:
+        """What a call adds to each key, as far as the keys follow from the call alone."""
+        values, promised = self.formulas.values(call), dict[bytes, int]()
+        for number in self._direct_callees:
+            if (callee := Recipient(values[number])) not in table.at_hand:
+                table.look_up(callee)
+                if callee not in table.at_hand:
+                    promised[callee] = 0
+        for account, slot, amount, _ in self._direct:
+            key = values[account] + values[slot]
+            promised[key] = promised.get(key, 0) + (amount.of(call) if amount else 0)
+        return promised
+
+    def anchors(self, call: Transaction) -> list[bytes]:
+        """Names for a call's anchors: a contract ‖ the arguments that choose the slot, such as a market's number.
+
+        So a market has one name, whichever of its words a function depends on.
+        """
+        values = self.formulas.values(call)
+        return [b"".join([values[each] for each in name]) for name in self.anchor_names]
+
+    def holder_of(self, call: Transaction, key: bytes) -> bytes:
+        """The address whose entry of a mapping a call's contract ‖ slot is; b"" if no formula knows one."""
+        values, holders = self.formulas.values(call), self.formulas.holders
+        return next(
+            (values[it] for slot, it in holders.items() if key.endswith(values[slot])), b""
+        )
+
+    def fits(self, call: Transaction, run: WordRun) -> bool:
+        """Whether the pattern has all keys of a run, and no anchor that the run hasn't used."""
+        values = self.formulas.values(call, lambda key, _: run.seen.get(key, 0))
+        keys = {use.key(values): use.is_anchor for use in self.uses}
+        others = run.seen.keys() - keys - {call.sender, *[values[it] for it in self.callees]}
+        return not others and all(key in run.seen for key in keys if keys[key])
+
+    def check(self, samples: Sequence[Sample]) -> None:
+        """Keep the keys that a third of these runs confirm, and the amounts that most of them do."""
+        if len(samples := samples[-SAMPLES_MAX:]) <= self._samples:
+            return
+        self._samples, kept = len(samples), []
+        runs = [(call, run, self.formulas.values(call, run.seen.get)) for call, run in samples]
+        for use in self._studied:
+            used = right = 0
+            for call, run, values in runs:
+                used += (key := use.key(values)) in run.seen
+                if use.amount:
+                    right += use.amount.of(call) & MASKS[len(key)] == run.added.get(key)
+            if 3 * used >= len(runs):
+                is_wrong = use.amount and 2 * right <= len(runs)
+                kept.append(use._replace(amount=Amount(0)) if is_wrong else use)
+        self._adopt(kept)
+
+    def _adopt(self, uses: list[Use]) -> None:
+        formulas, self.uses = self.formulas, uses
+        self._direct = [use for use in uses if not formulas.reads_storage(use.account, use.slot)]
+        self._direct_callees = [it for it in self.callees if not formulas.reads_storage(it)]
+        # Calls that agree in more arguments share an anchor with fewer, too. So that one stands for both.
+        names: dict[frozenset[int], list[int]] = {}
+        anchors = [(formulas.inputs(it.account, it.slot), it) for it in uses if it.is_anchor]
+        for inputs, use in sorted(anchors, key=lambda each: len(each[0])):
+            if not any(fewer <= inputs for fewer in names):
+                names[inputs] = [use.account, *sorted(formulas.inputs(use.slot))]
+        self.anchor_names = [*names.values()]

@@ -1,0 +1,132 @@
+"""The patterns that one shard knows. A call gets that of the most similar studied one, which has
+
+1. the same *function*, and the same contracts in its data;
+2. the same function: the same contract and layout;
+3. the same *layout*: the selector, and the length of the data. So one Safe's pattern serves all others.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.shard.lanes.predicting.pattern import Pattern, Sample
+from quarkparsec.shard.lanes.predicting.study import Study
+from quarkparsec.state.word_table import WordTable
+from quarkparsec.structures.cache import Cache
+from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, WORD_MAX, LockType, Recipient
+from quarkparsec.wire.borrowing import Need, code_key_of
+
+NAMES_MAX: Final = 4_096
+"""The kinds of calls whose patterns a shard keeps. A swap's pattern takes 10 KB, and most kinds share one."""
+
+VARIANTS_MAX: Final = 4
+"""The patterns of a layout that are tried before a call is studied."""
+
+STUDIES_MAX: Final = 4
+"""The studies of a shard in a block. Each takes as long as dozens of runs."""
+
+
+class Predictor:
+    """Finds patterns, and learns new ones."""
+
+    def __init__(self) -> None:
+        self._patterns: Final = Cache[bytes, Pattern](NAMES_MAX)
+        self._variants: Final = Cache[bytes, list[Pattern]](NAMES_MAX // VARIANTS_MAX)
+        """By layout, the newest first."""
+        self._misses: Final = Cache[bytes, int](NAMES_MAX)
+        self._studies = 0
+
+    def share_memory(self, sharers: int) -> None:
+        """Limit the caches, because `sharers` shards share the process's memory."""
+        self._patterns.share(NAMES_MAX, sharers)
+        self._misses.share(NAMES_MAX, sharers)
+
+    def begin_block(self) -> None:
+        """Allow further studies."""
+        self._studies = 0
+
+    def match(self, call: Transaction) -> tuple[Pattern | None, bool]:
+        """A call's pattern, and whether that is its function's own. Another contract may have other anchors."""
+        function = function_of(call)
+        if (pattern := self._patterns.get(function)) is None:
+            variants = self._variants.get(function[RECIPIENT_BYTES:])
+            return variants[0] if variants else None, False
+        return (pattern.named and self._patterns.get(_name(call, pattern))) or pattern, True
+
+    def name_of(self, call: Transaction) -> bytes:
+        """What the calls have in common that get the same pattern."""
+        return _name(call, self._patterns.get(function_of(call)))
+
+    def is_due(self, call: Transaction) -> bool:
+        """Count a wrong prediction, and say whether to `learn` from it. That gets ever rarer."""
+        if self._studies >= STUDIES_MAX:
+            return False
+        name = self.name_of(call)
+        self._misses.put(name, count := (self._misses.get(name) or 0) + 1)
+        return count.bit_count() == 1
+
+    def learn(self, sample: Sample, study: Study) -> None:
+        """Give calls like this one a pattern that fits its run: a known one, or else a new one."""
+        call, function = sample[0], function_of(sample[0])
+        variants = self._variants.get(layout_of(call)) or []
+        pattern = next((each for each in variants if each.fits(*sample)), None)
+        if pattern is None:
+            self._studies += 1
+            pattern = study.pattern()
+            self._variants.put(layout_of(call), [pattern, *variants][:VARIANTS_MAX])
+        general = self._patterns.get(function)
+        # A function may have several paths, and only some may show its anchors.
+        if general is None or pattern.anchor_names or not general.anchor_names:
+            self._patterns.put(function, general := pattern)
+        if general.named:
+            self._patterns.put(_name(call, general), pattern)
+
+    def learn_before_run(self, call: Transaction, table: WordTable, block: BlockContext) -> None:
+        """Learn from a call that is about to run outside a leg of sums, if that is due."""
+        if (
+            call.to is not None
+            and call.from_key is None
+            and not call.authorizations
+            and self.is_due(call)
+        ):
+            study = Study(call, table, block)
+            _, run = sample = study.sample()
+            if run.done is not None and run.done.status and not run.is_barred:
+                self.learn(sample, study)
+
+    def needs(self, call: Transaction, table: WordTable) -> list[Need]:
+        """What a call will probably borrow if it runs here under a ticket. The table's counters go on."""
+        if (pattern := self.match(call)[0]) is None:
+            return []
+
+        def read(key: bytes, step: int) -> int:
+            table.words[key] = ((word := table.word(key)) + step) & WORD_MAX
+            return word
+
+        values, needs = pattern.formulas.values(call, read), []
+        for callee in [Recipient(values[each]) for each in pattern.callees]:
+            contract, (_, key) = table.look_up(callee), table.place(callee)
+            if callee not in table.at_hand:
+                has_code = contract is not None and table.shard.code(contract)
+                needs.append(Need(callee if has_code else code_key_of(callee), key))
+        for use in pattern.uses:
+            holder, key = table.place(use.key(values))
+            needs.append(Need(holder + values[use.slot], key, LockType(use.amount is not None)))
+        return [need for need in needs if not table.shard.owns(need.shard_key)]
+
+
+def layout_of(call: Transaction) -> bytes:
+    """A call's selector, and the length of its data, because arrays shift the arguments."""
+    return call.data[:SELECTOR_BYTES] + len(call.data).to_bytes(4)
+
+
+def function_of(call: Transaction) -> bytes:
+    """A call's contract ‖ layout."""
+    return (call.to or b"") + call.data[:SELECTOR_BYTES] + len(call.data).to_bytes(4)
+
+
+def _name(call: Transaction, general: Pattern | None) -> bytes:
+    named = [call.data[at : at + RECIPIENT_BYTES] for at in general.named] if general else ()
+    return b"".join([function_of(call), *named])

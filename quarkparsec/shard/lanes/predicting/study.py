@@ -1,0 +1,115 @@
+"""Derives a pattern from one call: a run records what it hashes, and runs on altered words find its anchors."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.prediction import COUNTER_STEP_MAX, Finder
+from quarkparsec.runners.trial import Trial
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN
+from quarkparsec.shard.lanes.predicting.pattern import Amount, Pattern, Sample, Use
+from quarkparsec.shard.lanes.word_runner import WordRun, WordRunner
+from quarkparsec.state.missing import is_variable
+from quarkparsec.state.word_table import MASKS, NONCE, SLOT_KEY_BYTES, WordTable
+from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, WORD_MAX, Recipient, Slot
+
+USES_MAX: Final = 128
+"""The keys in a pattern. A run finds the others."""
+
+PROBES_MAX: Final = 12
+"""The words of a call that are tried as anchors: those of a swap over three pools."""
+
+_CALLS_BEFORE: Final = 4_099
+"""A word is altered as by so many such calls, which is about a busy epoch. A prime changes every remainder."""
+
+
+class Study:
+    """The runs of one call on a table that nobody else uses."""
+
+    def __init__(self, call: Transaction, table: WordTable, block: BlockContext) -> None:
+        # Recording takes the slow interpreter, so it gets only the gas of a light call.
+        self._call: Final = replace(call, gas_limit=min(call.gas_limit, HEAVY_GAS_MIN))
+        # In the next block the call is the first, and so also does what happens once a block, as interest does.
+        later = block._replace(number=block.number + 1, timestamp=block.timestamp + 1)
+        self._runner: Final = WordRunner(table, later)
+        cost = call.gas_limit * call.max_fee_per_gas + call.value
+        table.words[call.sender] = call.nonce * NONCE + cost
+
+    def sample(self) -> Sample:
+        """The call with a run."""
+        return self._call, self._run({})
+
+    def pattern(self) -> Pattern:
+        """The pattern for similar calls."""
+        call, table, hashed = self._call, self._runner.table, dict[int, bytes]()
+        run = self._run({}, hashed)
+        accounts = {Recipient(key) for key in table.read if len(key) == RECIPIENT_BYTES}
+        callees = sorted(filter(table.look_up, accounts | {call.to or call.sender}))[:USES_MAX]
+        slots = sorted([key for key in run.seen if len(key) == SLOT_KEY_BYTES], key=_by_slot)
+        keys = [*sorted(table.entries.keys() - {call.sender}), *slots][:USES_MAX]
+        words = {
+            key: (run.seen[key], (run.seen[key] + run.added.get(key, 0)) & WORD_MAX)
+            for key in slots[:USES_MAX]
+        }
+        finder = Finder(call, [*callees, *keys], hashed.values(), words)
+        formulas, uses, probes = finder.formulas, [], 0
+        no_slot, sender = formulas.add(b""), finder.account(call.sender)
+        for key in keys:
+            account, slot = finder.account(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
+            amount = _amount(call, key, run.added[key]) if run.added.get(key) else None
+            use = Use(account, finder.slot(slot) if slot else no_slot, amount)
+            is_chance = formulas.is_constant(use.slot) and not (
+                is_variable(slot) or run.seen.get(key)
+            )
+            is_own = sender in formulas.inputs(account, use.slot)
+            is_shared = not (is_chance or is_own or formulas.reads_storage(account, use.slot))
+            if (
+                amount
+                and amount.start is None
+                and is_shared
+                and (probes := probes + 1) <= PROBES_MAX
+            ):
+                use = use._replace(is_anchor=self._is_anchor(key, run, amount.factor))
+            uses.append(use)
+        gas = run.done.gas_used if run.done else call.gas_limit
+        return Pattern(formulas, uses, [*map(finder.account, callees)], gas)
+
+    def _is_anchor(self, key: bytes, run: WordRun, amount: int) -> bool:
+        other = self._run({key: _CALLS_BEFORE * amount})
+        fee: dict[bytes, int] = {self._call.sender: 0}
+        before, after = run.added | fee, other.added | fee
+        if abs(amount) > COUNTER_STEP_MAX:
+            return before != after
+        # A counter may reach its limit, and may choose other slots, as long as the same is written there.
+        has_succeeded = other.done is not None and other.done.status
+        written = {added for added in before.values() if abs(added - run.seen[key]) > abs(amount)}
+        return bool(has_succeeded) and not (written <= {*after.values()} and key in after)
+
+    def _run(
+        self, altered: Mapping[bytes, int], hashed: dict[int, bytes] | None = None
+    ) -> WordRun:
+        journal = self._runner.journal
+        journal.add(altered)
+        run = self._runner.run(self._call, Trial(hashed=hashed))
+        journal.add(run.added, -1)
+        journal.add(altered, -1)
+        return run
+
+
+def _by_slot(key: bytes) -> tuple[bytes, bytes]:
+    """Variables come first, so that they name the anchors."""
+    return key[RECIPIENT_BYTES:], key
+
+
+def _amount(call: Transaction, key: bytes, added: int) -> Amount:
+    """The formula for what a call has added. A small number that is also an argument is taken for chance."""
+    size, sign = min((added, 1), (-added & MASKS[len(key)], -1))
+    start = (call.data + call.value.to_bytes(SLOT_BYTES)).rfind(
+        (size & WORD_MAX).to_bytes(SLOT_BYTES)
+    )
+    return Amount(sign, start) if start >= 0 and size > 1 else Amount(sign * size)

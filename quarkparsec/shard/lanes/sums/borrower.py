@@ -1,0 +1,145 @@
+"""A leg's side of the exchanges: promises its sums to the owners, and puts their answers into its table."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from operator import attrgetter
+from typing import Final
+
+from msgspec.structs import replace
+
+from quarkparsec.chain.legs import ExecutionLeg
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.tickets.participant import FETCHED_CODE_BYTES_MAX
+from quarkparsec.state.account import Account, Spread, is_portable
+from quarkparsec.state.entry import Entry
+from quarkparsec.state.word_table import WordTable
+from quarkparsec.types import RECIPIENT_BYTES, Nonce, Recipient, ShardId, Wei
+from quarkparsec.wire.borrowing import EntryCopy
+from quarkparsec.wire.sums import ContractFacts, Promise, Standing, Words
+
+
+class Borrower:
+    """What one leg has promised, and to whom."""
+
+    def __init__(self, draft: BlockDraft, table: WordTable, lane_router: LaneRouter) -> None:
+        self._draft: Final = draft
+        self._table: Final = table
+        self._lane_router: Final = lane_router
+        self._promised: Final[dict[bytes, int]] = {}
+        self._owners: Final[dict[bytes, ShardId]] = {}
+        self._spread: Final[set[Recipient]] = set()
+        self._code_bytes = 0
+
+    def promise(
+        self, exchange: int, sums: Mapping[bytes, int], standing: Standing, owners: set[ShardId]
+    ) -> dict[ShardId, Promise]:
+        """For each owner, what has changed. The `standing` is completed here."""
+        table, promised, has_changed = self._table, self._promised, False
+        amounts = defaultdict[ShardId, dict[bytes, bytes]](dict)
+        withdrawn, new_owners = defaultdict[ShardId, list[bytes]](list), set()
+        for key in promised.keys() - sums.keys():
+            has_changed |= promised.pop(key) != 0
+            withdrawn[self._owners.pop(key)].append(key)
+            if key not in table.barred:
+                table.guessed.add(key)
+        for key in [key for key, amount in sums.items() if promised.get(key) != amount]:
+            owner, has_changed = self._owners[key] if key in promised else self._find(key), True
+            if owner in owners:
+                promised[key], self._owners[key] = sums[key], owner
+                amounts[owner][key] = scalar_bytes(sums[key])
+            elif owner in self._lane_router.present:
+                new_owners.add(owner)
+            else:
+                self._bar(key)
+        codes = defaultdict[ShardId | None, list[Recipient]](list)
+        for recipient in sorted(table.wanted_codes):
+            codes[self._owners.get(recipient)].append(recipient)
+        table.wanted_codes.clear()
+        standing = replace(standing, has_changed=has_changed, new_owners=(*sorted(new_owners),))
+        spread = sorted(self._spread)
+        return {
+            it: Promise(exchange, standing, amounts[it], withdrawn[it], spread, codes[it])
+            for it in sorted(owners)
+        }
+
+    def hear(self, answers: Iterable[Words]) -> set[bytes]:
+        """Take the answers of all owners. Returns the accounts that have turned out to have code."""
+        table, revised = self._table, set[bytes]()
+        for answer in answers:
+            table.codes.update({keccak(code): code for code in answer.codes})
+            new = table.guessed & table.contracts.keys() & {*answer.words, *answer.refused}
+            for account in sorted({*filter(table.contracts.get, new), *answer.contracts}):
+                recipient = Recipient(account)
+                if self._revise(recipient, answer.contracts.get(recipient)):
+                    revised.add(recipient)
+            table.first.update(
+                zip(answer.words, map(int.from_bytes, answer.words.values()), strict=True)
+            )
+            table.guessed.difference_update(answer.words)
+            for key in answer.refused:
+                self._bar(key)
+        for key in (
+            table.guessed & self._promised.keys()
+        ):  # the next promise goes to the true owner
+            del self._promised[key], self._owners[key]
+        return revised
+
+    def record(self, position: int, standing: Standing, copies: Iterable[EntryCopy]) -> None:
+        """Put the leg into the block, and keep the codes and references that a replay will."""
+        state, table, borrowed = self._draft.state, self._table, []
+        for copy in sorted(copies, key=attrgetter("recipient")):
+            contract = table.contracts.get(copy.recipient)
+            code = table.known_code(contract) if contract and self._brings_code(contract) else None
+            borrowed.append(replace(copy, code=code) if code else copy)
+            if code:
+                state.shard.codes[keccak(code)] = code
+        with_codes = [copy for copy in borrowed if copy.code]
+        state.journal.begin_transaction(state.journal.frame_key)
+        state.borrowed.begin_loan(with_codes)
+        state.end_leg(with_codes, refers_to_all=True)
+        state.borrowed.release()
+        leg = ExecutionLeg(position, standing.ticket, tuple(borrowed), standing.size)
+        self._draft.ticket_legs.append(leg)
+
+    def _find(self, key: bytes) -> ShardId:
+        """The probable owner of a new key."""
+        table = self._table
+        holder, shard_key = table.place(key)
+        if not key.startswith(holder):
+            self._spread.add(Recipient(key[:RECIPIENT_BYTES]))
+        return ShardId(shard_key % table.shard.shard_count)
+
+    def _bar(self, key: bytes) -> None:
+        self._table.barred.add(key)
+        self._table.guessed.discard(key)
+
+    def _revise(self, recipient: Recipient, facts: ContractFacts | None) -> bool:
+        """Take an owner's word about an account's code. Returns whether the table had taken it for a user."""
+        table, guess = self._table, self._table.contracts.get(recipient)
+        if facts is None or (guess and facts != (guess.code_hash, guess.shard_key, guess.spread)):
+            # The guess comes from a round that was aborted. Its slots may have been sought in wrong places.
+            table.stale.remember_contract(recipient, None)
+            self._bar(recipient)
+            return False
+        if (contract := guess) is None:
+            account = Account(Nonce(1), Wei(0), EMPTY_TRIE_ROOT, *facts[:2], Spread(facts[2]))
+            contract = table.contracts[recipient] = Entry(recipient, account, account.shard_key)
+            table.stale.remember_contract(recipient, account, table.known_code(contract) or b"")
+        if self._brings_code(contract):
+            code, limits = table.known_code(contract), self._draft.context.permissions
+            self._code_bytes += len(code) if code else limits.code_size_limit
+            if self._code_bytes > FETCHED_CODE_BYTES_MAX:
+                self._bar(recipient)
+        return guess is None
+
+    def _brings_code(self, contract: Entry) -> bool:
+        """Whether a replay lacks a borrowed contract's code, or might keep a reference. With the code, it does."""
+        shard = self._table.shard
+        code = shard.code(contract)
+        is_referable = contract.spread is Spread.STORAGE or is_portable(code)
+        return not code or (is_referable and not shard.row(contract.recipient).exists)

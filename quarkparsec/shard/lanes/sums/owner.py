@@ -1,0 +1,176 @@
+"""The owner of some keys: tells each leg the words that the earlier legs promise to leave, and writes the sums."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Final
+
+from quarkparsec.chain.legs import WriteSet
+from quarkparsec.codec.rlp import scalar_bytes
+from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
+from quarkparsec.errors import invariant
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.tickets.participant import FETCHED_CODE_BYTES_MAX
+from quarkparsec.state.account import Spread
+from quarkparsec.state.entry import Entry
+from quarkparsec.state.readers.shard import as_lent
+from quarkparsec.state.spreading import part_of
+from quarkparsec.state.word_table import EXISTS, MASKS, NONCE
+from quarkparsec.types import RECIPIENT_BYTES, WORD_MAX, Recipient, Slot
+from quarkparsec.wire.borrowing import EntryCopy
+from quarkparsec.wire.sums import CLEARED, Promise, Standing, Words
+
+_SERIAL: Final = "a leg has run on the words that the earlier legs leave"
+
+
+def agreeing_legs(standings: Sequence[Standing]) -> int:
+    """How many of the first legs have run on the words of the serial order."""
+    for index, standing in enumerate(standings):
+        if not standing.is_complete:
+            return index
+        if standing.has_changed:
+            return index + 1
+    return len(standings)
+
+
+class Owner:
+    """One shard's keys in the sums of a round. Legs are known by their places in the serial order."""
+
+    def __init__(self, draft: BlockDraft, leg_count: int) -> None:
+        self._draft: Final = draft
+        self._shard: Final = draft.state.shard
+        self._promised: Final = [dict[bytes, int]() for _ in range(leg_count)]
+        self._told: Final = [dict[bytes, int]() for _ in range(leg_count)]
+        self._first: Final[dict[bytes, int]] = {}
+        """The words after lane 1."""
+        self._rows: Final[dict[bytes, Entry]] = {}
+        self._holders: Final[set[Recipient]] = set()
+        """The missing parts and rows whose slots a leg uses."""
+        self._lent: Final[dict[Entry, bytes]] = {}
+
+    def answer(self, promises: Sequence[Promise]) -> list[Words]:
+        """Take a promise of each leg, and say what is new for each."""
+        answers = [Words(each.exchange, {}, {}, self._codes(each), []) for each in promises]
+        sums: dict[bytes, int] = {}
+        for leg, (promise, answer) in enumerate(zip(promises, answers, strict=True)):
+            sums |= self._note(leg, promise, answer)
+        for promised, told, answer in zip(self._promised, self._told, answers, strict=True):
+            # Whether a payment of nothing deletes such an account depends on its slots.
+            answer.refused.extend(sorted(promised.keys() & self._holders))
+            for key in promised.keys() & sums.keys():
+                word = sums[key]
+                if told.get(key) != word:
+                    told[key], answer.words[key] = word, scalar_bytes(word)
+                if amount := promised[key]:
+                    sums[key] = (word + amount) & MASKS[len(key)]
+        return answers
+
+    def write(self, leg: int, promise: Promise, position: int, *, is_own: bool) -> list[EntryCopy]:
+        """Write the sums of the next leg that agrees. Returns what it has borrowed here."""
+        self._note(leg, promise, Words(promise.exchange, {}, {}, [], []))
+        by_row = defaultdict[Entry, list[bytes]](list)
+        for key in sorted(self._promised[leg]) if promise.standing.size else ():
+            by_row[self._rows[key]].append(key)
+        lent, returned = [], []
+        for row, keys in by_row.items():
+            came = b"" if is_own else self._encoded(row)
+            before, after, goes = self._write_row(leg, row, keys, is_own=is_own)
+            if not is_own:
+                lent.append(EntryCopy(row.recipient, came, False, _scalars(before)))
+                if after or goes:
+                    returned.append(EntryCopy(row.recipient, goes or came, False, _scalars(after)))
+        if returned:
+            returned.sort(key=lambda copy: copy.recipient)
+            self._draft.ticket_legs.append(
+                WriteSet(position, promise.standing.ticket, (*returned,))
+            )
+        return lent
+
+    def _write_row(
+        self, leg: int, row: Entry, keys: list[bytes], *, is_own: bool
+    ) -> tuple[dict[Slot, int], dict[Slot, int], bytes]:
+        """Returns the used words as they were, the changed ones, and the account if that goes back changed."""
+        promised, told, journal = self._promised[leg], self._told[leg], self._draft.journal
+        before, after, fields, goes = {}, {}, None, b""
+        for key in keys:
+            slot, word, amount = Slot(key[RECIPIENT_BYTES:]), told[key], promised[key]
+            if not slot:
+                invariant(word == row.nonce * NONCE + row.balance, _SERIAL)
+                fields = (word + amount) & MASKS[RECIPIENT_BYTES] if amount else None
+            elif slot != EXISTS:
+                invariant(word == row.storage[slot], _SERIAL)
+                before[slot] = word
+                if amount and not row.exists:
+                    fields = 0
+                if 0 < amount < CLEARED:
+                    after[slot] = (word + amount) & WORD_MAX
+        if fields is not None:
+            journal.adopt_account(row, fields >> 256, fields & WORD_MAX)
+            self._lent.pop(row, None)
+            goes = b"" if is_own else self._encoded(row)
+        if after:
+            journal.adopt_words(row, after)
+            if row.storage_root == EMPTY_TRIE_ROOT:
+                self._lent.pop(row, None)
+        return before, after, goes
+
+    def _encoded(self, row: Entry) -> bytes:
+        if (encoded := self._lent.get(row)) is None:
+            encoded = self._lent[row] = as_lent(row).encode() if row.exists else b""
+        return encoded
+
+    def _note(self, leg: int, promise: Promise, answer: Words) -> dict[bytes, int]:
+        """Adopt a promise. Returns the first words of the keys whose sums it concerns."""
+        promised, first, spread, concerned = (
+            self._promised[leg],
+            self._first,
+            {*promise.spread},
+            {},
+        )
+        for key in promise.withdrawn:
+            self._told[leg].pop(key, None)
+            if promised.pop(key, 0):
+                concerned[key] = first[key]
+        for key, amount in promise.amounts.items():
+            if key in promised or self._load(key, spread, answer):
+                promised[key], concerned[key] = int.from_bytes(amount), first[key]
+        return concerned
+
+    def _load(self, key: bytes, spread: set[Recipient], answer: Words) -> bool:
+        """Load the word of a key that is new to a leg. Returns False if the answer refuses or redirects it."""
+        shard, recipient = self._shard, Recipient(key[:RECIPIENT_BYTES])
+        slot = Slot(key[RECIPIENT_BYTES:])
+        holder = part_of(recipient, slot) if slot and recipient in spread else recipient
+        row = shard.entries.get(holder) or shard.row(holder)
+        is_here = holder in shard.entries and not (slot and row.spread is Spread.STORAGE)
+        if not (slot and is_here) and row.has_code and shard.contract(holder):
+            answer.contracts[holder] = row.code_hash, row.shard_key, row.spread
+            if shard.is_delegated(row):
+                answer.codes.append(shard.code(row))
+            if not is_here:
+                return False
+        # An empty account is deleted by a payment of nothing. A key has two rows if a leg errs about spreading.
+        is_odd = not row.exists if slot == EXISTS else not slot and row.exists and row.is_empty
+        if is_odd or not is_here or self._rows.setdefault(key, row) is not row:
+            answer.refused.append(key)
+            return False
+        if not slot:
+            self._first.setdefault(key, row.nonce * NONCE + row.balance)
+        elif key not in self._first:
+            self._first[key] = 0 if slot == EXISTS else shard.word(row, slot)
+            if not row.exists:
+                self._holders.add(holder)
+        return True
+
+    def _codes(self, promise: Promise) -> list[bytes]:
+        codes, size = {}, 0
+        for row in map(self._shard.row, promise.wanted_codes):
+            if row.has_code and row.code_hash not in codes and size < FETCHED_CODE_BYTES_MAX:
+                codes[row.code_hash] = code = self._shard.code(row)
+                size += len(code)
+        return [*codes.values()]
+
+
+def _scalars(words: dict[Slot, int]) -> tuple[tuple[Slot, bytes], ...]:
+    return tuple(zip(words, map(scalar_bytes, words.values()), strict=True))

@@ -1,0 +1,259 @@
+"""The source of calls: counts those of a shard's txpool, deals them out to the legs, and takes their outcomes.
+
+The calls stay among the worklist's deferred transactions. So those that no leg has executed can take tickets.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
+from statistics import median_low
+from typing import Final
+from zlib import crc32
+
+from quarkparsec.broker.broker import TicketEnding
+from quarkparsec.chain.creation import requested_key
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.limits import FRAME_BYTES_MAX
+from quarkparsec.shard.candidate import Candidate, kind_of
+from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.shard.lanes.caches import LaneCaches
+from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.predicting.pattern import Pattern
+from quarkparsec.shard.lanes.predicting.predictor import function_of
+from quarkparsec.shard.lanes.sums.leg import Call
+from quarkparsec.shard.lanes.worklist import Worklist
+from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.state.word_table import WordTable
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, ShardKey
+from quarkparsec.wire.census import NO_GROUP, SEVERAL_GROUPS, UNKNOWN_GROUP, Census, LegPlan
+from quarkparsec.wire.sums import Fate
+
+PLANNED_SHARE: Final = 0.96
+"""The share of a block's gas that is planned. A call that doesn't fit after all breaks its leg's promise."""
+
+GROUPS_PER_SHARD: Final = 64
+"""Anchors are hashed into so many groups, so that the master's work doesn't grow with the calls."""
+
+
+class Source:
+    """The calls that one shard offers in a round."""
+
+    def __init__(
+        self,
+        work: Worklist,
+        lane_router: LaneRouter,
+        time: BlockTime,
+        caches: LaneCaches,
+        calls_min: int,
+    ) -> None:
+        """`calls_min`: from so many calls on, the master plans legs; 0 for never."""
+        self._calls_min: Final = calls_min
+        self._work: Final = work
+        self._lane_router: Final = lane_router
+        self._time: Final = time
+        self._caches: Final = caches
+        self.offered: list[Candidate] = []
+        self._calls: list[Call] = []
+        self.census: Census | None = None
+
+    def hold_back(self, pooled: Sequence[Pooled]) -> Sequence[Pooled]:
+        """The candidates for lane 1. If there are enough calls for sums, all skip it, or other shards would wait."""
+        offered = self._summable([each.candidate for each in pooled]) if self._calls_min else []
+        if not offered or len(offered) < self._calls_min:
+            return pooled
+        self.offered, held = offered, {each.transaction.hash for each in offered}
+        for candidate in offered:
+            self._work.defer(candidate)
+        self._work.probation.tried.update(held)
+        return [each for each in pooled if each.hash not in held]
+
+    def take_census(self) -> None:
+        """Count what lane 1 has left."""
+        work, router = self._work, self._lane_router
+        if not (self._calls_min and (work.deferred or work.draft.entries)):
+            return
+        self.offered = self.offered or self._summable([*chain(*work.deferred.values())])
+        homes, demands = self._form_groups(), Counter[tuple[int, int]]()
+        for call in self._calls:
+            demands[call.tip_class, max(NO_GROUP, call.group)] += call.gas
+        counts = Counter([call.transaction.sender for call in self._calls])
+        reserved, ticket_senders = Counter[ShardId](), set()
+        for sender, queue in work.deferred.items():
+            for each in queue[counts.get(sender, 0) :]:
+                if router.is_transfer(each):
+                    reserved[router.shard_id] += each.transaction.gas_limit
+                else:
+                    reserved[router.destination_of(each)] += each.transaction.gas_limit
+                    ticket_senders.add(sender)
+        # The last call must find room for its gas limit, whatever it uses.
+        unused = median_low([it.transaction.gas_limit - it.gas for it in self._calls] or [0])
+        room = max(0, int(PLANNED_SHARE * work.draft.gas_left) - unused)
+        self.census = Census(
+            min(room, self._caches.leg_gas or room),
+            len(self._calls),
+            tuple([(*kind, gas) for kind, gas in demands.items()]),
+            homes,
+            dict(reserved),
+            len(counts),
+            len(ticket_senders),
+        )
+
+    def deal(self, plan: LegPlan) -> dict[ShardId, list[Call]]:
+        """The calls for each leg that the plan names. A sender's calls go to ascending legs."""
+        grouped, free = Counter(plan.grouped_gas), Counter(plan.free_gas)
+        dealt = {leg: list[Call]() for leg in plan.legs if leg in grouped or leg in free}
+        open_legs, left_out = [leg for leg in reversed(plan.legs) if leg in free], set()
+        for call in self._calls:
+            if call.group > NO_GROUP:
+                leg, left = plan.places[call.group], grouped
+            else:
+                leg, left = open_legs[-1] if open_legs else plan.legs[0], free
+            if left[leg] <= 0 or call.transaction.sender in left_out:
+                left_out.add(call.transaction.sender)
+                continue
+            dealt[leg].append(call)
+            left[leg] -= call.gas
+            if left is free and left[leg] <= 0:
+                open_legs.pop()
+        for leg, calls in dealt.items():
+            self._caches.dealt.put_all({call.transaction.hash: ShardKey(leg) for call in calls})
+        return dealt
+
+    def settle(self, outcomes: Iterable[tuple[Call, tuple[Fate, int]]]) -> None:
+        """Take the outcomes of all dealt calls. Only transactions for tickets or lane 3 stay deferred."""
+        gases = defaultdict[Pattern | None, list[int]](list)
+        for call, (fate, gas) in outcomes:
+            call.fate = fate
+            if gas:
+                gases[call.pattern].append(gas)
+        for pattern, some in gases.items():
+            self._work.tickets.endings[TicketEnding.EXECUTED] += len(some)
+            if pattern is not None:
+                pattern.gas = (pattern.gas + sum(some)) // (1 + len(some))
+        deferred, stopped = self._work.deferred, dict[Recipient, Call]()
+        for call in self._calls:
+            sender = call.transaction.sender
+            if call.fate is Fate.EXECUTED:
+                del deferred[sender][0]
+            elif stopped.setdefault(sender, call).fate is Fate.LATER:
+                deferred[sender].clear()
+        self._work.deferred = {sender: queue for sender, queue in deferred.items() if queue}
+        if failed := [call for call in stopped.values() if call.fate >= Fate.UNSETTLED]:
+            self._fall_back(failed)
+
+    def _fall_back(self, failed: Sequence[Call]) -> None:
+        """Spare the next epochs the senders and functions that have mostly failed. Each sender has one vote."""
+        fallbacks, deferred = self._caches.fallbacks, self._work.deferred
+        executed = [call.transaction for call in self._calls if call.fate is Fate.EXECUTED]
+        successes = Counter([*map(function_of, executed), *[each.sender for each in executed]])
+        failures = Counter([function_of(call.transaction) for call in failed])
+        before = fallbacks.copy()
+        for call in failed:
+            if call.group == UNKNOWN_GROUP and call.pattern and call.pattern.anchor_names:
+                continue  # the next epoch knows its group
+            function, sender = function_of(call.transaction), call.transaction.sender
+            is_common = failures[function] > 1 + successes[function] // 4
+            name = function if is_common else sender
+            if is_common or len(deferred[sender]) > successes[sender]:
+                fallbacks[name] = Fate.BARRED if name in before else call.fate
+
+    # --- the census
+
+    def _summable(self, candidates: Sequence[Candidate]) -> list[Candidate]:
+        """Each sender's first calls that sums can take, and the payments between them."""
+        last = {it.transaction.sender: it.transaction.nonce for it in candidates if it.runs_code}
+        found, size, suspects = [], 0, self._work.probation.weights
+        for each in candidates if last else ():
+            call = each.transaction
+            if call.nonce > last.get(call.sender, -1):
+                continue
+            size += len(call.raw)
+            if (
+                call.to is None
+                or call.from_key is not None
+                or call.authorizations
+                or each.stage
+                or each.is_pinned
+                or call.hash in suspects
+                or size > FRAME_BYTES_MAX // 4
+                or (call.access_list and requested_key(call) is not None)
+                or self._fallback(call) is Fate.BARRED
+                or self._time.puts_off(kind_of(call))
+                or not self._lane_router.can_serve(each)
+            ):
+                del last[call.sender]
+            else:
+                found.append(each)
+        return found
+
+    def _fallback(self, call: Transaction) -> Fate | None:
+        fallbacks = self._caches.fallbacks
+        return (
+            fallbacks.get(call.sender) or fallbacks.get(function_of(call)) if fallbacks else None
+        )
+
+    def _form_groups(self) -> dict[int, ShardId]:
+        """Make the calls. Returns the homes of their groups."""
+        base_fee, match = self._work.draft.context.base_fee, self._caches.predictor.match
+        by_sender = defaultdict[Recipient, list[tuple[Call, Sequence[bytes]]]](list)
+        counts = Counter[bytes]()
+        for candidate in self.offered:
+            transaction, anchors = candidate.transaction, list[bytes]()
+            (pattern, is_own), earlier = match(transaction), by_sender[transaction.sender]
+            tip = min(transaction.max_priority_fee_per_gas, transaction.max_fee_per_gas - base_fee)
+            tip_class = (
+                min(_class_of(tip), earlier[-1][0].tip_class) if earlier else _class_of(tip)
+            )
+            gas = min(pattern.gas, transaction.gas_limit) if pattern else transaction.gas_limit
+            call = Call(
+                transaction, gas, tip_class, NO_GROUP if is_own else UNKNOWN_GROUP, pattern
+            )
+            if transaction.to and self._fallback(transaction):
+                anchors = [transaction.to]
+            elif pattern and is_own and pattern.anchor_names:
+                anchors = pattern.anchors(transaction)
+            for anchor in anchors:
+                counts[anchor] += 1
+            earlier.append((call, anchors))
+            self._calls.append(call)
+        usual = Counter(map(self._lane_router.destination_of, self.offered)).most_common(1)
+        homes = {group: home for home, _ in usual for group in (NO_GROUP, SEVERAL_GROUPS)}
+        table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
+        count = self._lane_router.shard_count
+        for anchor in counts:
+            # Contracts that live at their addresses' homes share a group only with their neighbours.
+            group = anchor[RECIPIENT_BYTES - 1] % count + count * (
+                crc32(anchor) % GROUPS_PER_SHARD
+            )
+            groups[anchor], homes[group] = (
+                group,
+                ShardId(table.place(anchor[:RECIPIENT_BYTES])[1] % count),
+            )
+        for calls in by_sender.values() if counts else ():
+            _join_groups(calls, groups, counts)
+        return {it: homes[it] for it in {max(NO_GROUP, call.group) for call in self._calls}}
+
+
+def _join_groups(
+    calls: Sequence[tuple[Call, Sequence[bytes]]],
+    groups: Mapping[bytes, int],
+    counts: Mapping[bytes, int],
+) -> None:
+    """Give one sender's calls the group of its first anchor, and SEVERAL_GROUPS from its second one on."""
+    anchors = [anchor for _, some in calls for anchor in some]
+    if len(anchors) > 1:  # an anchor of a single call, such as a sold item, isn't worth that
+        anchors = [anchor for anchor in anchors if counts[anchor] > 1]
+    if anchors:
+        group = groups[anchors[0]]
+        for call, some in calls:
+            if len(anchors) > 1 and any(counts[it] > 1 and groups[it] != group for it in some):
+                group = SEVERAL_GROUPS
+            call.group = group
+
+
+def _class_of(tip: int) -> int:
+    """A number that grows with the first five bits of a tip. Tips that differ by a tenth have different classes."""
+    shift = max(0, tip.bit_length() - 5)
+    return (shift << 4) + (tip >> shift)

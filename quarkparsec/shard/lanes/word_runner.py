@@ -1,0 +1,70 @@
+"""Runs a call on a table of words (`state.word_table`), and says what it has read and added."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from msgspec import Struct
+
+from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.errors import ExecutionFault, Rejected
+from quarkparsec.runners import dispatch
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.outcome import Done
+from quarkparsec.runners.trial import FIRST_TRIAL, Trial
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.state.missing import KeysNeeded
+from quarkparsec.state.word_table import EXISTS, MASKS, NONCE, WordJournal, WordTable
+from quarkparsec.types import RECIPIENT_BYTES, WORD_MAX
+
+
+class WordRun(Struct, gc=False):
+    """One run of a call. Any run on the same `seen` words gives the same, if the sender has the nonce and can pay."""
+
+    done: Done | None
+    """None if the run hasn't come to its end."""
+    seen: dict[bytes, int]
+    added: dict[bytes, int]
+    is_barred: bool
+
+
+class WordRunner:
+    """The runs of one block on one table."""
+
+    def __init__(self, table: WordTable, block: BlockContext) -> None:
+        self.table: Final = table
+        self.journal: Final = WordJournal(table)
+        self._block: Final = block
+        # The history contract isn't stored, and the check of a transaction reads roles under other keys.
+        table.barred.update([HISTORY_ADDRESS, *ROLE_CONTRACTS])
+
+    def run(self, call: Transaction, trial: Trial = FIRST_TRIAL) -> WordRun:
+        """Run a call, and leave its additions in the table."""
+        table, journal, block = self.table, self.journal, self._block
+        words, read, added = table.words, table.read, {}
+        read.clear()
+        table.entries.clear()
+        journal.overwritten.clear()
+        journal.begin_transaction(journal.frame_key)
+        try:
+            terms = dispatch.terms_on(journal, call, block)
+            read.discard(call.sender)
+            done = dispatch.the_evm()(journal, call, block, terms, trial)
+        except (Rejected, KeysNeeded, ExecutionFault):
+            return WordRun(None, {}, {}, is_barred=True)
+        for key, old in journal.overwritten.items():
+            if (new := words[key]) != old:
+                added[key] = (new - old) & WORD_MAX
+            elif not old and not table.look_up(holder := table.place(key)[0]):
+                # Writing a zero creates and deletes a missing part or row, and that would end the leg.
+                read.add(holder + EXISTS)
+                table.word(holder + EXISTS)
+        read |= journal.accessed
+        seen = {key: words[key] for key in read if key in words} | journal.overwritten
+        for recipient in journal.touched:
+            entry, mask = table.entries[recipient], MASKS[RECIPIENT_BYTES]
+            new = (entry.nonce * NONCE + entry.balance) & mask
+            added[recipient], words[recipient] = (new - words[recipient]) & mask, new
+        is_barred = not table.barred.isdisjoint(read)
+        return WordRun(done if isinstance(done, Done) else None, seen, added, is_barred)

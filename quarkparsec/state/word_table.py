@@ -1,0 +1,233 @@
+"""The whole cluster's state as one table of numbers, on which calls run without changing any shard.
+
+    key                  its word
+    recipient            nonce × 2^256 + balance
+    recipient ‖ slot     the word in the slot, also of a spread contract
+    recipient ‖ EXISTS   0. The owner refuses this key unless the account exists
+
+A word that the table lacks is *guessed*, and so is whether an account of another shard has code. The table's user
+must have the owners confirm both. A run that would change more than these words is *barred*.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Final, NoReturn
+
+from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
+from quarkparsec.state.account import Spread
+from quarkparsec.state.entry import Entry
+from quarkparsec.state.journal import Journal
+from quarkparsec.state.missing import KeysNeeded, Missing, StaleCopies, is_variable
+from quarkparsec.state.readers.shard import ShardReader
+from quarkparsec.state.spreading import part_of
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    SLOT_BYTES,
+    WORD_MAX,
+    Address,
+    Hash32,
+    Recipient,
+    ShardKey,
+    Slot,
+    home_key,
+)
+
+NONCE: Final = WORD_MAX + 1
+"""What the next nonce adds to an account's word."""
+
+EXISTS: Final = b"?"
+SLOT_KEY_BYTES: Final = RECIPIENT_BYTES + SLOT_BYTES
+
+MASKS: Final = {
+    RECIPIENT_BYTES: NONCE * 2**64 - 1,
+    RECIPIENT_BYTES + 1: 0,
+    SLOT_KEY_BYTES: WORD_MAX,
+}
+"""The largest word, by the length of its key. Sums wrap around there."""
+
+KEYS_MAX: Final = 100_000
+"""The keys of a table. With their words, they fill less than a third of a frame."""
+
+_NO_KEY: Final = b""
+
+
+class WordTable:
+    """The words, and the reader of a `WordJournal`."""
+
+    def __init__(
+        self, shard: ShardReader, stale: StaleCopies, recent: Mapping[bytes, int]
+    ) -> None:
+        """`recent`: the best guesses for words of other shards."""
+        self.shard: Final = shard
+        self.stale: Final = stale
+        self._recent: Final = recent
+        self.first: Final[dict[bytes, int]] = {}
+        """The words before the first call."""
+        self.words: Final[dict[bytes, int]] = {}
+        self.guessed: Final[set[bytes]] = set()
+        self.unseen_word = 0
+        """The guess for an entry of a mapping that this shard has never seen."""
+        self.barred: Final[set[bytes]] = {_NO_KEY}
+        self.contracts: Final[dict[bytes, Entry | None]] = {}
+        """Code hash, key and spread of the accounts with code; None for the others."""
+        self.at_hand: Final[set[bytes]] = set()
+        """The contracts whose code this shard can run without a loan."""
+        self.codes: Final[dict[Hash32, bytes]] = {EMPTY_HASH: b""}
+        self.wanted_codes: Final[set[Recipient]] = set()
+        self.read: Final[set[bytes]] = set()
+        """The keys that the running call has read, apart from those that the interpreter had cached."""
+        self.entries: Final[dict[Recipient, Entry]] = {}
+        self.named: Final[dict[Recipient, ShardKey]] = {}
+        self.spread_slots: Final[dict[bytes, Recipient]] = {}
+        self.missing: Final = Missing()
+
+    def fork(self, words: Mapping[bytes, int]) -> WordTable:
+        """Another table that begins with these words."""
+        other = WordTable(self.shard, self.stale, self.words)
+        other.words.update(words)
+        other.codes.update(self.codes)
+        other.contracts.update({it: self.contracts[it] for it in words if it in self.contracts})
+        return other
+
+    def word(self, key: bytes) -> int:
+        """The present word of a key, or a guess."""
+        word = self.words.get(key)
+        if word is None:
+            self.guessed.add(key)
+            word = self.first[key] = self.words[key] = self._guess(key)
+        return word
+
+    def look_up(self, recipient: Recipient) -> Entry | None:
+        """What is known or guessed about the code of an account."""
+        if recipient not in self.contracts:
+            found = self.shard.contract(recipient)
+            if found is None or not found.has_code:
+                account = self.stale.contract(recipient)
+                found = None if account is None else Entry(recipient, account, account.shard_key)
+            elif recipient not in self.barred and self.shard.code(found):
+                self.at_hand.add(recipient)
+            self.contracts[recipient] = found
+        return self.contracts[recipient]
+
+    def place(self, key: bytes) -> tuple[Recipient, ShardKey]:
+        """The account that has a key's word, and where that probably lives."""
+        holder = Recipient(key[:RECIPIENT_BYTES])
+        if contract := self.contracts.get(holder) or self.look_up(holder):
+            if contract.spread is not Spread.STORAGE or len(key) < SLOT_KEY_BYTES:
+                return holder, contract.shard_key
+            holder = part_of(holder, key[RECIPIENT_BYTES:])
+        return holder, home_key(holder)
+
+    def known_code(self, contract: Entry) -> bytes | None:
+        """A contract's code, unless that has yet to come from another shard."""
+        code_hash = contract.code_hash
+        if code_hash not in self.codes:
+            code = self.shard.code(contract)
+            if code or keccak(code := self.stale.code(contract.recipient)) == code_hash:
+                self.codes[code_hash] = code
+        return self.codes.get(code_hash)
+
+    def bar(self, *_: object) -> NoReturn:
+        """End the running call, which sums can't express."""
+        self.read.add(_NO_KEY)
+        raise KeysNeeded
+
+    def _guess(self, key: bytes) -> int:
+        (holder, shard_key), slot = self.place(key), Slot(key[RECIPIENT_BYTES:])
+        if slot == EXISTS:
+            return 0
+        if self.shard.owns(shard_key):
+            row = self.shard.row(holder)
+            return self.shard.word(row, slot) if slot else row.nonce * NONCE + row.balance
+        word = self._recent.get(key)
+        if word is None and (word := self.stale.seen_word(holder + slot)) is None:
+            return self.unseen_word if slot and not is_variable(slot) else 0
+        return word
+
+    # --- what the journal asks (`readers.protocols`)
+
+    def begin(self, named: Iterable[Address] = ()) -> bool:
+        return False
+
+    def find(self, recipient: Recipient) -> Entry:
+        self.read.add(recipient)
+        word, contract = self.word(recipient), self.look_up(recipient)
+        entry = self.entries[recipient] = Entry(recipient, None, home_key(recipient))
+        entry.nonce, entry.balance, entry.exists = (
+            word >> 256,
+            word & WORD_MAX,
+            bool(word or contract),
+        )
+        if contract is not None:
+            entry.code_hash = contract.code_hash
+        return entry
+
+    def contract(self, recipient: Recipient) -> Entry:
+        contract = self.contracts.get(recipient) or self.look_up(recipient)
+        if recipient not in self.at_hand:
+            self.read.add(recipient)
+            self.word(recipient)
+        return contract or self.entries.get(recipient) or self.find(recipient)
+
+    def code(self, contract: Entry) -> bytes:
+        code = self.codes.get(contract.code_hash) or self.known_code(contract)
+        if code is None:
+            self.wanted_codes.add(contract.recipient)
+            raise KeysNeeded
+        return code
+
+    def share_home(self, one: Recipient, other: Recipient) -> bool:
+        return not (home_key(one) - home_key(other)) % self.shard.shard_count
+
+    # Only explicit keys, creations and earlier revisions of the rules lead to these.
+    has_word = is_stand_in = is_vacant = hidden_by = holder = load_word = bar
+
+
+class WordJournal(Journal):
+    """A journal on a table of words."""
+
+    def __init__(self, table: WordTable) -> None:
+        super().__init__(table, table)
+        self.table: Final = table
+        self.overwritten: Final[dict[bytes, int]] = {}
+        """The words before the running call, for the slots that it has written."""
+
+    def add(self, amounts: Mapping[bytes, int], sign: int = 1) -> None:
+        """Add to words between two calls, or subtract."""
+        words, self.version = self.table.words, object()
+        for key, amount in amounts.items():
+            words[key] = (words[key] + sign * amount) & MASKS[len(key)]
+
+    def entry(self, recipient: Recipient) -> Entry:
+        self.table.read.add(recipient)
+        return self.entries.get(recipient) or self.table.find(recipient)
+
+    def add_balance(self, recipient: Recipient, amount: int) -> None:
+        """A refund doesn't count as reading the sender's balance. A wrong promise may make a balance overflow."""
+        self.set_balance(recipient, (self._written(recipient).balance + amount) & WORD_MAX)
+
+    def storage(self, recipient: Recipient, slot: Slot) -> int:
+        table, key = self.table, recipient + slot
+        table.read.add(key)
+        word = table.words.get(key)
+        return table.word(key) if word is None else word
+
+    def spread_word(self, contract: Recipient, slot: Slot) -> int:
+        return self.storage(part_of(contract, slot), slot)
+
+    def set_storage(self, recipient: Recipient, slot: Slot, value: int) -> None:
+        words, key, old = self.table.words, recipient + slot, self.storage(recipient, slot)
+        self.originals.setdefault(key, old)
+        self.overwritten.setdefault(key, old)
+        self.undo.append((words, key, old))
+        words[key], self.version = value, object()
+
+    def is_free(self, recipient: Recipient) -> bool:
+        self.table.bar()
+
+    def spread_creations(self, user: Recipient, *, is_on: bool) -> None:
+        self.table.bar()
+
+    def _delete(self, entry: Entry) -> None:
+        self.table.bar()
