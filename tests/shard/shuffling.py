@@ -67,7 +67,7 @@ class Shuffling:
         message = _decode(encoded)
         self.delivered.append(message)
         self.now_ms += self._delay_ms
-        self._step(lanes, message.shard_id, [(message.source, item) for item in message.items])
+        self._step(lanes, message.shard_id, message.heard())
 
     def _let_time_pass(self, lanes: Mapping[ShardId, Lane]) -> None:
         wakes = {shard_id: lane.wake_ms for shard_id, lane in lanes.items()}
@@ -88,4 +88,4 @@ class Shuffling:
     def _sent(self, lane: Lane, source: ShardId, outgoing: Outgoing) -> bytes:
         destination, item = outgoing
         assert destination != source, "a shard says nothing to itself over the network"
-        return _encode(LaneMessages(source, destination, ROUND, lane.number, (item,)))
+        return _encode(LaneMessages.of(source, destination, ROUND, lane.number, (item,)))

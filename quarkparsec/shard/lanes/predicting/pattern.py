@@ -48,11 +48,11 @@ class Use(NamedTuple):
 class Pattern:
     """What the calls of one function use."""
 
-    def __init__(self, formulas: Formulas, uses: list[Use], callees: list[int], gas: int) -> None:
+    def __init__(self, formulas: Formulas, uses: list[Use], callees: list[int]) -> None:
         self.formulas: Final = formulas
         self.callees: Final = callees
         """The contracts whose code the calls need."""
-        self.gas = gas
+        self.gas = 0
         """What such a call has lately used, on average."""
         offsets = {formulas.offset_of(each) for each in callees}
         self.named: Final = sorted([each for each in offsets if each is not None])
@@ -61,15 +61,19 @@ class Pattern:
         self._samples = 1
         self._adopt(uses)
 
-    def promise(self, call: Transaction, table: WordTable) -> dict[bytes, int]:
-        """What a call adds to each key, as far as the keys follow from the call alone."""
-        values, promised = self.formulas.values(call), dict[bytes, int]()
-        for number in self._direct_callees:
-            if (callee := Recipient(values[number])) not in table.at_hand:
-                table.look_up(callee)
+    def promise(self, call: Transaction, table: WordTable, *, reads: bool) -> dict[bytes, int]:
+        """What a call adds to each key. Keys that follow from stored words are only among them if this `reads`."""
+        values, promised = (
+            self.formulas.values(call, lambda key, _: table.word(key)),
+            dict[bytes, int](),
+        )
+        callees, uses = (self.callees, self.uses) if reads else self._direct
+        for number in callees:
+            if (callee := values[number]) not in table.at_hand:
+                table.look_up(Recipient(callee))
                 if callee not in table.at_hand:
                     promised[callee] = 0
-        for account, slot, amount, _ in self._direct:
+        for account, slot, amount, _ in uses:
             key = values[account] + values[slot]
             promised[key] = promised.get(key, 0) + (amount.of(call) if amount else 0)
         return promised
@@ -89,16 +93,21 @@ class Pattern:
             (values[it] for slot, it in holders.items() if key.endswith(values[slot])), b""
         )
 
-    def fits(self, call: Transaction, run: WordRun) -> bool:
-        """Whether the pattern has all keys of a run, and no anchor that the run hasn't used."""
-        values = self.formulas.values(call, lambda key, _: run.seen.get(key, 0))
-        keys = {use.key(values): use.is_anchor for use in self.uses}
-        others = run.seen.keys() - keys - {call.sender, *[values[it] for it in self.callees]}
-        return not others and all(key in run.seen for key in keys if keys[key])
+    def errors(self, samples: Sequence[Sample]) -> int:
+        """How many keys of these runs the pattern lacks, and how many of its anchors they haven't used."""
+        count = 0
+        for call, run in samples:
+            values = self.formulas.values(call, run.seen.get)
+            keys = {use.key(values): use.is_anchor for use in self.uses}
+            count += len(
+                run.seen.keys() - keys - {call.sender, *[values[it] for it in self.callees]}
+            )
+            count += sum([keys[key] for key in keys.keys() - run.seen])
+        return count
 
     def check(self, samples: Sequence[Sample]) -> None:
         """Keep the keys that a third of these runs confirm, and the amounts that most of them do."""
-        if len(samples := samples[-SAMPLES_MAX:]) <= self._samples:
+        if len(samples) <= self._samples:
             return
         self._samples, kept = len(samples), []
         runs = [(call, run, self.formulas.values(call, run.seen.get)) for call, run in samples]
@@ -115,8 +124,9 @@ class Pattern:
 
     def _adopt(self, uses: list[Use]) -> None:
         formulas, self.uses = self.formulas, uses
-        self._direct = [use for use in uses if not formulas.reads_storage(use.account, use.slot)]
-        self._direct_callees = [it for it in self.callees if not formulas.reads_storage(it)]
+        direct = [use for use in uses if not formulas.reads_storage(use.account, use.slot)]
+        self._direct = [each for each in self.callees if not formulas.reads_storage(each)], direct
+        self.reads_storage = len(direct) < len(uses)
         # Calls that agree in more arguments share an anchor with fewer, too. So that one stands for both.
         names: dict[frozenset[int], list[int]] = {}
         anchors = [(formulas.inputs(it.account, it.slot), it) for it in uses if it.is_anchor]

@@ -7,6 +7,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
@@ -67,15 +68,20 @@ class Predictor:
         self._misses.put(name, count := (self._misses.get(name) or 0) + 1)
         return count.bit_count() == 1
 
-    def learn(self, sample: Sample, study: Study) -> None:
-        """Give calls like this one a pattern that fits its run: a known one, or else a new one."""
-        call, function = sample[0], function_of(sample[0])
+    def learn(
+        self, samples: Sequence[Sample], study: Study, *, lacks_anchor: bool = False
+    ) -> None:
+        """Give calls like these the pattern that fits their runs best: a known one, or else a new one."""
+        call, function = samples[0][0], function_of(samples[0][0])
         variants = self._variants.get(layout_of(call)) or []
-        pattern = next((each for each in variants if each.fits(*sample)), None)
-        if pattern is None:
+        errors = {it: it.errors(samples) for it in filter(None, [self.match(call)[0], *variants])}
+        if lacks_anchor or all(errors.values()):
             self._studies += 1
-            pattern = study.pattern()
-            self._variants.put(layout_of(call), [pattern, *variants][:VARIANTS_MAX])
+            (new := study.pattern()).check(samples)
+            new.gas = max([run.done.gas_used for _, run in samples if run.done])
+            errors[new] = new.errors(samples)
+        pattern = min(errors, key=lambda it: (lacks_anchor and not it.anchor_names, errors[it]))
+        self._variants.put(layout_of(call), [*dict.fromkeys([pattern, *variants])][:VARIANTS_MAX])
         general = self._patterns.get(function)
         # A function may have several paths, and only some may show its anchors.
         if general is None or pattern.anchor_names or not general.anchor_names:
@@ -94,7 +100,7 @@ class Predictor:
             study = Study(call, table, block)
             _, run = sample = study.sample()
             if run.done is not None and run.done.status and not run.is_barred:
-                self.learn(sample, study)
+                self.learn([sample], study)
 
     def needs(self, call: Transaction, table: WordTable) -> list[Need]:
         """What a call will probably borrow if it runs here under a ticket. The table's counters go on."""

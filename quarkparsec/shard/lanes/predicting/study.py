@@ -76,8 +76,7 @@ class Study:
             ):
                 use = use._replace(is_anchor=self._is_anchor(key, run, amount.factor))
             uses.append(use)
-        gas = run.done.gas_used if run.done else call.gas_limit
-        return Pattern(formulas, uses, [*map(finder.account, callees)], gas)
+        return Pattern(formulas, uses, [*map(finder.account, callees)])
 
     def _is_anchor(self, key: bytes, run: WordRun, amount: int) -> bool:
         other = self._run({key: _CALLS_BEFORE * amount})

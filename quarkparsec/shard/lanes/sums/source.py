@@ -16,7 +16,7 @@ from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.limits import FRAME_BYTES_MAX
-from quarkparsec.shard.candidate import Candidate, kind_of
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
@@ -115,7 +115,9 @@ class Source:
                 continue
             dealt[leg].append(call)
             left[leg] -= call.gas
-            if left is free and left[leg] <= 0:
+            # Rounding up by a heavy call would overfill the leg, and break the nonces in all later ones.
+            if left is free and left[leg] < (call.gas if call.gas >= HEAVY_GAS_MIN else 1):
+                del free[leg]
                 open_legs.pop()
         for leg, calls in dealt.items():
             self._caches.dealt.put_all({call.transaction.hash: ShardKey(leg) for call in calls})
@@ -210,7 +212,9 @@ class Source:
             call = Call(
                 transaction, gas, tip_class, NO_GROUP if is_own else UNKNOWN_GROUP, pattern
             )
-            if transaction.to and self._fallback(transaction):
+            if transaction.sender in self._caches.fallbacks:
+                call.group = SEVERAL_GROUPS
+            elif transaction.to and self._fallback(transaction):
                 anchors = [transaction.to]
             elif pattern and is_own and pattern.anchor_names:
                 anchors = pattern.anchors(transaction)
