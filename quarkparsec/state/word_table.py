@@ -142,7 +142,9 @@ class WordTable:
             return self.shard.word(row, slot) if slot else row.nonce * NONCE + row.balance
         word = self._recent.get(key)
         if word is None and (word := self.stale.seen_word(holder + slot)) is None:
-            return self.unseen_word if slot and not is_variable(slot) else 0
+            if not slot:
+                return account.balance if (account := self.stale.contract(holder)) else 0
+            return 0 if is_variable(slot) else self.unseen_word
         return word
 
     # --- what the journal asks (`readers.protocols`)

@@ -59,6 +59,8 @@ class Pattern:
         """Where the data names contracts. Two tokens may keep their balances in different slots."""
         self._studied: Final = uses
         self._samples = 1
+        self.reads_storage = False
+        """Whether runs have mostly needed a key that follows from a stored word, and zero was no good guess."""
         self._adopt(uses)
 
     def promise(self, call: Transaction, table: WordTable, *, reads: bool) -> dict[bytes, int]:
@@ -94,29 +96,34 @@ class Pattern:
         )
 
     def errors(self, samples: Sequence[Sample]) -> int:
-        """How many keys of these runs the pattern lacks, and how many of its anchors they haven't used."""
+        """How many keys and writes of these runs the pattern lacks, and how many anchors it has in vain."""
         count = 0
         for call, run in samples:
             values = self.formulas.values(call, run.seen.get)
-            keys = {use.key(values): use.is_anchor for use in self.uses}
+            keys = {use.key(values): use for use in self.uses}
             count += len(
                 run.seen.keys() - keys - {call.sender, *[values[it] for it in self.callees]}
             )
-            count += sum([keys[key] for key in keys.keys() - run.seen])
+            count += sum([keys[key].is_anchor for key in keys.keys() - run.seen])
+            count += sum([not keys[key].amount for key in keys if run.added.get(key)])
         return count
 
     def check(self, samples: Sequence[Sample]) -> None:
         """Keep the keys that a third of these runs confirm, and the amounts that most of them do."""
         if len(samples) <= self._samples:
             return
-        self._samples, kept = len(samples), []
+        self._samples, self.reads_storage, kept = len(samples), False, []
         runs = [(call, run, self.formulas.values(call, run.seen.get)) for call, run in samples]
         for use in self._studied:
-            used = right = 0
+            used = right = filled = 0
             for call, run, values in runs:
                 used += (key := use.key(values)) in run.seen
+                filled += bool(run.seen.get(key))
                 if use.amount:
                     right += use.amount.of(call) & MASKS[len(key)] == run.added.get(key)
+            self.reads_storage |= 3 * filled > 2 * len(runs) and self.formulas.reads_storage(
+                use.account, use.slot
+            )
             if 3 * used >= len(runs):
                 is_wrong = use.amount and 2 * right <= len(runs)
                 kept.append(use._replace(amount=Amount(0)) if is_wrong else use)
@@ -126,7 +133,6 @@ class Pattern:
         formulas, self.uses = self.formulas, uses
         direct = [use for use in uses if not formulas.reads_storage(use.account, use.slot)]
         self._direct = [each for each in self.callees if not formulas.reads_storage(each)], direct
-        self.reads_storage = len(direct) < len(uses)
         # Calls that agree in more arguments share an anchor with fewer, too. So that one stands for both.
         names: dict[frozenset[int], list[int]] = {}
         anchors = [(formulas.inputs(it.account, it.slot), it) for it in uses if it.is_anchor]

@@ -87,7 +87,9 @@ class Study:
         # A counter may reach its limit, and may choose other slots, as long as the same is written there.
         has_succeeded = other.done is not None and other.done.status
         written = {added for added in before.values() if abs(added - run.seen[key]) > abs(amount)}
-        return bool(has_succeeded) and not (written <= {*after.values()} and key in after)
+        return bool(has_succeeded) and not (
+            written <= {*after.values()} and after.get(key) == before[key]
+        )
 
     def _run(
         self, altered: Mapping[bytes, int], hashed: dict[int, bytes] | None = None

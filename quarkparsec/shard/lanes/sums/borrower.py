@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import insort
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from operator import attrgetter
@@ -104,7 +105,7 @@ class Borrower:
         state.end_leg(with_codes, refers_to_all=True)
         state.borrowed.release()
         leg = ExecutionLeg(position, standing.ticket, tuple(borrowed), standing.size)
-        self._draft.ticket_legs.append(leg)
+        insort(self._draft.ticket_legs, leg, key=attrgetter("position"))
 
     def _find(self, key: bytes) -> ShardId:
         """The probable owner of a new key."""
