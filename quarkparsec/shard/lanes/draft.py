@@ -30,10 +30,10 @@ from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, RowCredit
 
 
 class Extent(NamedTuple):
-    """How much of a draft is written. Entries and legs are only appended, so everything within an extent is final."""
+    """How much of a draft is written. Entries and execution legs are only appended, so an extent is final."""
 
     entries: int
-    ticket_legs: int
+    execution_legs: int
     transfers: int
 
 
@@ -76,12 +76,14 @@ class BlockDraft:
     @property
     def extent(self) -> Extent:
         """The present extent."""
-        return Extent(len(self.entries), len(self.ticket_legs), self.transfer_count)
+        return Extent(len(self.entries), len(self._executed()), self.transfer_count)
+
+    def _executed(self) -> list[ExecutionLeg]:
+        return [leg for leg in self.ticket_legs.copy() if isinstance(leg, ExecutionLeg)]
 
     def serial_order(self, extent: Extent) -> SerialOrder:
         """The order of the transactions within `extent`."""
-        legs = self.ticket_legs[: extent.ticket_legs]
-        executed = tuple([leg for leg in legs if isinstance(leg, ExecutionLeg)])
+        executed = tuple(self._executed()[: extent.execution_legs])
         return SerialOrder(Epoch(self.context.number), extent.entries, executed, extent.transfers)
 
     @property

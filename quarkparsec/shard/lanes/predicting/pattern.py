@@ -8,8 +8,9 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.prediction import Formulas, Values
 from quarkparsec.shard.lanes.word_runner import WordRun
+from quarkparsec.state.missing import is_variable
 from quarkparsec.state.word_table import MASKS, WordTable
-from quarkparsec.types import SLOT_BYTES, Recipient
+from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Recipient, Slot
 
 SAMPLES_MAX: Final = 16
 """The runs against which a pattern is checked. They show what was chance in the studied call."""
@@ -124,7 +125,15 @@ class Pattern:
             self.reads_storage |= 3 * filled > 2 * len(runs) and self.formulas.reads_storage(
                 use.account, use.slot
             )
-            if 3 * used >= len(runs):
+            # Only a block's first call may need a variable, and asking for one costs next to nothing.
+            is_cheap = (
+                key[RECIPIENT_BYTES:]
+                and is_variable(Slot(key[RECIPIENT_BYTES:]))
+                and not self.formulas.is_constant(use.account)
+            )
+            if 3 * used < len(runs) and is_cheap:
+                kept.append(Use(use.account, use.slot, use.amount and Amount(0)))
+            elif 3 * used >= len(runs):
                 is_wrong = use.amount and 2 * right <= len(runs)
                 kept.append(use._replace(amount=Amount(0)) if is_wrong else use)
         self._adopt(kept)

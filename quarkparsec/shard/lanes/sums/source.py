@@ -138,7 +138,9 @@ class Source:
         for call in self._calls:
             sender = call.transaction.sender
             if call.fate is Fate.EXECUTED:
-                del deferred[sender][0]
+                del deferred[sender][
+                    :1
+                ]  # an authorization may have used the nonce of an earlier call
             elif stopped.setdefault(sender, call).fate is Fate.LATER:
                 deferred[sender].clear()
         self._work.deferred = {sender: queue for sender, queue in deferred.items() if queue}
