@@ -37,6 +37,7 @@ class Study:
         # In the next block the call is the first, and so also does what happens once a block, as interest does.
         later = block._replace(number=block.number + 1, timestamp=block.timestamp + 1)
         self._runner: Final = WordRunner(table, later)
+        self.faults: Final = self._runner.journal.faults
         cost = call.gas_limit * call.max_fee_per_gas + call.value
         table.words[call.sender] = call.nonce * NONCE + cost
 

@@ -16,7 +16,7 @@ from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.limits import FRAME_BYTES_MAX
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate, kind_of
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES, Candidate, Finding, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
@@ -104,6 +104,8 @@ class Source:
         """The calls for each leg that the plan names. A sender's calls go to ascending legs."""
         grouped, free = Counter(plan.grouped_gas), Counter(plan.free_gas)
         dealt = {leg: list[Call]() for leg in plan.legs if leg in grouped or leg in free}
+        # No other leg relies on the last one's promise, so that may fill its block.
+        grouped[plan.legs[-1]] = int(grouped[plan.legs[-1]] / PLANNED_SHARE)
         open_legs, left_out = [leg for leg in reversed(plan.legs) if leg in free], set()
         for call in self._calls:
             if call.group > NO_GROUP:
@@ -158,6 +160,14 @@ class Source:
             if call.group == UNKNOWN_GROUP and call.pattern and call.pattern.anchor_names:
                 continue  # the next epoch knows its group
             function, sender = function_of(call.transaction), call.transaction.sender
+            if call.transaction.gas_limit >= HEAVY_GAS_MIN and call.fate is Fate.UNSETTLED:
+                ranked = (
+                    deferred[sender][0]
+                    .counted(misses=REPEATED_MISSES)
+                    .after(Finding.KEEPS_MISSING)
+                )
+                self._work.learn(ranked)
+                deferred[sender][0] = ranked
             is_common = failures[function] > 1 + successes[function] // 4
             name = function if is_common else sender
             if is_common or len(deferred[sender]) > successes[sender]:
