@@ -1,7 +1,7 @@
 """Several shards in one thread. They run whole rounds of lanes on real states, then build and replay the blocks.
 
 The test plays the master: it opens lanes, sets fees and commits. After each round, every block is replayed from its
-encoding, and the money of all shards is added up.
+encoding, and the money of all shards is added up. After sums, loans and legs are also checked as by a follower.
 """
 
 from __future__ import annotations
@@ -14,17 +14,19 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.creation import PLACEMENT, create2_address, create_address
-from quarkparsec.chain.legs import ExecutionLeg, WriteSet
+from quarkparsec.chain.legs import Credit, ExecutionLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt
-from quarkparsec.chain.transaction import Transaction
+from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.interfaces.effects import STOPPED
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.building import BuiltBlock, build_block, with_findings
-from quarkparsec.shard.blocks.replay import replay
+from quarkparsec.shard.blocks.replay import Watch, replay
 from quarkparsec.shard.candidate import Candidate, Invalid, Stage
+from quarkparsec.shard.checks.legs import LegAgreement
+from quarkparsec.shard.checks.loans import Loans
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
@@ -56,7 +58,9 @@ from quarkparsec.types import (
     home_key,
     shard_of,
 )
+from quarkparsec.wire.census import LegPlan
 from quarkparsec.wire.epoch import Tickets
+from tests.serializability.violation import Violation
 from tests.shard.shuffling import ROUND, Lane, Shuffling
 from tests.simulation.wallet import CHAIN_ID, Wallet, wallets
 
@@ -196,6 +200,7 @@ class Neighbours:
         self.any_key = any_key
         self.everywhere = frozenset({DEPLOYER} if deployer else ())
         self.epoch = 0
+        self.plans: Mapping[ShardId, LegPlan] = {}
         self.wanting_turns: list[ShardId] = []
         self.caches = {shard_id: LaneCaches() for shard_id in SHARDS}
         entries: dict[ShardId, dict[Recipient, GenesisEntry]] = {shard: {} for shard in SHARDS}
@@ -361,7 +366,11 @@ class Neighbours:
             fees = Wei(tips if shard_id == home else 0)
             block = build_block(self.states[shard_id], work.draft, fees, self.opening())
             built[shard_id] = with_findings(block, work)
-            self.check_replay(shard_id, built[shard_id])
+        if self.plans:
+            self._follow(built)
+        else:
+            for shard_id, each in built.items():
+                self.check_replay(shard_id, each)
         for shard_id, each in built.items():
             self.stores[shard_id].write(each.state.batch, sync=False)
             self.states[shard_id].commit(each.state)
@@ -376,10 +385,20 @@ class Neighbours:
             network,
         )
 
-    def check_replay(self, shard_id: ShardId, built: BuiltBlock) -> None:
+    def _follow(self, built: Mapping[ShardId, BuiltBlock]) -> None:
+        legs = {shard_id: each.block.legs for shard_id, each in built.items()}
+        loans = Loans(legs, SHARD_COUNT)
+        for shard_id, each in built.items():
+            self.check_replay(shard_id, each, loans.of_shard(shard_id, _refuse).watch)
+        sent = {shard_id: _transfers(each.block) for shard_id, each in built.items()}
+        LegAgreement(legs, sent, SHARD_COUNT).check(_refuse)
+
+    def check_replay(
+        self, shard_id: ShardId, built: BuiltBlock, watch: Watch | None = None
+    ) -> None:
         """The block's encoding gives the same block, receipts and writes."""
         block = ShardBlock.decode(built.block.encode())
-        again = replay(self.states[shard_id], block, self.opening())
+        again = replay(self.states[shard_id], block, self.opening(), watch)
         assert again.block == built.block
         assert again.receipts == built.receipts
         assert again.summary == built.summary
@@ -403,6 +422,19 @@ class Neighbours:
             everywhere=self.everywhere,
             spread_contracts=True,
         )
+
+
+def _refuse(reason: str) -> None:
+    raise Violation(f"a follower refuses the block: {reason}")
+
+
+def _transfers(block: ShardBlock) -> list[Credit]:
+    sent = []
+    for entry in block.entries[block.in_shard_count + block.legs.call_count :]:
+        payment = decode_transaction(entry.raw, entry.sender)
+        assert payment.to is not None
+        sent.append(Credit(payment.to, entry.frame_key, Wei(payment.value)))
+    return sent
 
 
 def _put(

@@ -1,0 +1,1 @@
+"""Calls between shards that run by sums."""

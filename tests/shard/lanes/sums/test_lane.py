@@ -1,0 +1,220 @@
+"""What runs by sums, and what takes a ticket. `Town` compares each round with a follower and a plain EVM."""
+
+from itertools import permutations, product
+from random import Random
+
+import pytest
+
+from quarkparsec.chain.permissions import Permissions
+from quarkparsec.shard.lanes.sums import borrower, leg
+from quarkparsec.state.history_contract import HISTORY_ADDRESS
+from quarkparsec.state.spreading import SENDER_LIST, SPREAD_ADDRESS, SWITCH_ON, part_of
+from quarkparsec.types import WORD_MAX
+from tests.shard.lanes.sums import dapps
+from tests.shard.lanes.sums.dapps import (
+    AWAY_ROBOT,
+    DELEGATING,
+    GOLD,
+    MERCHANT,
+    NOBODY,
+    ROBOT,
+    SPREAD_ROBOT,
+    TWIN_ROBOT,
+    USERS,
+    WHALE,
+    Do,
+    robot,
+    transfer,
+)
+from tests.shard.lanes.sums.town import Town, legs_at
+from tests.shard.neighbours import COINBASE, ETHER, SHARDS, home_of
+from tests.shard.shuffling import Shuffling
+from tests.simulation.contracts import CHILD, words
+from tests.simulation.tokens import order
+
+ANN, BOB, CAT, DAN = FOUR = [USERS[each][0] for each in SHARDS]
+PAYMENT = transfer(MERCHANT, 5)
+COUNT = (Do.ADD, 0, 1), (Do.LOAD, 0)
+NEW_PART = part_of(SPREAD_ROBOT, words(7))
+
+EVERY_LEG = pytest.mark.parametrize("place", SHARDS)
+
+
+def spread(*steps):
+    return robot(*steps, at=SPREAD_ROBOT)
+
+
+BARRED = {
+    "a creation": robot((Do.CREATE,)),
+    "a creation in a frame that fails": robot((Do.CALL, TWIN_ROBOT), (Do.CREATE,), (Do.REVERT,)),
+    "a deletion": robot((Do.PAY, MERCHANT, 100), (Do.BEQUEATH, NOBODY)),
+    "an empty account": robot((Do.PAY, dapps.EMPTY, 0)),
+    "a contract without code": robot((Do.PAY, dapps.NO_CODE, 1)),
+    "a word set and cleared in a missing part": spread((Do.STORE, 7, 1), (Do.STORE, 7, 0)),
+    "a missing part as an account": spread((Do.STORE, 7, 1), (Do.PAY, NEW_PART, 1)),
+    "the history contract": robot((Do.CALL, HISTORY_ADDRESS)),
+    "a contract of roles": (SENDER_LIST, order("setNone(address)", DAN.recipient)),
+    "the switch for spreading": (SPREAD_ADDRESS, SWITCH_ON),
+    "a transaction that creates": (None, CHILD),
+}
+
+SUMMED = {
+    "a contract away from its home": robot(*COUNT, (Do.PAY, NOBODY, 1), at=AWAY_ROBOT),
+    "two contracts with one code": robot((Do.CALL, TWIN_ROBOT, 1), *COUNT),
+    "borrowed code": spread((Do.BORROW, AWAY_ROBOT), *COUNT),
+    "contracts that don't run": robot((Do.BALANCE, GOLD), (Do.CODE_HASH, SPREAD_ROBOT)),
+    "a code that is only measured": robot((Do.CODE_SIZE, SPREAD_ROBOT)),
+    "a delegation": robot(*COUNT, at=DELEGATING.recipient),
+    "a delegation in an inner frame": spread((Do.CALL, DELEGATING.recipient, 1), *COUNT),
+    "the coinbase": robot((Do.CALL, COINBASE), (Do.LOAD, 1)),
+    "a precompile": robot((Do.PAY, 4, 0), (Do.PAY, 2, 1)),
+    "a frame that fails": robot((Do.CALL, AWAY_ROBOT, 1), *COUNT, (Do.REVERT,)),
+    "a payment of nothing to nobody": robot((Do.PAY, NOBODY, 0), (Do.CODE_HASH, NOBODY)),
+    "a new account": robot((Do.CODE_HASH, NOBODY), (Do.PAY, NOBODY, 1)),
+    "a bequest": robot((Do.BEQUEATH, ANN.recipient)),
+    "the senders' balances": robot(*[(Do.BALANCE, each.recipient) for each in (ANN, BOB)]),
+    "a word that wraps around": robot((Do.ADD, 1, WORD_MAX), (Do.LOAD, 1)),
+    "a word set and cleared in a contract": robot((Do.STORE, 7, 1), (Do.STORE, 7, 0)),
+    "a word set and cleared in a part": spread((Do.STORE, 1, 5), (Do.STORE, 1, 0)),
+}
+
+
+@EVERY_LEG
+@pytest.mark.parametrize("name", BARRED)
+def test_what_sums_cant_express_takes_a_ticket(name, place):
+    wishes = (ANN, PAYMENT), (BOB, BARRED[name]), (BOB, PAYMENT), (CAT, PAYMENT)
+    played = Town(history_since=1).play(*wishes, plan=legs_at(0, place, place))
+    assert played.ways in ("stts", "st-s")
+    assert played.settled.done(played.calls[1]).receipt.status
+
+
+@pytest.mark.parametrize("legs", [SHARDS, (0,), (3, 3, 2, 2)], ids=str)
+@pytest.mark.parametrize("name", SUMMED)
+def test_anything_else_runs_by_sums(name, legs):
+    played = Town().play(*[(each, SUMMED[name]) for each in FOUR], plan=legs_at(*legs))
+    assert (played.ways, played.statuses) == ("ssss", [1] * 4)
+
+
+@pytest.mark.parametrize("legs", [*product(range(3), repeat=2)], ids=str)
+def test_a_word_that_one_call_sets_and_another_clears_runs_by_sums(legs):
+    town, steps = Town(), [(Do.ADD, 7, 1), (Do.ADD, 7, WORD_MAX), (Do.LOAD, 7)]
+    wishes = zip((ANN, BOB, CAT), map(spread, steps), strict=True)
+    assert town.play(*wishes, plan=legs_at(*legs, 3)).ways == "sss"
+    assert town.account(NEW_PART, home_of(NEW_PART)) is None
+
+
+def test_a_call_with_too_many_keys_takes_a_ticket(monkeypatch):
+    monkeypatch.setattr(leg, "KEYS_MAX", 20)
+    wide = robot(*[(Do.LOAD, slot) for slot in range(30)])
+    assert Town().play((ANN, wide), (CAT, PAYMENT)).ways == "ts"
+
+
+def test_a_call_with_too_much_code_takes_a_ticket(monkeypatch):
+    monkeypatch.setattr(borrower, "FETCHED_CODE_BYTES_MAX", len(dapps.ROBOT_CODE) - 1)
+    assert Town().play((DAN, robot(*COUNT)), (CAT, PAYMENT)).ways == "ts"
+
+
+@pytest.mark.parametrize("step", [(Do.BALANCE, CAT.recipient), (Do.CALL, AWAY_ROBOT)])
+def test_a_shard_that_is_down_holds_up_only_the_calls_that_need_it(step):
+    town = Town()
+    calls = town.signed((ANN, robot(*COUNT, step)), (BOB, robot(*COUNT)), (DAN, robot(*COUNT)))
+    assert town.play_signed(calls, present=(0, 1, 3)).ways == "-ss"
+    assert town.play_signed(calls[:1]).statuses == [1]
+
+
+def test_a_credit_for_a_shard_that_is_down_waits():
+    town = Town()
+    town.play(*[(each, (GOLD, order("mint(uint256)", 9))) for each in (ANN, BOB)])
+    calls = [(GOLD, order("transfer(address,uint256)", it.recipient, 1)) for it in (DAN, CAT)]
+    assert town.play((ANN, calls[0]), (BOB, calls[1]), present=(0, 1, 2)).ways == "-s"
+
+
+@EVERY_LEG
+def test_rows_and_credits_of_lua_run_by_sums(place):
+    town = Town()
+    for data in (
+        order("mint(uint256)", 100),
+        order("transfer(address,uint256)", BOB.recipient, 30),
+        order("collect(address[],uint256)", 64, 70, 1, BOB.recipient),
+    ):
+        played = town.play(*[(each, (GOLD, data)) for each in FOUR], plan=legs_at(place, 1))
+        assert (played.ways, played.statuses) == ("ssss", [1] * 4)
+
+
+@EVERY_LEG
+def test_a_changed_delegation_counts_at_once(place):
+    town, own = Town(), robot(*COUNT, at=DELEGATING.recipient)
+    for delegate in (AWAY_ROBOT, bytes(20), ROBOT):
+        assert town.play((ANN, own), (DELEGATING, own), plan=legs_at(place)).ways == "ss"
+        permission = DELEGATING.authorize(delegate, town.nonce(DELEGATING.recipient))
+        change = BOB, PAYMENT, {"authorizations": (permission,)}
+        assert town.play(change, (ANN, own), plan=legs_at(place)).ways == "ts"
+
+
+def test_an_authorization_in_lane_1_may_take_the_nonce_of_an_offered_call():
+    change = USERS[1][1], PAYMENT, {"authorizations": (BOB.authorize(ROBOT, 0),)}
+    assert Town().play(change, (BOB, PAYMENT), (BOB, PAYMENT)).ways == "t-s"
+
+
+@EVERY_LEG
+def test_only_senders_with_roles_run(place):
+    town = Town(permissions=Permissions(sender_roles=True))
+    revoke = BOB, (SENDER_LIST, order("setNone(address)", DELEGATING.recipient))
+    wishes = (DELEGATING, PAYMENT), (ANN, robot(*COUNT, at=DELEGATING.recipient))
+    assert town.play(*wishes, (WHALE, PAYMENT), revoke, plan=legs_at(place)).ways == "ss-t"
+    assert town.play(*wishes, plan=legs_at(place)).ways == "-s"
+    assert town.slot(DELEGATING.recipient, 0) == 1
+
+
+def test_a_code_is_borrowed_once():
+    town = Town()
+    for expected in ({SPREAD_ROBOT, AWAY_ROBOT}, set()):
+        played = town.play((ANN, spread((Do.CALL, AWAY_ROBOT), *COUNT)))
+        assert played.ways == "s"
+        assert {it.recipient for it in played.settled.calls[0].borrowed if it.code} == expected
+
+
+def test_a_word_in_an_access_list_is_confirmed_like_any_other():
+    listing = {"listed": (ROBOT, AWAY_ROBOT, NOBODY), "slots": (words(1), words(9))}
+    reader = robot((Do.LOAD, 1))
+    wishes = (ANN, robot((Do.FOLLOW, 5, 1), (Do.ADD, 1, 1))), (DAN, reader), (DAN, reader, listing)
+    assert Town().play(*wishes).ways == "sss"
+
+
+@pytest.mark.parametrize("legs", [*permutations((0, 1, 3))], ids=str)
+def test_a_huge_balance_is_spent_once_and_only_after_it_has_arrived(legs):
+    huge = {"value": 2**255 - ETHER}
+    gift = WHALE, robot((Do.PAY, ANN.recipient, huge["value"])), huge
+    wishes = gift, gift, (ANN, robot(), huge), (BOB, robot((Do.BALANCE, ROBOT)))
+    played = Town().play(*wishes, plan=legs_at(*SHARDS, order=legs))
+    assert played.ways == ("s-ss" if legs.index(3) < legs.index(0) else "s-ts")
+
+
+def test_owners_join_when_a_leg_needs_them():
+    call = robot((Do.CALL, AWAY_ROBOT), *COUNT)
+    played = Town().play((ANN, call), plan=legs_at(0, is_sparse=True))
+    assert played.ways == "s"
+    assert {it for each in played.promises for it in each.standing.new_owners} == {1, 2, 3}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mishap", ["lost", "repeated in the end"])
+def test_no_single_message_decides_a_block(mishap, monkeypatch):
+    def play():
+        wishes = (ANN, dapps.swap(5)), (BOB, dapps.swap(7))
+        return Town().play(*wishes, plan=legs_at(1, 0, is_sparse=True), random=Random(1))
+
+    def step(network, lanes, shard_id, items):
+        if items and len(network.delivered) == number:
+            held.append((lanes, shard_id, items))
+            items = [] if mishap == "lost" else items
+        usual_step(network, lanes, shard_id, items)
+        if held and all(each.has_ended for each in lanes.values()):
+            usual_step(network, *held.pop())
+
+    usual, usual_step, held = play(), Shuffling._step, []
+    monkeypatch.setattr(Shuffling, "_step", step)
+    assert usual.ways == "ss"
+    for number in range(1, 1 + len(usual.settled.network.delivered)):
+        blocks = map(play().settled.block, SHARDS)
+        assert [*blocks] == [*map(usual.settled.block, SHARDS)], f"message {number}"

@@ -1,0 +1,110 @@
+"""Where the master's plan lets calls run, how often they run, and that each gets into a block."""
+
+from functools import partial
+
+import pytest
+
+from quarkparsec.root.load.leg_plan import plan_legs
+from quarkparsec.shard.lanes.caches import FALLBACK_EPOCHS
+from quarkparsec.shard.lanes.sums.lane import EXCHANGES_MAX
+from tests.shard.lanes.sums import dapps
+from tests.shard.lanes.sums.dapps import MERCHANT, SPREAD_TOKEN, USERS, Do, chase, robot, transfer
+from tests.shard.lanes.sums.town import Town
+from tests.shard.neighbours import SHARDS
+
+CROWD = [each for some in USERS.values() for each in some[:3]]
+LONER = USERS[0][3]
+LIGHT = {"gas_limit": 200_000}
+
+
+def crowd(call_of):
+    return [(each, call_of(2 + index), LIGHT) for index, each in enumerate(2 * CROWD)]
+
+
+PAYMENTS = crowd(partial(transfer, MERCHANT, token=SPREAD_TOKEN))
+
+
+@pytest.fixture
+def runs(runs, monkeypatch):
+    """Without those of the plain EVM."""
+    compare = Town._compare
+
+    def uncounted(*arguments):
+        before = runs.copy()
+        compare(*arguments)
+        runs.subtract(runs - before)
+
+    monkeypatch.setattr(Town, "_compare", uncounted)
+    return runs
+
+
+def practised(wishes, town=None):
+    """The fourth round with these calls."""
+    town = town or Town()
+    return [town.play(*wishes, plan=plan_legs) for _ in range(4)][-1]
+
+
+@pytest.mark.parametrize(
+    ("wishes", "legs"),
+    [
+        pytest.param(PAYMENTS, 4, id="a merchant"),
+        pytest.param(crowd(lambda _: dapps.mint()), 4, id="a counter"),
+        pytest.param(crowd(lambda size: dapps.swap(1_000 * size)), 1, id="a pool"),
+        pytest.param([(LONER, call, LIGHT) for _, call, _ in PAYMENTS[:18]], 4, id="one sender"),
+    ],
+)
+def test_known_calls_run_once_and_share_a_leg_only_for_an_anchor(wishes, legs, runs):
+    played = practised(wishes)
+    assert (set(played.ways), set(played.statuses)) == ({"s"}, {1})
+    assert len(set(played.shards)) == legs
+    assert {runs[each.hash] for each in played.calls} == {1}
+    assert played.exchanges <= 5
+
+
+def test_each_shard_has_the_first_leg_in_turn():
+    town, firsts = Town(), set()
+    for _ in SHARDS:
+        played = town.play(*PAYMENTS, plan=plan_legs)
+        firsts |= {it for it in SHARDS if played.settled.block(it).legs.calls[0].position == 1}
+    assert firsts == set(SHARDS)
+
+
+def test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs(runs):
+    town, exchanges = Town(), []
+    usual = practised(PAYMENTS, town).exchanges
+    for start in range(1, 400, 80):
+        if start > 300:
+            town.caches[0].begin_block(FALLBACK_EPOCHS)
+        played = town.play((LONER, chase(start, 40), LIGHT), *PAYMENTS)
+        assert played.ways[0] != "s"
+        assert set(played.ways[1:]) == {"s"}
+        assert {runs[each.hash] for each in played.calls[1:]} == {1}
+        assert runs[played.calls[0].hash] <= EXCHANGES_MAX + 5
+        exchanges.append(played.exchanges)
+    assert usual < exchanges[0] <= EXCHANGES_MAX
+    assert max(exchanges[2:4]) <= usual
+    assert exchanges[4] > usual, "it gets another chance"
+
+
+def test_the_highest_tips_get_the_room():
+    town = Town(gas_limit=400_000)
+    wishes = [(it, dapps.swap(9), LIGHT | {"tip": 2 + 7 * n}) for n, it in enumerate(CROWD)]
+    ways = practised(wishes, town).ways
+    assert ways == "".join(sorted(ways))
+    assert set(ways) == {"-", "s"}
+
+
+@pytest.mark.parametrize(
+    "wish",
+    [
+        pytest.param((chase(1, 40), LIGHT), id="unsettled"),
+        pytest.param((robot((Do.CREATE,)), LIGHT), id="barred"),
+        pytest.param((PAYMENTS[0][1], {"gas_limit": 400_000}), id="with a block's gas limit"),
+        pytest.param((dapps.swap(5), LIGHT), id="with an anchor"),
+    ],
+)
+def test_no_call_starves_while_the_legs_are_full(wish):
+    town, load = Town(gas_limit=400_000), 2 * crowd(lambda _: transfer(MERCHANT, 2, SPREAD_TOKEN))
+    assert {"s", "-"} <= set(practised(load, town).ways)
+    rounds = (town.play((LONER, *wish), *load, plan=plan_legs) for _ in range(8))
+    assert any(each.ways[0] != "-" for each in rounds)
