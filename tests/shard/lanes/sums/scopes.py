@@ -25,7 +25,7 @@ MENU = {
     "drain": robot((Do.PAY, _PAYEE, 60), (Do.BALANCE, _PAYEE), (Do.CODE_SIZE, dapps.NOBODY)),
 }
 """`spend` only succeeds after `pay`, and `drain` only once. The amounts of `swap` and the keys of `follow` depend on
-the earlier calls."""
+the earlier calls. A payment to oneself may write a zero to a missing part, which is barred."""
 
 CASES = [*product(product(MENU, repeat=3), product(range(3), repeat=3))]
 """What each sender calls, and in which leg."""

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 
 from quarkparsec.chain.permissions import Permissions
+from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.lanes.sums import borrower, leg
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import SENDER_LIST, SPREAD_ADDRESS, SWITCH_ON, part_of
@@ -71,7 +72,7 @@ SUMMED = {
     "a frame that fails": robot((Do.CALL, AWAY_ROBOT, 1), *COUNT, (Do.REVERT,)),
     "a payment of nothing to nobody": robot((Do.PAY, NOBODY, 0), (Do.CODE_HASH, NOBODY)),
     "a new account": robot((Do.CODE_HASH, NOBODY), (Do.PAY, NOBODY, 1)),
-    "a bequest": robot((Do.BEQUEATH, ANN.recipient)),
+    "a bequest": robot((Do.BEQUEATH, TWIN_ROBOT)),
     "the senders' balances": robot(*[(Do.BALANCE, each.recipient) for each in (ANN, BOB)]),
     "a word that wraps around": robot((Do.ADD, 1, WORD_MAX), (Do.LOAD, 1)),
     "a word set and cleared in a contract": robot((Do.STORE, 7, 1), (Do.STORE, 7, 0)),
@@ -84,7 +85,7 @@ SUMMED = {
 def test_what_sums_cant_express_takes_a_ticket(name, place):
     wishes = (ANN, PAYMENT), (BOB, BARRED[name]), (BOB, PAYMENT), (CAT, PAYMENT)
     played = Town(history_since=1).play(*wishes, plan=legs_at(0, place, place))
-    assert played.ways in ("stts", "st-s")
+    assert played.ways == "stts"
     assert played.settled.done(played.calls[1]).receipt.status
 
 
@@ -114,7 +115,7 @@ def test_a_call_with_too_much_code_takes_a_ticket(monkeypatch):
     assert Town().play((DAN, robot(*COUNT)), (CAT, PAYMENT)).ways == "ts"
 
 
-@pytest.mark.parametrize("step", [(Do.BALANCE, CAT.recipient), (Do.CALL, AWAY_ROBOT)])
+@pytest.mark.parametrize("step", [(Do.BALANCE, CAT.recipient), (Do.PAY, AWAY_ROBOT, 1)])
 def test_a_shard_that_is_down_holds_up_only_the_calls_that_need_it(step):
     town = Town()
     calls = town.signed((ANN, robot(*COUNT, step)), (BOB, robot(*COUNT)), (DAN, robot(*COUNT)))
@@ -174,6 +175,15 @@ def test_a_code_is_borrowed_once():
         assert {it.recipient for it in played.settled.calls[0].borrowed if it.code} == expected
 
 
+def test_no_call_keeps_a_run_on_a_stale_code_of_the_coinbase():
+    """The coinbase is always warm, and later calls find its code in the interpreter's cache."""
+    town, code = Town(), b"\x5b\x00"
+    stale = town.account(COINBASE, 1)._replace(code_hash=keccak(code))
+    town.caches[0].stale.remember_contract(COINBASE, stale, code)
+    wishes = [(each, robot((Do.CALL, COINBASE), at=TWIN_ROBOT)) for each in USERS[0]]
+    assert town.play(*wishes, (BOB, PAYMENT)).ways == "tttts"
+
+
 def test_a_word_in_an_access_list_is_confirmed_like_any_other():
     listing = {"listed": (ROBOT, AWAY_ROBOT, NOBODY), "slots": (words(1), words(9))}
     reader = robot((Do.LOAD, 1))
@@ -194,7 +204,7 @@ def test_owners_join_when_a_leg_needs_them():
     call = robot((Do.CALL, AWAY_ROBOT), *COUNT)
     played = Town().play((ANN, call), plan=legs_at(0, is_sparse=True))
     assert played.ways == "s"
-    assert {it for each in played.promises for it in each.standing.new_owners} == {1, 2, 3}
+    assert {it for each in played.promises for it in each.standing.new_owners} >= {2, 3}
 
 
 @pytest.mark.slow

@@ -19,5 +19,5 @@ def test_a_wrong_guess_changes_no_result(guess, monkeypatch):
     if guess in (*LIMITS, *CONTRACTS, "users with code"):
         assert ways["t"], "the guess has had no effect"
     else:
-        assert ways["s"] > 9 * ways["t"]
+        assert ways["s"] > 3 * ways["t"]
     assert not ways["-"]

@@ -4,13 +4,15 @@ from collections import Counter
 from functools import cache
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.interfaces.store import MemoryStore, prefix_stop
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.building import build_block
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.state.account import Spread
+from quarkparsec.state.account import Spread, is_portable
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
@@ -101,6 +103,13 @@ class Town(Neighbours):
 
     def context(self):
         return super().context()._replace(**self._rules)
+
+    def candidate(self, transaction, key=None):
+        """Portable code has its sender's key at once. A ticket would take a round to find that."""
+        usual, entry = super().candidate(transaction, key), ACCOUNTS.get(transaction.to)
+        if entry and (entry.spread or is_portable(entry.code)):
+            return replace(usual, frame_key=transaction.origin_key)
+        return usual
 
     def signed(self, *wishes):
         """A wish is a sender, (recipient, data), and perhaps further fields."""
