@@ -61,6 +61,8 @@ class WordRunner:
                 read.add(holder + EXISTS)
                 table.word(holder + EXISTS)
         read |= journal.accessed
+        if block.coinbase in read:  # always warm, so the next run could use its cached code unseen
+            journal.version = object()
         seen = {key: words[key] for key in read if key in words} | journal.overwritten
         for recipient in journal.touched:
             entry, mask = table.entries[recipient], MASKS[RECIPIENT_BYTES]
