@@ -18,6 +18,7 @@ from quarkparsec.chain.legs import Credit, ExecutionLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
+from quarkparsec.errors import InvalidBlock
 from quarkparsec.interfaces.effects import STOPPED
 from quarkparsec.interfaces.store import MemoryStore
 from quarkparsec.root.load.leg_plan import plan_legs
@@ -60,7 +61,6 @@ from quarkparsec.types import (
 )
 from quarkparsec.wire.census import LegPlan
 from quarkparsec.wire.epoch import Tickets
-from tests.serializability.violation import Violation
 from tests.shard.shuffling import ROUND, Lane, Shuffling
 from tests.simulation.wallet import CHAIN_ID, Wallet, wallets
 
@@ -425,7 +425,7 @@ class Neighbours:
 
 
 def _refuse(reason: str) -> None:
-    raise Violation(f"a follower refuses the block: {reason}")
+    raise InvalidBlock(f"a follower refuses the block: {reason}")
 
 
 def _transfers(block: ShardBlock) -> list[Credit]:

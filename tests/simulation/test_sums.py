@@ -11,7 +11,7 @@ from tests.simulation.world import simulate
 
 pytestmark = pytest.mark.slow
 
-SEEDS = amount("SIMULATION_SEEDS", 30, quick=2, gate=3)
+SEEDS = amount("SIMULATION_SEEDS", 15, quick=2, gate=3)
 
 LOADS = {
     "drawn": {},

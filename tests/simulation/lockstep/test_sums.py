@@ -96,6 +96,11 @@ def test_a_follower_agrees_after_kills_and_a_split(kind, victim):
         if splits:
             producer.split()
     assert [*map(str, producer.faults)] == ["killed"] * 2
+    check_chain(producer, follower, sent)
+
+
+def check_chain(producer, follower, sent):
+    """Each call is in one block, and a follower gets the same state."""
     numbers = range(1, producer.chain.head_number() + 1)
     included = [entry.raw for each in numbers for entry, _ in producer.results(each)]
     assert sorted(included) == sorted(each.transaction.raw for each in sent)
@@ -131,6 +136,7 @@ def test_a_dormant_owner_is_enlisted_late_and_the_others_sleep_on():
 def test_well_known_contracts_run_by_sums_unless_they_create():
     (producer, follower), call = clusters(), Clients().call
     calls = [call(user(each), TILL, words(2), 9) for each in range(4)]
-    scene = Scene(producer, follower, [*calls, call(user(0, 1), DEPLOYER, words(1) + CHILD)])
-    assert producer.summed == len(calls)
-    assert Court(scene).verdict(scene.block) == "harmless"
+    calls.append(call(user(0, 1), DEPLOYER, words(1) + CHILD))
+    producer.send(calls)
+    assert producer.summed == len(calls) - 1
+    check_chain(producer, follower, calls)

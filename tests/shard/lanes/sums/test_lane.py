@@ -7,10 +7,14 @@ import pytest
 
 from quarkparsec.chain.permissions import Permissions
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.shard.lanes.sums import borrower, leg
+from quarkparsec.errors import InvalidBlock
+from quarkparsec.shard.lanes.sums import borrower, lane, leg
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import SENDER_LIST, SPREAD_ADDRESS, SWITCH_ON, part_of
 from quarkparsec.types import WORD_MAX
+from quarkparsec.wire.sums import Promise
+from tests.plants import Symptom, expect
+from tests.shard import shuffling
 from tests.shard.lanes.sums import dapps
 from tests.shard.lanes.sums.dapps import (
     AWAY_ROBOT,
@@ -72,7 +76,7 @@ SUMMED = {
     "a frame that fails": robot((Do.CALL, AWAY_ROBOT, 1), *COUNT, (Do.REVERT,)),
     "a payment of nothing to nobody": robot((Do.PAY, NOBODY, 0), (Do.CODE_HASH, NOBODY)),
     "a new account": robot((Do.CODE_HASH, NOBODY), (Do.PAY, NOBODY, 1)),
-    "a bequest": robot((Do.BEQUEATH, TWIN_ROBOT)),
+    "a bequest to oneself": robot((Do.BEQUEATH, ROBOT)),
     "the senders' balances": robot(*[(Do.BALANCE, each.recipient) for each in (ANN, BOB)]),
     "a word that wraps around": robot((Do.ADD, 1, WORD_MAX), (Do.LOAD, 1)),
     "a word set and cleared in a contract": robot((Do.STORE, 7, 1), (Do.STORE, 7, 0)),
@@ -228,3 +232,28 @@ def test_no_single_message_decides_a_block(mishap, monkeypatch):
     for number in range(1, 1 + len(usual.settled.network.delivered)):
         blocks = map(play().settled.block, SHARDS)
         assert [*blocks] == [*map(usual.settled.block, SHARDS)], f"message {number}"
+
+
+def test_a_leg_that_forgets_a_cleared_word_is_found(monkeypatch):
+    monkeypatch.setattr(leg, "CLEARED", 0)
+    check = test_a_word_that_one_call_sets_and_another_clears_runs_by_sums
+    expect(
+        Symptom("a follower refuses", InvalidBlock), lambda place: check((place, place)), range(3)
+    )
+
+
+def test_an_owner_that_answers_only_once_is_found(monkeypatch):
+    def hear(self, source, item):
+        if not isinstance(item, Promise) or (self, source, item.exchange) not in heard:
+            usual(self, source, item)
+        if isinstance(item, Promise):
+            heard.add((self, source, item.exchange))
+
+    def play(seed):
+        Town().play((ANN, PAYMENT), random=Random(seed), lost=0.3)
+
+    usual, heard = lane.SumLane._hear, set()
+    monkeypatch.setattr(shuffling, "STEPS_MAX", 1_000)
+    play(0)
+    monkeypatch.setattr(lane.SumLane, "_hear", hear)
+    expect(Symptom("the lanes never end", AssertionError), play, range(5))

@@ -16,7 +16,9 @@ from tests.shard.neighbours import COINBASE, SHARDS
 from tests.simulation.contracts import words
 from tests.simulation.tokens import order
 
-SEEDS = amount("SIMULATION_SEEDS", 100, quick=2, gate=20)
+pytestmark = pytest.mark.slow
+
+SEEDS = amount("SIMULATION_SEEDS", 100, gate=20)
 
 SENDERS = [*[USERS[each][0] for each in SHARDS], USERS[0][1], DELEGATING, dapps.WHALE]
 PEOPLE = [each.recipient for each in SENDERS]
@@ -65,7 +67,9 @@ def draw_wish(random, town):
 def play(seed):
     random, town, ways = Random(seed), Town(), ""
     for _ in range(4):
-        wishes = [draw_wish(random, town) for _ in range(random.randint(4, 14))]
+        wishes = [draw_wish(random, town) for _ in range(random.randint(2, 12))]
+        # Equal calls find their words and codes in the interpreter's cache.
+        wishes += [(each, *wishes[0][1:]) for each in random.sample(SENDERS, 3)]
         legs, is_sparse = random.choices(SHARDS, k=4), random.random() < 0.5
         plan = legs_at(*legs, order=random.sample(SHARDS, 4), is_sparse=is_sparse)
         lost, repeated = random.choice([(0, 0), (0.2, 0.2)])

@@ -6,11 +6,18 @@ import pytest
 
 from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.shard.lanes.caches import FALLBACK_EPOCHS
+from quarkparsec.shard.lanes.sums import lane
 from quarkparsec.shard.lanes.sums.lane import EXCHANGES_MAX
+from quarkparsec.shard.lanes.sums.source import Source
+from quarkparsec.wire.sums import Fate
+from tests.plants import Symptom, expect
+from tests.serializability.violation import require
 from tests.shard.lanes.sums import dapps
 from tests.shard.lanes.sums.dapps import MERCHANT, SPREAD_TOKEN, USERS, Do, chase, robot, transfer
 from tests.shard.lanes.sums.town import Town
 from tests.shard.neighbours import SHARDS
+
+pytestmark = pytest.mark.slow
 
 CROWD = [each for some in USERS.values() for each in some[:3]]
 LONER = USERS[0][3]
@@ -76,13 +83,14 @@ def test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs(runs):
         if start > 300:
             town.caches[0].begin_block(FALLBACK_EPOCHS)
         played = town.play((LONER, chase(start, 40), LIGHT), *PAYMENTS)
+        require(played.exchanges <= EXCHANGES_MAX, "the exchanges go on")
         assert played.ways[0] != "s"
         assert set(played.ways[1:]) == {"s"}
         assert {runs[each.hash] for each in played.calls[1:]} == {1}
         assert runs[played.calls[0].hash] <= EXCHANGES_MAX + 5
         exchanges.append(played.exchanges)
-    assert usual < exchanges[0] <= EXCHANGES_MAX
-    assert max(exchanges[2:4]) <= usual
+    assert usual < exchanges[0]
+    require(max(exchanges[2:4]) <= usual, "one sender slows every epoch")
     assert exchanges[4] > usual, "it gets another chance"
 
 
@@ -107,4 +115,31 @@ def test_no_call_starves_while_the_legs_are_full(wish):
     town, load = Town(gas_limit=400_000), 2 * crowd(lambda _: transfer(MERCHANT, 2, SPREAD_TOKEN))
     assert {"s", "-"} <= set(practised(load, town).ways)
     rounds = (town.play((LONER, *wish), *load, plan=plan_legs) for _ in range(8))
-    assert any(each.ways[0] != "-" for each in rounds)
+    require(any(each.ways[0] != "-" for each in rounds), "a call starves")
+
+
+PLANTS = {
+    "exchanges without a limit": (
+        [(lane, "OPEN_EXCHANGES", 999), (lane, "EXCHANGES_MAX", 999)],
+        "the exchanges go on",
+    ),
+    "no fallback": ([(Source, "_fall_back", lambda *_: None)], "one sender slows every epoch"),
+}
+
+
+@pytest.mark.parametrize("bug", PLANTS)
+def test_a_planted_bug_lets_one_sender_hold_up_the_others(bug, runs, monkeypatch):
+    patches, words = PLANTS[bug]
+    for patch in patches:
+        monkeypatch.setattr(*patch)
+    check = test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs
+    expect(Symptom(words), lambda _: check(runs), [0])
+
+
+def test_a_source_that_takes_no_tickets_is_found(monkeypatch):
+    def settle(source, outcomes, usual=Source.settle):
+        usual(source, [(call, (min(fate, Fate.LATER), gas)) for call, (fate, gas) in outcomes])
+
+    monkeypatch.setattr(Source, "settle", settle)
+    check = test_no_call_starves_while_the_legs_are_full
+    expect(Symptom("a call starves"), lambda _: check((robot((Do.CREATE,)), LIGHT)), [0])

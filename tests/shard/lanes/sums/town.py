@@ -124,7 +124,7 @@ class Town(Neighbours):
         return self.play_signed(self.signed(*wishes), **options)
 
     def play_signed(self, calls, plan=AT_HOME, **options):
-        """Run a round. Raises Violation unless a follower and a plain EVM agree with it."""
+        """Run a round. Raises InvalidBlock if a follower refuses it, and Violation if a plain EVM differs."""
         settled = self.run(*calls, sums_from=1, plan=plan, **options)
         self._compare(settled)
         return Played(calls, settled)
