@@ -59,7 +59,7 @@ def test_no_leg_gets_more_than_its_room():
 
 
 def test_all_shards_get_plans_that_fit_together():
-    """Otherwise, a leg would wait for a deal or an answer that never comes."""
+    """No leg waits for a deal or an answer that never comes."""
     for census, present, plans in drawn():
         ((legs, owners),) = {(each.legs, each.owners) for each in plans.values()}
         assert {*census, *legs} == {*owners} == plans.keys() <= {*present}

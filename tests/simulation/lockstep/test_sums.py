@@ -31,7 +31,7 @@ class Producer(Cluster):
     """A cluster that can lose a process when a shard sends a certain kind of message."""
 
     doom = None
-    """That kind, and who is killed then."""
+    """A kind of message, and who is killed when it is sent."""
 
     def said(self, kind):
         return [it for each in self.sent for it in getattr(each, "sums", ()) if type(it) is kind]

@@ -38,7 +38,7 @@ class Do(IntEnum):
     CALL = auto()
     """Lets another robot do the rest."""
     BORROW = auto()
-    """Likewise, by DELEGATECALL."""
+    """Does the rest with another robot's code, by DELEGATECALL."""
     FOLLOW = auto()
     """Writes the slot whose number is in another one."""
     CREATE = auto()
