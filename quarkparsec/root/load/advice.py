@@ -173,8 +173,8 @@ class _Analysis:
         )
         if self._slave_count >= LENDER_SLAVES:
             return Limit.LENDER, f"More slaves would hardly help: {reason}"
-        on_four = "about 1.5 times one shard's rate on 4 slaves, and 2 to 3 times"
-        gain = on_four if self._slave_count < 4 else "2 to 3 times one shard's rate"
+        on_four = "about 2.5 times one shard's rate on 4 slaves, and 3 to 4 times"
+        gain = on_four if self._slave_count < 4 else "3 to 4 times one shard's rate"
         return (
             Limit.LENDER,
             f"More slaves{self._needs()} would help, up to {gain} near {LENDER_SLAVES}: {reason}",

@@ -42,6 +42,7 @@ class Predictor:
     def share_memory(self, sharers: int) -> None:
         """Limit the caches, because `sharers` shards share the process's memory."""
         self._patterns.share(NAMES_MAX, sharers)
+        self._variants.share(NAMES_MAX // VARIANTS_MAX, sharers)
         self._misses.share(NAMES_MAX, sharers)
 
     def begin_block(self) -> None:
@@ -102,9 +103,16 @@ class Predictor:
             if run.done is not None and run.done.status and not run.is_barred:
                 self.learn([sample], study)
 
+    def forget(self, call: Transaction) -> None:
+        """A call has used nothing that was borrowed for it. So the next one may take lane 1."""
+        for name in self.name_of(call), function_of(call):
+            self._patterns.pop(name)
+            self._misses.pop(name)
+
     def needs(self, call: Transaction, table: WordTable) -> list[Need]:
         """What a call will probably borrow if it runs here under a ticket. The table's counters go on."""
-        if (pattern := self.match(call)[0]) is None:
+        pattern, is_own = self.match(call)
+        if pattern is None:
             return []
 
         def read(key: bytes, step: int) -> int:
@@ -112,12 +120,14 @@ class Predictor:
             return word
 
         values, needs = pattern.formulas.values(call, read), []
-        for callee in [Recipient(values[each]) for each in pattern.callees]:
+        # The accounts that another contract always uses say nothing about this one.
+        is_alien = (lambda _: False) if is_own else pattern.formulas.is_constant
+        for callee in [Recipient(values[it]) for it in pattern.callees if not is_alien(it)]:
             contract, (_, key) = table.look_up(callee), table.place(callee)
             if callee not in table.at_hand:
                 has_code = contract is not None and table.shard.code(contract)
                 needs.append(Need(callee if has_code else code_key_of(callee), key))
-        for use in pattern.uses:
+        for use in [it for it in pattern.uses if not is_alien(it.account)]:
             holder, key = table.place(use.key(values))
             needs.append(Need(holder + values[use.slot], key, LockType(use.amount is not None)))
         return [need for need in needs if not table.shard.owns(need.shard_key)]

@@ -134,6 +134,8 @@ class Batcher:
         """The agent of the ticket under which nothing has been executed yet."""
         self._batch: Batch | None = None
         self._size = BATCH_MAX
+        self._has_guessed = False
+        """Whether the batch's predictions rest on stored words, such as a counter."""
         self._changed_paths: Final = Counter[Recipient | None]()
         """By contract, how many more calls have missed on a changed path than were executed."""
 
@@ -225,10 +227,12 @@ class Batcher:
                 shares[call.submission] -= task.submitted.gas_limit
         shard, context = self._draft.state.shard, self._draft.context
         table = WordTable(shard, self._caches.stale, {})
-        for transaction in [call.task.transaction for call in calls]:
-            wanted.suggest(self._caches.predictor.needs(transaction, table))
+        for task, _, _ in calls:
+            task.predicted = self._caches.predictor.needs(transaction := task.transaction, table)
+            wanted.suggest(task.predicted)
             if transaction.to is None or transaction.to in context.everywhere:
                 wanted.suggest(likely_lookups(shard, transaction, context))
+        self._has_guessed = bool(table.guessed)
         return calls, wanted
 
     def _run(self, batch: Batch, agent: Agent, wounds: list[Outgoing]) -> bool:
@@ -299,6 +303,13 @@ class Batcher:
         for copies in agent.copies.values():
             for copy in copies:
                 self._caches.stale.remember(copy)
+        # If the true words lead to other slots, a run would only find that out.
+        table = WordTable(self._draft.state.shard, self._caches.stale, {})
+        for task, _, sender in batch.calls if self._has_guessed else ():
+            needs = self._caches.predictor.needs(task.transaction, table)
+            if needs != task.predicted and not task.was_postponed:
+                task.was_postponed = True
+                batch.held_back.add(sender)
         batch.loan = Loan(agent.locks, agent.copies)
         return batch.loan
 
@@ -308,9 +319,8 @@ class Batcher:
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None
-        for writes in chain(
-            *batch.loan.writes.values()
-        ):  # the next predictions count on from there
+        # The next predictions count on from there.
+        for writes in chain(*batch.loan.writes.values()):
             for copy in writes.returned:
                 self._caches.stale.remember(copy)
         return agent.commit(now_ms, self._locks.position, batch.loan.writes)

@@ -217,9 +217,8 @@ class Decider:
             state, transaction, self._draft.context
         ):
             return Failed(_NOT_A_CALL % transaction.to_key, True)
-        if (
-            task.misses and task.kind is not Kind.IN_TURN
-        ):  # the stale copies now have what it has lacked
+        if task.misses and task.kind is not Kind.IN_TURN:
+            # The stale copies now have what it has lacked.
             table = WordTable(state.shard, self._caches.stale, {})
             self._caches.predictor.learn_before_run(transaction, table, self._draft.context)
         loan.begin(task.places)
@@ -299,6 +298,8 @@ class Decider:
         include_in_leg(self._draft, transaction, done)
         if task.kind is not Kind.PAYMENT:
             self._work.tallies.note(transaction, self._time.run_ms, was_hindered=task.has_missed)
+        if done.status and task.predicted and not (task.misses or loan.has_lent(task.predicted)):
+            self._caches.predictor.forget(transaction)
         loan.keep()
         task.is_executed = True
         return Decision.EXECUTED

@@ -131,6 +131,10 @@ class Loan:
         """The last transaction is in the block, so what it has taken belongs to the leg."""
         self._kept = len(self._taken)
 
+    def has_lent(self, needs: Iterable[Need]) -> bool:
+        """Whether the leg has taken any of these."""
+        return any(need.recipient in self._taken for need in needs)
+
     def used(
         self, accessed: Iterable[bytes], locks: Mapping[bytes, LockType] | None = None
     ) -> Needs:

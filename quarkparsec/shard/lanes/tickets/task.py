@@ -44,6 +44,9 @@ class Task:
         self.has_changed_path = False
         """Whether that run has come to none of the slots that the one before had lacked."""
         self.is_executed = False
+        self.predicted: list[Need] = []
+        """What its last batch has locked for it on a guess."""
+        self.was_postponed = False
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
 
