@@ -14,10 +14,10 @@ def calls(percent, pool=None, **more):
     return Tally(ROUTER, slot, 0, percent, 1_000 * percent, **more)
 
 
-def verdict(*tallies, shards=1, is_held=False, calls_leave=True):
+def verdict(*tallies, shards=1, calls_leave=True):
     minute = Period()
     for tally in tallies:
-        minute.count(0, tally, is_held=is_held)
+        minute.count(0, tally)
     return Backlog(0).why_undivided(minute, shards, calls_leave=calls_leave)
 
 
@@ -27,6 +27,16 @@ def test_many_pools_divide_until_the_hottest_would_fill_a_shard():
     assert "one after another" in verdict(*pools, shards=4)
 
 
+def test_calls_that_only_add_divide_whatever_they_share():
+    assert not verdict(calls(100, pool=1, is_sum=True))
+    assert not verdict(calls(100, is_lone=True, is_sum=True))
+
+
+def test_calls_that_mostly_run_again_do_not_divide():
+    assert not verdict(calls(100, hindered=40))
+    assert "predicted" in verdict(calls(100, hindered=60))
+
+
 def test_a_hot_pool_does_not_divide_even_if_most_blocks_have_only_one_of_its_senders():
     assert "one sender's calls" in verdict(calls(10, pool=1), calls(90, is_lone=True))
 
@@ -34,7 +44,6 @@ def test_a_hot_pool_does_not_divide_even_if_most_blocks_have_only_one_of_its_sen
 @pytest.mark.parametrize(
     ("options", "reason"),
     [
-        ({"is_held": True}, "predicted"),
         ({"calls_leave": False}, "rules"),
         ({"shards": 16}, "lends"),
     ],

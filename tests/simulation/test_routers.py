@@ -1,6 +1,6 @@
 """Calls through a router get the results of one plain chain wherever they run, despite crashes, lost messages and
-splits. The router is created during the run, and its callers change their targets, so many routes are wrong. The
-master's routes are random.
+splits. The router is created during the run, and its callers change their targets, so many predictions are wrong.
+The master's legs are random.
 
 QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 8.
 """
@@ -8,12 +8,12 @@ QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 8.
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.chain.creation import PLACEMENT, create_address
-from quarkparsec.root.load.balancer import Balancer
-from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.lanes.tallies import Tallies, changes_of
-from quarkparsec.wire.routing import Routes
+from quarkparsec.root import epoch_plan
+from quarkparsec.root.load import leg_plan
+from quarkparsec.shard.lanes.tallies import Tallies
 from tests.settings import amount
 from tests.simulation.contracts import ROUTER, labelled, words
 from tests.simulation.scenery import WALLETS_PER_SHARD, factory_of, ledger_of
@@ -48,34 +48,21 @@ def router_traffic(random, splits):
 
 
 @pytest.fixture
-def routed(monkeypatch):
-    """Gives each epoch random routes, with any slots that calls have changed. Collects the calls that take one."""
-    changed, targets, found = {}, {}, set()
-    note, take_route = Tallies.note, Candidate.routed
+def summed(monkeypatch):
+    """Gives each epoch random legs, however few its calls are. Counts the calls that these execute."""
+    found, note = set(), Tallies.note
 
-    def noting(tallies, call, *more, **named):
-        journal = tallies._journal
-        for key in changes_of(journal, call):
-            changed[journal.contracts.spread_slots.get(key, key[:20]) + key[20:]] = None
-        targets[call.to or b""] = None
-        note(tallies, call, *more, **named)
+    def plan(census, participants, present, rotation, calls_min):
+        random = Random(rotation)
+        legs = random.sample(sorted(present), random.randint(1, len(present)))
+        busy = {it: replace(each, calls=100 * each.calls) for it, each in census.items()}
+        return leg_plan.plan_legs(busy, participants, legs, rotation, calls_min)
 
-    def plan(_, now_ms, present, __):
-        random, shards = Random(now_ms), sorted(present)
-        some = random.sample([*changed][-30:], min(len(changed), random.choice((0, 2, 10))))
-        return Routes(
-            {each: random.choice(shards) for each in some if shards},
-            {each: random.random() < 0.7 for each in [*targets][-30:] if random.random() < 0.5},
-            tuple(each for each in shards if random.random() < 0.7),
-        )
-
-    def watching(candidate, *more):
-        found.add(candidate.transaction.hash)
-        return take_route(candidate, *more)
+    def noting(tallies, call, took_ms, summed=None, **named):
+        found.update([call.hash] if summed else [])
+        note(tallies, call, took_ms, summed, **named)
 
     def run(seed, traffic):
-        changed.clear()
-        targets.clear()
         try:
             World(seed, Machines(), None, traffic, may_change_rules=True).run()
         except Exception as error:
@@ -84,18 +71,17 @@ def routed(monkeypatch):
         return len(found)
 
     monkeypatch.setattr(Tallies, "note", noting)
-    monkeypatch.setattr(Balancer, "plan", plan)
-    monkeypatch.setattr(Candidate, "routed", watching)
+    monkeypatch.setattr(epoch_plan, "plan_legs", plan)
     return run
 
 
-def test_routes_change_no_result_of_calls_through_a_router(routed):
+def test_legs_change_no_result_of_calls_through_a_router(summed):
     seeds = range(amount("SIMULATION_SEEDS", 8, quick=3))
-    counts = [routed(seed, router_traffic(Random(seed), draw_splits(seed))) for seed in seeds]
-    assert counts[-1] > 10, "hardly a call has had a route"
+    counts = [summed(seed, router_traffic(Random(seed), draw_splits(seed))) for seed in seeds]
+    assert counts[-1] > 10, "hardly a call has run in a leg"
 
 
 @pytest.mark.slow
-def test_routes_change_no_result_of_any_traffic(routed):
-    counts = [routed(seed, None) for seed in range(amount("SIMULATION_SEEDS", 8))]
-    assert counts[-1] > 10, "hardly a call has had a route"
+def test_legs_change_no_result_of_any_traffic(summed):
+    counts = [summed(seed, None) for seed in range(amount("SIMULATION_SEEDS", 8))]
+    assert counts[-1] > 10, "hardly a call has run in a leg"

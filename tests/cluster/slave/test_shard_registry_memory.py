@@ -3,9 +3,10 @@
 from cluster.disk import leveldb
 from cluster.slave.process import Slave
 from quarkparsec.root.topology import first_topology
-from quarkparsec.shard.lanes.caches import ROUTED_MAX
+from quarkparsec.shard.lanes.caches import DEALT_MAX
 from quarkparsec.state.missing import STALE_WORDS_MAX
 from quarkparsec.structures.cache import SHARDS_AT_EASE
+from quarkparsec.wire.borrowing import EntryCopy
 from tests.cluster.one_loop import make_identity
 from tests.cluster.slave.first_slave import open_slave
 from tests.cluster.steady_loop import run_steadily
@@ -19,12 +20,12 @@ def test_twice_as_many_shards_each_remember_half_as_much_of_the_others(tmp_path)
         return caches
 
     caches = run_steadily(scene())
-    keys = [number.to_bytes(32) for number in range(STALE_WORDS_MAX)]
-    for key in keys[: ROUTED_MAX - 1]:
-        caches.routed.put(key, 1)
+    keys = [number.to_bytes(52) for number in range(STALE_WORDS_MAX)]
+    for key in keys[: DEALT_MAX - 1]:
+        caches.dealt.put(key, 1)
     for key in keys[: STALE_WORDS_MAX // 2]:
-        caches.stale.remember_word(key, b"\1")
-    assert len(caches.routed) == ROUTED_MAX // 2 - 1
+        caches.stale.remember(EntryCopy(key[:20], b"", slots=((key[20:], b"\1"),)))
+    assert len(caches.dealt) == DEALT_MAX // 2 - 1
     assert [caches.stale.seen_word(keys[at]) for at in (0, STALE_WORDS_MAX // 4)] == [None, 1]
 
 

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from quarkparsec.root.load.advice import slot_name
-from quarkparsec.root.load.balancer import Balancer
+from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.wire.load import Limit
 from quarkparsec.wire.routing import CoreUse
 from tests.root.load.scenes import COIN, COUNTER, POOL, TREASURY, Scene, calls
@@ -150,8 +150,8 @@ def test_pools_divide_until_each_has_a_slave():
 @pytest.mark.parametrize(
     ("slaves", "beginning"),
     [
-        (2, "More slaves would help, up to about 1.5 times one shard's rate on 4 slaves"),
-        (4, "More slaves would help, up to 2 to 3 times one shard's rate near 16"),
+        (2, "More slaves would help, up to about 2.5 times one shard's rate on 4 slaves"),
+        (4, "More slaves would help, up to 3 to 4 times one shard's rate near 16"),
         (16, "More slaves would hardly help"),
     ],
 )
@@ -188,10 +188,12 @@ def test_slaves_with_time_to_spare_come_before_new_ones():
     says(scene, Limit.PLACEMENT, WONT, "slave-2 runs far more")
 
 
-def test_nothing_helps_calls_that_are_held_at_home():
-    scene = Scene().run(3, {shard: [calls(0.15, hindered=True)] for shard in range(4)})
-    scene.run(25, {0: [calls(0.55)]})
-    says(scene, Limit.PREDICTION, WONT, f"0x{COIN.hex()} stay at home", "can't be predicted")
+def test_calls_that_only_add_to_a_shared_slot_divide():
+    paying = calls(0.5, slot=ENTRY, holder=TREASURY, is_sum=True)
+    scene = Scene(slaves=1).run(10, {0: [paying]})
+    says(scene, Limit.SLAVES, "More slaves, with more shards, would help")
+    assert scene.report().contracts[0].slot.holder == TREASURY
+    says(Scene().run(10, {shard: [paying] for shard in range(4)}), Limit.LENDER, "More slaves")
 
 
 def test_nothing_helps_spread_calls_that_run_twice():
@@ -217,9 +219,8 @@ def test_one_slow_epoch_is_no_burst():
 
 def test_a_slave_that_measures_nothing_is_named():
     scene = Scene(slaves=2)
-    scene.balancer = Balancer(0)
-    scene.minute = scene.balancer.minute
-    scene.balancer.cores.hear("slave-0", CoreUse(1, 4), scene.topology)
+    scene.minute = LastMinute(0)
+    scene.minute.cores.hear("slave-0", CoreUse(1, 4), scene.topology)
     says(scene.run(10, {}, payments=500), Limit.UNKNOWN, "This node can't say", "slave-1")
 
 

@@ -1,7 +1,7 @@
 """Contracts with mappings, counters and stored parties, and shards that call them."""
 
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.wire.routing import Routes
+from quarkparsec.shard.candidate import Candidate
 from tests.runners.assembler import assemble
 from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign
 from tests.simulation.contracts import labelled, words
@@ -25,8 +25,6 @@ CONTRACTS = {
 """COIN(payee) changes two balances. COLLECTION gives the next id an owner, and LIST appends two words to an array.
 DESK(id, party) books a trade, with the party packed into a word, and DESK(id) pays that party."""
 
-LEAVING = Routes(leaving=dict.fromkeys(CONTRACTS, True))
-
 
 def entry(contract, key):
     """The contract ‖ slot of a balance, or of an id's owner."""
@@ -43,9 +41,13 @@ class Ledgers(Neighbours):
         nonce = self.nonce(sender.recipient) + later
         return sign(sender, nonce, to, data=b"call" + words(*arguments), gas_limit=200_000)
 
-    def shards_of(self, *calls, routes=LEAVING, **terms):
-        """Run one round, and return the shards that have executed the calls."""
-        self.last = self.run(*calls, routes=routes, **terms)
+    def shards_of(self, *calls, place=None, **terms):
+        """Run one round, and return the shards that have executed the calls.
+
+        Their tickets are for the shard `place`, or else for their senders', as those of a spread contract are.
+        """
+        keys = [each.origin_key if place is None else place for each in calls]
+        self.last = self.run(*map(Candidate.pinned, map(self.candidate, calls), keys), **terms)
         assert all(self.last.done(each).receipt.status for each in calls)
         return [self.last.done(each).shard_id for each in calls]
 

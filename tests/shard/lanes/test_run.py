@@ -24,6 +24,7 @@ from quarkparsec.shard.lanes.run import (
     take_early,
     to_messages,
 )
+from quarkparsec.shard.lanes.sums.source import Source
 from quarkparsec.shard.lanes.tickets.lane import TicketLane
 from quarkparsec.shard.lanes.transfers import TransferLane
 from quarkparsec.shard.lanes.worklist import Worklist
@@ -63,15 +64,17 @@ def opened(*deferred: Candidate) -> OpenRound:
         work.defer(each)
     draft.tips = 77
     zero = Hash32(bytes(32))
+    router, time, caches = LaneRouter(HERE, 4, PRESENT), BlockTime(), LaneCaches()
     return OpenRound(
         ROUND,
         Opening(zero, zero, scene.block),
         work,
-        LaneRouter(HERE, 4, PRESENT),
+        router,
         CandidateOrder((), None),
+        Source(work, router, time, caches, 0),
         Tickets(1, 1, 100),
-        BlockTime(),
-        LaneCaches(),
+        time,
+        caches,
         no_slots,
         [],
         set(),

@@ -1,7 +1,7 @@
 """A block tells the master which slots its calls share, and where they have their home."""
 
 from quarkparsec.shard.lanes import tallies
-from quarkparsec.wire.routing import NO_ROUTES, OTHER_CONTRACTS
+from quarkparsec.wire.routing import OTHER_CONTRACTS
 from tests.shard.lanes.ledgers import COIN, COLLECTION, Ledgers, entry
 from tests.shard.neighbours import PEOPLE, contract_at
 
@@ -16,7 +16,7 @@ def test_a_slot_is_shared_only_if_several_senders_change_it():
     shards, (alice, bob, carol) = Ledgers(), PEOPLE[0]
     calls = [shards.call(each, COIN, SHOP) for each in (alice, bob)]
     calls += [shards.call(carol, COIN, OTHER_SHOP, later=each) for each in range(3)]
-    shards.shards_of(*calls, routes=NO_ROUTES)
+    shards.shards_of(*calls, place=0)
     assert counted(shards, 0) == {(COIN, entry(COIN, SHOP), 0): 2, (COIN, b"", 0): 3}
 
 
@@ -31,7 +31,7 @@ def test_contracts_with_few_calls_share_a_tally(monkeypatch):
     monkeypatch.setattr(tallies, "CONTRACTS_MAX", 2)
     shards = Ledgers()
     calls = [shards.call(each, COLLECTION) for each in PEOPLE[1]]
-    shards.shards_of(*calls, shards.call(PEOPLE[2][0], COIN, SHOP), routes=NO_ROUTES)
+    shards.shards_of(*calls, shards.call(PEOPLE[2][0], COIN, SHOP), place=0)
     expected = {(COLLECTION, COLLECTION + bytes(32), 0): 3, (OTHER_CONTRACTS, b"", 0): 1}
     assert counted(shards, 0) == expected
 
@@ -40,5 +40,5 @@ def test_a_sample_stands_for_the_later_calls_of_a_large_block(monkeypatch):
     monkeypatch.setattr(tallies, "UNSAMPLED_MAX", 4)
     shards = Ledgers()
     calls = [shards.call(it, COLLECTION, later=at) for at in range(7) for it in PEOPLE[0]]
-    shards.shards_of(*calls, routes=NO_ROUTES)
+    shards.shards_of(*calls, place=0)
     assert counted(shards, 0) == {(COLLECTION, COLLECTION + bytes(32), 0): 21}

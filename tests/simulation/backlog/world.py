@@ -25,10 +25,11 @@ from quarkparsec.shard.blocks.genesis import open_shard
 from quarkparsec.shard.events import BlockCommitted
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import Taker
+from quarkparsec.shard.lanes.sums.leg import Leg
+from quarkparsec.shard.lanes.sums.owner import Owner
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.tickets.turn import Turn
 from quarkparsec.shard.machine import ShardMachine
-from quarkparsec.wire.routing import CoreUse
 from tests.simulation.backlog.loads import SHARD_COUNT, calls, genesis
 from tests.simulation.disk import Disk
 from tests.simulation.faults import Faults
@@ -38,7 +39,8 @@ from tests.simulation.slow.hosts import SlowProcess
 
 COSTS_MS = {"runs": 3.2, "candidates": 0.5, "submitted": 0.5, "locks": 0.2, "included": 0.8}
 """Eight times what a swap's run, a candidate of lane 1, a submitted call, a lock and a receipt take on a real core.
-So blocks have an eighth of their usual transactions, and the test is quick."""
+So blocks have an eighth of their usual transactions, and the test is quick.
+A dealt call counts as a submitted one, and a promised sum as a lock."""
 
 SLAVES = tuple(SlavePlace(f"slave-{each}", "127.0.0.1", each) for each in range(SHARD_COUNT))
 
@@ -72,8 +74,7 @@ class BacklogWorld:
 
     reads = 0
 
-    def __init__(self, load, backlog, *, has_cores=True):
-        self._use = CoreUse(own=1 if has_cores else 0.15, idle=0)
+    def __init__(self, load, backlog):
         self.random, self.faults, self.now_ms = Random(0), Faults(delay_ms_max=1), 1_000
         self.network = Network(self)
         master, shards = _first_disks()
@@ -93,9 +94,6 @@ class BacklogWorld:
             self._count_work(stack)
             for process in (self.master, *self.shards.values()):
                 process.start()
-            master = self.master.machine
-            for slave in SLAVES:
-                master.balancer.cores.hear(slave.name, self._use, master.topology)
             for process in self.shards.values():
                 self.at(self.now_ms + 100, partial(self._fill, process))
             while len(self._blocks) < WARM_BLOCKS + COUNTED_BLOCKS:
@@ -120,6 +118,8 @@ class BacklogWorld:
         for name, owner, method, *amount in (
             ("candidates", Taker, "take"),
             ("submitted", Task, "__init__"),
+            ("submitted", Leg, "begin", lambda _, dealt: len(dealt)),
+            ("locks", Owner, "answer", lambda _, heard: sum(len(it.amounts) for it in heard)),
             ("locks", LockTable, "apply", lambda _, command: len(getattr(command, "needs", ()))),
             ("included", BlockDraft, "include"),
             ("turns", Turn, "hear"),

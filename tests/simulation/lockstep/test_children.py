@@ -7,8 +7,7 @@ import pytest
 from quarkparsec.chain.creation import create2_address, create_address
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.candidate import Candidate
-from quarkparsec.shard.lanes.predictor import Predictor
-from quarkparsec.shard.lanes.routes import Route, Router
+from quarkparsec.shard.lanes.frame_keys import FrameKeys
 from quarkparsec.shard.lanes.tickets.decider import Decider
 from quarkparsec.state import journal
 from quarkparsec.state.account import Spread
@@ -157,8 +156,7 @@ def test_a_child_with_another_key_ends_in_evidence(monkeypatch, lie, name):
 def test_a_call_that_creates_children_runs_in_any_shard_without_going_back(key, monkeypatch):
     scene = scenes_of(CHAIN)["siblings"]
     producer, number = Cluster(scene.genesis, scene.producer_disks), scene.block.root.number
-    monkeypatch.setattr(Predictor, "has_patterns", True)  # or no route is asked for
-    monkeypatch.setattr(Router, "route", lambda *_: Route(key))
+    monkeypatch.setattr(FrameKeys, "true_key", lambda *_: key)
     producer.send(scene.candidates)
     assert [entry.frame_key for entry, _ in producer.results(number)] == [key]
     assert Court(scene).verdict(producer.block(number)) == "harmless"

@@ -12,7 +12,6 @@ from quarkparsec.moving import states
 from quarkparsec.moving.mover import Mover
 from quarkparsec.placement.autopilot import Autopilot, Situation, Split
 from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId, Site
-from quarkparsec.root.load.cores import Cores
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.states import Held, Rearranged
 from quarkparsec.root.topology import first_topology
@@ -105,7 +104,7 @@ class World:
         return 1_000 * self.now_s
 
     def _elect(self, status, view):
-        self.minute = LastMinute(0, Cores())
+        self.minute = LastMinute(0)
         self.autopilot = Autopilot(self._now_ms, self._defaults, self.minute, view)
         self.health = HealthTracker(self._now_ms, status)
         self.mover = Mover(
@@ -149,7 +148,7 @@ class World:
             it: [Tally(POOL, slot, 0 if slot else it, calls, 300 * calls)]
             for it, calls in counts.items()
         }
-        self.minute.add(self._now_ms, tallies, ())
+        self.minute.add(self._now_ms, tallies)
         self.minute.committed(sum(counts.values()))
         self.autopilot.committed(counts)
         return counts

@@ -25,13 +25,14 @@ from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS
 from quarkparsec.shard.lanes.legs import run_in_leg
 from quarkparsec.shard.lanes.tickets import decider as deciders
 from quarkparsec.state.missing import MISSING_MAX
+from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import Demand, Recipient, ShardKey, home_key
 from quarkparsec.wire import lanes
 from quarkparsec.wire.borrowing import Need, code_key_of
 from quarkparsec.wire.lanes import NotExecuted, Obstacle
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
-from tests.shard.lanes.predicting import predict
+from tests.shard.lanes.predicting.given import predict
 from tests.shard.lanes.tickets.deciding import (
     ALL_SHARDS,
     AWAY,
@@ -338,7 +339,8 @@ def test_a_needless_prediction_is_forgotten_and_leaves_nothing_in_the_block() ->
     shard.execute(COUNTING)
     assert [each.needs for each in shard.sent(lanes.TryLock, 3)] == [write(AWAY)]
     assert [copy.recipient for copy in shard.draft.legs.calls[0].borrowed] == [GUEST.recipient]
-    assert shard.caches.predictor.predict(call, shard.draft.state.shard).needs == ()
+    table = WordTable(shard.draft.state.shard, shard.caches.stale, {})
+    assert not shard.caches.predictor.needs(call, table)
 
 
 def test_a_call_of_a_contract_that_lives_elsewhere_is_rerouted() -> None:

@@ -4,21 +4,24 @@ from __future__ import annotations
 
 from collections import Counter
 from itertools import count
+from random import Random
 
 import pytest
 
 from cluster.commands.loadtest import token as erc20
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.runners import dispatch
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN
 from quarkparsec.shard.lanes.caches import LaneCaches
-from quarkparsec.shard.lanes.legs import run_in_leg
-from quarkparsec.shard.lanes.tickets import decider
+from quarkparsec.shard.lanes.in_shard import SCOUTS_MAX
+from quarkparsec.shard.lanes.predicting import predictor
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
 from tests.runners.assembler import assemble
+from tests.shard.lanes.ledgers import COIN, CONTRACTS, Ledgers, entry
 from tests.shard.lanes.tickets.scenes import CROWD, DEPLOYER, call, crowded, spread, statuses
-from tests.shard.neighbours import SHARDS, Neighbours, contract_at, home_of, sign
+from tests.shard.neighbours import PEOPLE, SHARDS, Neighbours, contract_at, home_of, sign
 from tests.simulation.backlog.loads import TOKEN
 from tests.simulation.contracts import ROUTER, labelled, words
 
@@ -79,7 +82,7 @@ def test_a_restarted_shard_finds_the_formulas_again(runs: Counter[bytes], home: 
     assert [runs[each.hash] for each in later] == [1] * len(later)
 
 
-def test_the_first_word_of_a_part_takes_one_more_run(runs: Counter[bytes]) -> None:
+def test_the_first_word_of_a_part_takes_one_more_run(runs: Counter[bytes], monkeypatch) -> None:
     """Only the first run shows that the part is missing, and must be locked for writing."""
     home = SHARDS[1]
     shards, token = funded(home)
@@ -92,6 +95,7 @@ def test_the_first_word_of_a_part_takes_one_more_run(runs: Counter[bytes]) -> No
         if home_of(part) != home and shards.account(part, home_of(part)) is None
     )
     counted = []
+    monkeypatch.setattr(predictor, "STUDIES_MAX", 0)  # a rare miss also checks the pattern
     for payer in CROWD[home][-2:]:
         payment = call(shards, payer, token, erc20.transfer_call(stranger, 1))
         assert statuses(shards, [payment]) == [1]
@@ -114,11 +118,12 @@ def test_new_senders_run_once_through_a_router_with_a_token_that_is_not_spread(r
 def test_a_heavy_call_records_what_it_hashes_only_with_the_gas_of_a_light_one(monkeypatch):
     router, token, limits = contract_at(0), contract_at(1), []
 
-    def watching(draft, borrowed, transaction, *rest, hashed, **more):
-        limits.extend([] if hashed is None else [transaction.gas_limit])
-        return run_in_leg(draft, borrowed, transaction, *rest, hashed=hashed, **more)
+    def watching(journal, transaction, block, terms, trial):
+        limits.extend([] if trial.hashed is None else [transaction.gas_limit])
+        return evm(journal, transaction, block, terms, trial)
 
-    monkeypatch.setattr(decider, "run_in_leg", watching)
+    evm = dispatch.the_evm()
+    monkeypatch.setattr(dispatch, "the_evm", lambda: watching)
     shards = crowded({router: ROUTER, token: TOKEN})
     assert statuses(shards, [sign(CROWD[2][0], 0, router, data=words(token))]) == [1]
     assert set(limits) == {HEAVY_GAS_MIN}
@@ -137,3 +142,51 @@ def test_a_call_that_stops_early_does_not_spoil_the_prediction_for_others(runs, 
     assert statuses(shards, [stopped]) == [ending == "STOP"]
     later = call(shards, last, router, words(tokens[2]))
     assert (statuses(shards, [later]), runs[later.hash]) == ([1], 1)
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_calls_of_three_shards_that_share_a_payee_all_pay_it_and_run_once(seed, runs):
+    shards, shop = Ledgers().teach(COIN, contract_at(1, 9)), contract_at(1, 50)
+    calls = [
+        shards.call(sender, COIN, shop if at == 1 else contract_at(home, 60 + at))
+        for home in (1, 2, 3)
+        for at, sender in enumerate(PEOPLE[home])
+    ]
+    ran = shards.shards_of(*calls, random=Random(seed), lost=0.1, repeated=0.1)
+    assert ran == [1, 1, 1, 2, 2, 2, 3, 3, 3]
+    assert [runs[each.hash] for each in calls] == [1] * 9
+    assert shards.slot(COIN, int.from_bytes(entry(COIN, shop)[20:])) == 3
+
+
+def test_only_the_first_calls_of_a_new_function_find_out_what_it_needs(runs):
+    """The entrance passes each call on to a coin in another shard."""
+    entrance, sender = contract_at(2, 8), PEOPLE[2][0]
+    code = assemble(f"32 0 4 CALLDATACOPY 0 0 36 0 0 0x{COIN.hex()} GAS CALL")
+    shards = Neighbours(CONTRACTS | {entrance: code})
+    calls = [
+        sign(sender, at, entrance, data=words(contract_at(1, at)), gas_limit=200_000)
+        for at in range(30)
+    ]
+    settled = shards.run(*calls)
+    assert all(settled.done(each).receipt.status for each in calls)
+    assert [runs[each.hash] for each in calls[SCOUTS_MAX:]] == [1] * 22
+
+
+def test_a_call_that_another_shards_contract_pays_runs_once(runs):
+    router, bank = contract_at(0), contract_at(1)
+    paying = labelled("0 0 0 0 5 ORIGIN GAS CALL @paid JUMPI 0 0 REVERT :paid") + TOKEN
+    shards = crowded({router: ROUTER, bank: paying})
+    sent = [call(shards, each, router, words(bank)) for each in CROWD[2][:LEARNERS]]
+    assert [statuses(shards, [each]) for each in sent] == [[1]] * LEARNERS
+    assert runs[sent[-1].hash] == 1
+
+
+def test_a_slot_that_the_first_call_has_only_read_is_soon_locked_for_writing(runs):
+    """As an allowance is, unless it is infinite."""
+    router, token = contract_at(0), contract_at(1)
+    shards = crowded({router: ROUTER, token: assemble("0 SLOAD 0 CALLDATALOAD ADD 0 SSTORE")})
+    sent = [
+        call(shards, it, router, words(token, at)) for at, it in enumerate(CROWD[2][:LEARNERS])
+    ]
+    assert [statuses(shards, [each]) for each in sent] == [[1]] * LEARNERS
+    assert runs[sent[-1].hash] == 1

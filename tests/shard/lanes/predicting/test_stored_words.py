@@ -2,7 +2,6 @@
 
 import pytest
 
-from quarkparsec.wire.routing import Routes
 from tests.shard.lanes.ledgers import COLLECTION, DESK, LIST, Ledgers, entry
 from tests.shard.neighbours import PEOPLE, contract_at
 
@@ -12,8 +11,7 @@ def test_a_batch_locks_the_slots_to_which_a_counter_of_another_shard_will_lead(c
     shards = Ledgers().teach(contract)
     for place in 2, 2, 3:
         calls = [shards.call(each, contract) for group in PEOPLE[1:] for each in group]
-        routes = Routes({contract + bytes(32): place})
-        assert shards.shards_of(*calls, routes=routes) == [place] * 9
+        assert shards.shards_of(*calls, place=place) == [place] * 9
         assert [runs[each.hash] for each in calls] == [1] * 9
     assert shards.slot(contract, 0) == 6 + 27
 
