@@ -62,8 +62,8 @@ def test_a_shard_that_commits_by_itself_stops(monkeypatch):
 
 
 def test_a_shard_that_empties_its_pool_for_a_round_stops(monkeypatch):
-    def takes_all(self, event, pool):
-        open_round = begin(self, event, pool)
+    def takes_all(self, event, pool, quarantine):
+        open_round = begin(self, event, pool, quarantine)
         for item in list(pool):
             pool.drop(item.candidate.transaction.hash)
         return open_round

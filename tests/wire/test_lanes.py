@@ -7,13 +7,15 @@ from typing import Any, get_args
 import msgspec
 import pytest
 
+from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Epoch, LockType, Recipient, ShardId, ShardKey, Slot
-from quarkparsec.wire import lanes
+from quarkparsec.wire import lanes, sums
 from quarkparsec.wire.amounts import to_amount
 from quarkparsec.wire.borrowing import EntryCopy, Need
 from quarkparsec.wire.envelope import Envelope, decode_envelope, encode_envelope
 from quarkparsec.wire.epoch import Round
+from tests.shard.neighbours import PEOPLE, sign
 
 ROUND = Round(Epoch(7), 2, 1)
 WHO = Recipient(b"\xaa" * 20)
@@ -47,11 +49,18 @@ ITEMS = (
     lanes.RolledBack(1, 2),
     lanes.Credits(1, (lanes.SentCredit(WHO, ShardKey(5), MOST),)),
     lanes.CreditsResponse(1, (lanes.RefusedCredit(0, ShardKey(5)),)),
+    sums.Deal([sums.Dealt(b"raw", WHO, fields_of(sign(PEOPLE[0][0], 0, WHO)), 9, 1, -1)]),
+    sums.Outcomes([(each, 9) for each in sums.Fate]),
+    sums.Promise(
+        1, sums.Standing(1, 2, True, False, (3,)), {WHO: MOST}, [WHO + SLOT], [WHO], [WHO]
+    ),
+    sums.Words(1, {WHO + SLOT: MOST}, {WHO: (bytes(32), 5, 1)}, [b"code"], [WHO]),
+    sums.Copies(1, [*COPIES]),
 )
 
 
 def sent(*items: Any, **changes: Any) -> Envelope:
-    message = lanes.LaneMessages(ShardId(1), ShardId(2), ROUND, 2, items)
+    message = lanes.LaneMessages.of(ShardId(1), ShardId(2), ROUND, 2, items)
     return Envelope(0, msgspec.structs.replace(message, **changes))
 
 

@@ -16,7 +16,7 @@ from tests.simulation.scenery import genesis_of
 from tests.simulation.wallet import wallets
 
 SHARD_COUNT = 8
-USERS = 900
+USERS = 1_400
 """In each shard."""
 GAS_LIMIT = 4_000_000
 """An eighth of the usual one, because a call takes eight times as long here (`world`)."""
@@ -24,8 +24,10 @@ CALL_GAS = 90_000
 
 TOKEN = assemble("ORIGIN 0 MSTORE 1 32 MSTORE 64 0 SHA3 DUP1 SLOAD 1 ADD SWAP1 SSTORE")
 """Adds to the sender's balance."""
-MARKET = assemble("0 SLOAD 1 ADD 0 SSTORE 0 0 0 0 0 0 CALLDATALOAD GAS CALL")
-"""(token): changes its reserves, and calls the token."""
+MARKET = assemble(
+    "0 SLOAD DUP1 6 SHR 1000 ADD 1000003 MOD ADD 0 SSTORE 0 0 0 0 0 0 CALLDATALOAD GAS CALL"
+)
+"""(token): changes its reserves by an amount that depends on them, and calls the token."""
 
 COIN = assemble("0 CALLDATALOAD 0 MSTORE 1 32 MSTORE 64 0 SHA3 DUP1 SLOAD 1 ADD SWAP1 SSTORE")
 """(payee): adds to the payee's balance."""

@@ -44,8 +44,8 @@ A dealt call counts as a submitted one, and a promised sum as a lock."""
 
 SLAVES = tuple(SlavePlace(f"slave-{each}", "127.0.0.1", each) for each in range(SHARD_COUNT))
 
-WARM_BLOCKS = 10
-COUNTED_BLOCKS = 8
+WARM_BLOCKS = 5
+COUNTED_BLOCKS = 6
 
 
 class Result(NamedTuple):

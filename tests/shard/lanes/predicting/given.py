@@ -1,9 +1,8 @@
 """Gives a shard's predictor a pattern that no run has shown it."""
 
-from types import SimpleNamespace
-
 from quarkparsec.runners.prediction import Formulas
 from quarkparsec.shard.lanes.predicting.pattern import Amount, Pattern, Use
+from quarkparsec.shard.lanes.predicting.predictor import function_of
 from quarkparsec.types import RECIPIENT_BYTES, LockType
 
 
@@ -18,5 +17,4 @@ def predict(shard, call, needs):
         )
         for need in needs
     ]
-    study = SimpleNamespace(pattern=lambda: Pattern(formulas, uses, [], call.gas_limit))
-    shard.caches.predictor.learn((call, None), study)
+    shard.caches.predictor._patterns.put(function_of(call), Pattern(formulas, uses, []))

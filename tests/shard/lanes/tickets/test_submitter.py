@@ -34,7 +34,7 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
     )
     router = LaneRouter(ShardId(0), 4, frozenset(shards.states))
     run_in_shard(work := Worklist(draft), offered, router, BlockTime(), LaneCaches())
-    ((_, item),) = Submitter(work, router, 200, LaneCaches()).submit(0)
+    ((_, item),) = Submitter(work, router, 200).submit(0)
     order = [senders[index].recipient for index in (1, 4, 3, 5, 2, 0)]
     assert [each.sender for each in item.transactions] == order
 
@@ -52,35 +52,24 @@ class Source:
     """Shard 0, whose senders all call a contract in shard 1. The test plays that shard."""
 
     def __init__(self, count, gas_limit=GAS):
-        self.shards, self.caches = Neighbours({contract_at(1): COUNTER}), LaneCaches()
+        self.shards = Neighbours({contract_at(1): COUNTER})
         calls = [sign(each, 0, contract_at(1), gas_limit=gas_limit) for each in CROWD[0][:count]]
         self.waiting = [self.shards.candidate(each) for each in calls]
 
-    def round(self, executed, obstacle=Obstacle.OUT_OF_TIME, others=0):
+    def round(self, executed, obstacle=Obstacle.OUT_OF_TIME):
         """Shard 1 has time for so many calls, which stay in the pool. Returns how many it was sent."""
         state, context = self.shards.states[0], self.shards.context()
         work = Worklist(BlockDraft(context.working_state(state, state.place), context))
         for each in self.waiting:
             work.defer(each)
-        submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200, self.caches)
+        submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200)
         ((_, item),) = submitter.submit(0)
         late = range(executed, len(item.transactions))
         refusals = tuple([NotExecuted(index, obstacle) for index in late])
-        submitter.hear(1, SubmitResponse(item.number, 10**7, refusals, executed=executed + others))
+        submitter.hear(1, SubmitResponse(item.number, 10**7, refusals))
         assert not submitter.submit(0)
         self.waiting = [work.newest(each) for each in self.waiting]
         return len(item.transactions)
-
-
-def test_a_busy_shard_gets_few_more_calls_than_it_executes_and_all_once_it_has_time():
-    source = Source(50)
-    sent = [source.round(executed) for executed in (10, 10, 0, 0, 0, 50, 50, 50, 50, 50)]
-    assert sent == [50, 20, 15, 7, 4, 4, 8, 16, 32, 50]
-
-
-def test_a_block_that_others_have_filled_leaves_a_shard_its_share_of_the_next():
-    source = Source(50)
-    assert [source.round(0, others=60) for _ in range(4)] == [50, 30, 30, 30]
 
 
 def test_a_call_that_only_waits_behind_others_of_its_shard_never_wants_a_turn():

@@ -116,7 +116,8 @@ def test_the_code_of_an_empty_contract_is_read_after_its_creation_at_a_foreign_a
     shards = Neighbours({creator: assemble("0 0 0 CREATE EXTCODESIZE")})
     call = sign(ALICE, 0, creator)
     settled = shards.run(call if turn is None else in_turn(shards, call), turn=turn)
-    assert (settled.done(call).receipt.status, runs.total()) == (1, 2)
+    studies = turn is None  # a batch looks for a pattern after the miss
+    assert (settled.done(call).receipt.status, runs.total()) == (1, 2 + studies)
 
 
 def fanning_out(count: int) -> Neighbours:
