@@ -1,12 +1,13 @@
 """More offered load doesn't lower the rate, and ordinary calls of new users run once and need no turn."""
 
 from functools import cache
+from unittest.mock import patch
 
 import pytest
 
-from quarkparsec.shard.lanes.predictor import NO_PREDICTION, Predictor
-from quarkparsec.shard.lanes.routes import Route, Router
-from quarkparsec.shard.lanes.tickets.submitter import Submitter
+from quarkparsec.root.load import leg_plan
+from quarkparsec.shard.lanes.predicting.pattern import Pattern
+from quarkparsec.shard.lanes.predicting.study import Study
 from tests.serializability.violation import Violation, require
 from tests.simulation.backlog.loads import LOADS
 from tests.simulation.backlog.world import BacklogWorld
@@ -15,12 +16,17 @@ from tests.simulation.sabotage_lanes import Patch
 pytestmark = pytest.mark.slow
 
 BACKLOG = 30
-"""The calls that wait in each shard: a few more than a block has time for."""
+"""The calls that wait in each shard: together, more than one shard's block has time for."""
 
 
 @cache
 def usual_rate(load):
     return max(check(BacklogWorld(load, backlog).run()) for backlog in (BACKLOG, 2 * BACKLOG))
+
+
+def rate_of_tickets(load, backlog):
+    with patch.object(leg_plan, "SUMMED_CALLS_MIN", 0):
+        return BacklogWorld(load, backlog).run().per_s
 
 
 def check(result):
@@ -35,7 +41,7 @@ def check_flood(load, best):
     check(result)
 
 
-@pytest.mark.parametrize("load", [each for each in LOADS if each != "spread counter"])
+@pytest.mark.parametrize("load", LOADS)
 def test_with_ten_times_the_backlog_a_load_keeps_four_fifths_of_its_rate(load):
     check_flood(load, usual_rate(load))
 
@@ -49,19 +55,22 @@ def test_separate_pairs_on_eight_shards_are_five_times_as_fast_as_one_pool():
 
 
 @pytest.mark.parametrize("load", ["coin", "shops", "children"])
-def test_a_dapp_under_one_key_is_twice_as_fast_if_cores_are_to_spare(load):
-    assert usual_rate(load) > 2 * BacklogWorld(load, BACKLOG, has_cores=False).run().per_s
+def test_a_dapp_under_one_key_is_twice_as_fast_as_in_its_own_shard(load):
+    assert usual_rate(load) > 2 * rate_of_tickets(load, BACKLOG)
+
+
+def test_calls_that_take_tickets_keep_four_fifths_of_their_rate_with_ten_times_the_backlog():
+    assert rate_of_tickets("one pool", 10 * BACKLOG) >= 0.8 * rate_of_tickets("one pool", BACKLOG)
 
 
 @pytest.mark.parametrize(
     ("load", "bug"),
     [
-        ("one pool", Patch(Submitter, "_is_outside_window", lambda *_: False)),
-        ("pairs", Patch(Router, "route", lambda _, __, usual_key: Route(usual_key))),
-        ("shops", Patch(Router, "_meeting", lambda *_: None)),
-        ("one pool", Patch(Predictor, "predict", lambda *_: NO_PREDICTION)),
+        ("pairs", Patch(Study, "_is_anchor", lambda *_: False)),
+        ("spread counter", Patch(Study, "_is_anchor", lambda *_: True)),
+        ("spread counter", Patch(Pattern, "promise", lambda *_, **__: {})),
     ],
-    ids=["submits the whole backlog", "takes no routes", "knows no hot slot", "predicts nothing"],
+    ids=["knows no anchor", "takes every shared word for an anchor", "predicts nothing"],
 )
 def test_a_planted_bug_lowers_the_rate(load, bug, monkeypatch):
     best = usual_rate(load)

@@ -24,9 +24,7 @@ CALL_GAS = 90_000
 
 TOKEN = assemble("ORIGIN 0 MSTORE 1 32 MSTORE 64 0 SHA3 DUP1 SLOAD 1 ADD SWAP1 SSTORE")
 """Adds to the sender's balance."""
-MARKET = assemble(
-    "0 SLOAD DUP1 6 SHR 1000 ADD 1000003 MOD ADD 0 SSTORE 0 0 0 0 0 0 CALLDATALOAD GAS CALL"
-)
+MARKET = assemble("0 SLOAD DUP1 10 SHR 1000 ADD ADD 0 SSTORE 0 0 0 0 0 0 CALLDATALOAD GAS CALL")
 """(token): changes its reserves by an amount that depends on them, and calls the token."""
 
 COIN = assemble("0 CALLDATALOAD 0 MSTORE 1 32 MSTORE 64 0 SHA3 DUP1 SLOAD 1 ADD SWAP1 SSTORE")
