@@ -1,11 +1,16 @@
 """A block tells the master which slots its calls share, and where they have their home."""
 
+import pytest
+
 from quarkparsec.shard.lanes import tallies
 from quarkparsec.wire.routing import OTHER_CONTRACTS
-from tests.shard.lanes.ledgers import COIN, COLLECTION, Ledgers, entry
-from tests.shard.neighbours import PEOPLE, contract_at
+from tests.runners.assembler import assemble
+from tests.shard.lanes.ledgers import COIN, COLLECTION, CONTRACTS, Ledgers, entry
+from tests.shard.neighbours import PEOPLE, Neighbours, contract_at, sign
+from tests.simulation.contracts import words
 
 SHOP, OTHER_SHOP = contract_at(1, 50), contract_at(1, 51)
+POOL = contract_at(0, 9)
 
 
 def counted(shards, shard_id):
@@ -42,3 +47,21 @@ def test_a_sample_stands_for_the_later_calls_of_a_large_block(monkeypatch):
     calls = [shards.call(it, COLLECTION, later=at) for at in range(7) for it in PEOPLE[0]]
     shards.shards_of(*calls, place=0)
     assert counted(shards, 0) == {(COLLECTION, COLLECTION + bytes(32), 0): 21}
+
+
+@pytest.mark.parametrize(
+    ("contract", "terms", "is_sum"),
+    [
+        (COIN, {}, True),
+        (POOL, {}, False),
+        (COIN, {"any_key": False}, False),
+        (COIN, {"revision": 3}, False),
+    ],
+    ids=["a shop", "a pool", "same keys only", "rules without sums"],
+)
+def test_calls_of_lane_1_count_as_sums_only_if_legs_could_divide_them(contract, terms, is_sum):
+    shards = Neighbours(CONTRACTS | {POOL: assemble("0 SLOAD DUP1 1000 ADD ADD 0 SSTORE")})
+    shards.context = lambda: Neighbours.context(shards)._replace(**terms)
+    fields = {"data": b"call" + words(SHOP), "gas_limit": 200_000}
+    shards.run(*[sign(it, nonce, contract, **fields) for nonce in range(4) for it in PEOPLE[0]])
+    assert [(each.calls, each.is_sum) for each in shards.tallies[0]] == [(12, is_sum)]
