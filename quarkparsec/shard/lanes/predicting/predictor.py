@@ -55,7 +55,8 @@ class Predictor:
         if (pattern := self._patterns.get(function)) is None:
             variants = self._variants.get(function[RECIPIENT_BYTES:])
             return variants[0] if variants else None, False
-        return (pattern.named and self._patterns.get(_name(call, pattern))) or pattern, True
+        special = (pattern.named and self._patterns.get(_name(call, pattern))) or pattern
+        return special if special.anchor_names or not pattern.anchor_names else pattern, True
 
     def name_of(self, call: Transaction) -> bytes:
         """What the calls have in common that get the same pattern."""
