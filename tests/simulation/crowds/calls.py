@@ -41,8 +41,9 @@ def _address(kind, shard_id, number=0):
 COUNTER, DAPP = _address(0xC1, 2), _address(0xD1, 1)
 
 _WALK = """NUMBER 0 MSTORE CALLER 32 MSTORE
-    :step 64 0 SHA3 DUP1 BALANCE ADD 0 MSTORE 9000 GAS GT @step JUMPI STOP"""
-"""Reads the balances of other accounts in each block, until its gas is used up."""
+    :step 64 0 SHA3 DUP1 BALANCE ADD 0 MSTORE 45000 GAS GT @step JUMPI 0 0 0 CREATE STOP"""
+"""Reads the balances of other accounts in each block, until its gas is used up.
+Then it creates a contract. Otherwise a leg of sums would guess the empty balances, and the call would pay."""
 
 _DAPP = f"""CALLVALUE @pay JUMPI CALLDATASIZE @count JUMPI {_WALK}
     :count 0 0 0 0 0 0x{COUNTER.hex()} GAS CALL STOP

@@ -1,6 +1,8 @@
 """A short honest chain. Each scene is one block with a few transactions, and together they use every kind of leg."""
 
+from contextlib import nullcontext
 from functools import cache
+from unittest.mock import patch
 
 from msgspec.structs import replace
 
@@ -8,6 +10,7 @@ from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.creation import PLACEMENT, create2_address, create_address
 from quarkparsec.chain.genesis import sum_up
 from quarkparsec.chain.rows import row_of
+from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.runners.lua.machine import PREFIX
 from quarkparsec.shard.candidate import Candidate, Stage
 from quarkparsec.state.account import Spread
@@ -138,10 +141,10 @@ def _scenes(clients):
     yield ("a delegation", [call(user(1), relay_of(1), to_delegate, authorizations=(permission,))])
     named = call(user(1, 1), relay_of(2), far, key=home_key(user(1, 1).recipient))
     yield "a named key", [named]
-    for name in ("a call through a router", "a routed call", "a call on a reference"):
+    for name in ("a call through a router", "a dealt call", "a call on a reference"):
         yield name, [call(user(3), ENTRANCE, far)]
     yield (
-        "a creation off its route",
+        "a creation off its leg",
         [call(user(3), ENTRANCE, words(factory_of(1), ROUTED_SALT, 1))],
     )
     request = {"listed": (PLACEMENT,), "slots": (words(7),)}
@@ -163,13 +166,29 @@ class Scene:
         self.parent, self.block = follower.chain.head(), producer.block(last)
 
 
+_DEALT = "a dealt call", "a call on a reference", "a creation off its leg"
+
+
+def _dealing():
+    """Lets the master deal even a single call to a leg in shard 2."""
+
+    def plan(census, participants, _, rotation, __):
+        return plan_legs(census, participants, [2], rotation, calls_min=1)
+
+    return patch("quarkparsec.root.epoch_plan.plan_legs", plan)
+
+
 @cache
 def scenes():
     """All scenes by name."""
     genesis = genesis_with(4)
     disks = new_disks(genesis)
     both = Cluster(genesis, disks), Cluster(genesis, disks, follows=True)
-    return {name: Scene(*both, some) for name, some in _scenes(Clients())}
+    made = {}
+    for name, some in _scenes(Clients()):
+        with _dealing() if name in _DEALT else nullcontext():
+            made[name] = Scene(*both, some)
+    return made
 
 
 NAMES = tuple(name for name, _ in _scenes(Clients()))

@@ -114,8 +114,8 @@ def test_a_lie_is_proved_although_another_shard_fails_on_the_block(monkeypatch, 
 def test_the_scenes_of_a_router_run_in_the_shards_that_their_names_say():
     names = (
         "a call through a router",
-        "a routed call",
-        "a creation off its route",
+        "a dealt call",
+        "a creation off its leg",
         "a requested key",
     )
     keys = [
