@@ -246,7 +246,7 @@ class Taker:
             return self._pass_over(transaction)
         is_busy = self._work.tallies.count % STUDIED_CALLS == STUDIED_CALLS - 1
         if is_busy and candidate.runs_code and self._predictor.match(transaction)[0] is None:
-            self._predictor.learn_before_run(transaction, self._table(), self._draft.context)
+            self._predictor.learn_before_run(transaction, self._table(), self._draft)
             self._time.switch_to(kind)
         return self._execute(candidate, label)
 

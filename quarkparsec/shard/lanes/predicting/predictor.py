@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
-from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.predicting.pattern import Pattern, Sample
 from quarkparsec.shard.lanes.predicting.study import Study
 from quarkparsec.state.word_table import WordTable
@@ -91,7 +91,7 @@ class Predictor:
         if general.named:
             self._patterns.put(_name(call, general), pattern)
 
-    def learn_before_run(self, call: Transaction, table: WordTable, block: BlockContext) -> None:
+    def learn_before_run(self, call: Transaction, table: WordTable, draft: BlockDraft) -> None:
         """Learn from a call that is about to run outside a leg of sums, if that is due."""
         if (
             call.to is not None
@@ -99,10 +99,11 @@ class Predictor:
             and not call.authorizations
             and self.is_due(call)
         ):
-            study = Study(call, table, block)
+            study = Study(call, table, draft.context)
             _, run = sample = study.sample()
             if run.done is not None and run.done.status and not run.is_barred:
                 self.learn([sample], study)
+            draft.journal.faults.extend(study.faults)
 
     def forget(self, call: Transaction) -> None:
         """A call has used nothing that was borrowed for it. So the next one may take lane 1."""

@@ -220,7 +220,7 @@ class Decider:
         if task.misses and task.kind is not Kind.IN_TURN:
             # The stale copies now have what it has lacked.
             table = WordTable(state.shard, self._caches.stale, {})
-            self._caches.predictor.learn_before_run(transaction, table, self._draft.context)
+            self._caches.predictor.learn_before_run(transaction, table, self._draft)
         loan.begin(task.places)
         # The sender's account stands in for whatever this shard has of the same recipient, so it can't be found late.
         origin_key = transaction.origin_key

@@ -3,6 +3,7 @@
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.predicting.predictor import STUDIES_MAX, Predictor
 from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import LockType, home_key
@@ -36,10 +37,12 @@ class Shard:
         call = swap(wallet, token, nonce=self.shards.nonce(wallet.recipient))
         assert statuses(self.shards, [call]) == [1]
 
+    def draft(self):
+        state, context = self.shards.states[0], self.shards.context()
+        return BlockDraft(context.working_state(state, state.place), context)
+
     def table(self):
-        state = self.shards.states[0]
-        reader = self.shards.context().working_state(state, state.place).shard
-        return WordTable(reader, self.caches.stale, {})
+        return WordTable(self.draft().state.shard, self.caches.stale, {})
 
     def needs(self, call):
         return self.caches.predictor.needs(call, self.table())
@@ -111,6 +114,6 @@ def test_a_block_has_few_studies():
     for _ in range(2):
         predictor.begin_block()
         for call in calls:
-            predictor.learn_before_run(call, shard.table(), shard.shards.context())
+            predictor.learn_before_run(call, shard.table(), shard.draft())
         known.append(sum(predictor.match(call)[1] for call in calls))
     assert known == [STUDIES_MAX, STUDIES_MAX + 1]
