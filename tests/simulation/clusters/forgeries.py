@@ -328,11 +328,16 @@ def more_comes_back_than_a_call_left(epoch):
 
 @forgery("comes back without its new code")
 def code_that_nobody_has(epoch):
-    """The shard of the call is the later one, so its own complaint comes second."""
+    """The shard of the call is the later one, so its own complaint comes second.
+
+    No other leg borrows the account, or the complaint would be about that leg's copy.
+    """
+    legs = [leg for block in epoch.blocks.values() for leg in block.legs.calls]
+    borrowed = [copy.recipient for leg in legs for copy in leg.borrowed]
 
     def change(copy):
         is_first = home_key(copy.recipient) % 4 == min(epoch.blocks)
-        if not (copy.account and is_first):
+        if not (copy.account and is_first and borrowed.count(copy.recipient) == 1):
             return None
         recoded = Account.decode(copy.account)._replace(code_hash=OTHER_HASH).encode()
         return with_values(copy, account=recoded)
