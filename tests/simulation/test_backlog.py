@@ -6,8 +6,8 @@ from unittest.mock import patch
 import pytest
 
 from quarkparsec.root.load import leg_plan
-from quarkparsec.shard.lanes.predicting.pattern import Pattern
-from quarkparsec.shard.lanes.predicting.study import Study
+from quarkparsec.runners.patterns.pattern import Pattern
+from quarkparsec.runners.patterns.study import Study
 from tests.serializability.violation import Violation, require
 from tests.simulation.backlog.loads import LOADS
 from tests.simulation.backlog.world import BacklogWorld

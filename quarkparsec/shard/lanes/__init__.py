@@ -7,7 +7,7 @@
     3  transfers  sends money to other shards
     4  credits    receives money from other shards, and the epoch's tips: `legs`
 
-The `lane_router` decides which lane a transaction takes. `predicting` guesses what a call will use, and `tallies`
+The `lane_router` decides which lane a transaction takes. The `predictor` guesses what a call uses, and `tallies`
 counts what it has cost. All lanes write to the `draft` of a block, and keep the transactions that aren't in it yet in
 a `worklist`. An `open_round` has everything that the lanes work on, and `run` runs them in their order.
 """

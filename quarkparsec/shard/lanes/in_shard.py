@@ -58,7 +58,7 @@ from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import can_route
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.predicting.predictor import function_of
+from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.labels import is_payment, keys_beyond, with_keys

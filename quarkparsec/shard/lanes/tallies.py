@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.predicting.predictor import Predictor
+from quarkparsec.shard.lanes.predictor import Predictor
 from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.missing import is_variable

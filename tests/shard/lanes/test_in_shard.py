@@ -38,7 +38,7 @@ from quarkparsec.types import (
 from quarkparsec.wire.borrowing import Need
 from tests.runners.assembler import assemble, push
 from tests.runners.scene import CHAIN_ID, COINBASE, ETHER, SENDER, Scene, recipient
-from tests.shard.lanes.predicting.given import predict
+from tests.shard.lanes.given_patterns import predict
 from tests.shard.programs import COUNTER, CREATE2_DEPLOYER, paying, storing
 
 SHARD_COUNT = 4

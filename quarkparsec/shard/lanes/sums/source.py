@@ -14,14 +14,13 @@ from zlib import crc32
 
 from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.creation import requested_key
-from quarkparsec.chain.transaction import Transaction
 from quarkparsec.limits import FRAME_BYTES_MAX
+from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES, Candidate, Finding, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.predicting.pattern import Pattern
-from quarkparsec.shard.lanes.predicting.predictor import function_of
+from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.shard.lanes.sums.leg import Call
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
@@ -140,13 +139,15 @@ class Source:
         for call in self._calls:
             sender = call.transaction.sender
             if call.fate is Fate.EXECUTED:
-                del deferred[sender][
-                    :1
-                ]  # an authorization may have used the nonce of an earlier call
+                # The queue may be empty, if an authorization has used the nonce of an earlier call.
+                del deferred[sender][:1]
             elif stopped.setdefault(sender, call).fate is Fate.LATER:
                 deferred[sender].clear()
         self._work.deferred = {sender: queue for sender, queue in deferred.items() if queue}
-        if failed := [call for call in stopped.values() if call.fate >= Fate.UNSETTLED]:
+        # A call that is barred by an absent shard says nothing about others.
+        is_whole = len(self._lane_router.present) == self._lane_router.shard_count
+        worst = Fate.BARRED if is_whole else Fate.UNSETTLED
+        if failed := [call for call in stopped.values() if Fate.UNSETTLED <= call.fate <= worst]:
             self._fall_back(failed)
 
     def _fall_back(self, failed: Sequence[Call]) -> None:
@@ -161,17 +162,13 @@ class Source:
                 continue  # the next epoch knows its group
             function, sender = function_of(call.transaction), call.transaction.sender
             if call.transaction.gas_limit >= HEAVY_GAS_MIN and call.fate is Fate.UNSETTLED:
-                ranked = (
-                    deferred[sender][0]
-                    .counted(misses=REPEATED_MISSES)
-                    .after(Finding.KEEPS_MISSING)
-                )
+                ranked = deferred[sender][0].after(Finding.KEEPS_MISSING)
+                deferred[sender][0] = ranked = ranked.counted(misses=REPEATED_MISSES)
                 self._work.learn(ranked)
-                deferred[sender][0] = ranked
-            is_common = failures[function] > 1 + successes[function] // 4
-            name = function if is_common else sender
-            if is_common or len(deferred[sender]) > successes[sender]:
-                fallbacks[name] = Fate.BARRED if name in before else call.fate
+            if failures[function] > 1 + successes[function] // 4:
+                fallbacks[function] = Fate.BARRED if function in before else call.fate
+            elif len(deferred[sender]) > successes[sender] + (call.fate is Fate.BARRED):
+                fallbacks[sender] = Fate.BARRED if sender in before else Fate.UNSETTLED
 
     # --- the census
 
@@ -179,6 +176,7 @@ class Source:
         """Each sender's first calls that sums can take, and the payments between them."""
         last = {it.transaction.sender: it.transaction.nonce for it in candidates if it.runs_code}
         found, size, suspects = [], 0, self._work.probation.weights
+        barred = {name for name, fate in self._caches.fallbacks.items() if fate is Fate.BARRED}
         for each in candidates if last else ():
             call = each.transaction
             if call.nonce > last.get(call.sender, -1):
@@ -193,7 +191,7 @@ class Source:
                 or call.hash in suspects
                 or size > FRAME_BYTES_MAX // 4
                 or (call.access_list and requested_key(call) is not None)
-                or self._fallback(call) is Fate.BARRED
+                or (barred and (call.sender in barred or function_of(call) in barred))
                 or self._time.puts_off(kind_of(call))
                 or not self._lane_router.can_serve(each)
             ):
@@ -202,31 +200,23 @@ class Source:
                 found.append(each)
         return found
 
-    def _fallback(self, call: Transaction) -> Fate | None:
-        fallbacks = self._caches.fallbacks
-        return (
-            fallbacks.get(call.sender) or fallbacks.get(function_of(call)) if fallbacks else None
-        )
-
     def _form_groups(self) -> dict[int, ShardId]:
         """Make the calls. Returns the homes of their groups."""
         base_fee, match = self._work.draft.context.base_fee, self._caches.predictor.match
         by_sender = defaultdict[Recipient, list[tuple[Call, Sequence[bytes]]]](list)
-        counts = Counter[bytes]()
+        counts, fallbacks = Counter[bytes](), self._caches.fallbacks
         for candidate in self.offered:
             transaction, anchors = candidate.transaction, list[bytes]()
             (pattern, is_own), earlier = match(transaction), by_sender[transaction.sender]
             tip = min(transaction.max_priority_fee_per_gas, transaction.max_fee_per_gas - base_fee)
-            tip_class = (
-                min(_class_of(tip), earlier[-1][0].tip_class) if earlier else _class_of(tip)
-            )
             gas = min(pattern.gas, transaction.gas_limit) if pattern else transaction.gas_limit
-            call = Call(
-                transaction, gas, tip_class, NO_GROUP if is_own else UNKNOWN_GROUP, pattern
-            )
-            if transaction.sender in self._caches.fallbacks:
+            group = NO_GROUP if is_own else UNKNOWN_GROUP
+            call = Call(transaction, gas, _class_of(tip), group, pattern)
+            if earlier:
+                call.tip_class = min(call.tip_class, earlier[-1][0].tip_class)
+            if transaction.sender in fallbacks:
                 call.group = SEVERAL_GROUPS
-            elif transaction.to and self._fallback(transaction):
+            elif fallbacks and transaction.to and function_of(transaction) in fallbacks:
                 anchors = [transaction.to]
             elif pattern and is_own and pattern.anchor_names:
                 anchors = pattern.anchors(transaction)
@@ -240,13 +230,9 @@ class Source:
         count = self._lane_router.shard_count
         for anchor in counts:
             # Contracts that live at their addresses' homes share a group only with their neighbours.
-            group = anchor[RECIPIENT_BYTES - 1] % count + count * (
-                crc32(anchor) % GROUPS_PER_SHARD
-            )
-            groups[anchor], homes[group] = (
-                group,
-                ShardId(table.place(anchor[:RECIPIENT_BYTES])[1] % count),
-            )
+            contract, number = anchor[:RECIPIENT_BYTES], crc32(anchor) % GROUPS_PER_SHARD
+            group = groups[anchor] = contract[-1] % count + count * number
+            homes[group] = ShardId(table.place(contract)[1] % count)
         for calls in by_sender.values() if counts else ():
             _join_groups(calls, groups, counts)
         return {it: homes[it] for it in {max(NO_GROUP, call.group) for call in self._calls}}

@@ -17,7 +17,7 @@ can't finish goes to `turn` instead of the batcher, and runs on a `fetching_loan
 Nobody knows beforehand what a transaction needs. Three things find that out, in this order. They change how often it
 runs, never its result:
 
-1. *The predictor* (`lanes.predicting`), before the first run. The batch also locks what follows from the call's
+1. *The predictor* (`lanes.predictor`), before the first run. The batch also locks what follows from the call's
    sender and data.
 2. *Stale copies* (`state.missing`), during a run, also in lane 1. A run that lacks something goes on with what this
    shard has last seen of it, and so finds nearly everything at once. That is a *miss*: the run is undone, and the

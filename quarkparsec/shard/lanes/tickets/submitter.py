@@ -1,9 +1,11 @@
 """Sends the transactions of a shard's senders to the shards that execute them, and takes the answers.
 
-Each destination has one submission at a time. It holds as many transactions as a block could, first one of each
-sender, then a second, and so on. A sender's next transactions for another destination wait for the answer, so its
-nonces stay in order. Transfers to other shards are only submitted if a call follows them; the others are left to lane
-3, which needs no locks. If a transaction isn't executed, it and the later ones of its sender wait for another epoch.
+Each destination has one submission at a time. It has first one transaction of each sender, then a second, and so on.
+A destination that has lacked time gets only this shard's share of a batch of light calls, and more while all run.
+
+A sender's next transactions for another destination wait for the answer, so its nonces stay in order. Transfers to
+other shards are only submitted if a call follows them; the others are left to lane 3, which needs no locks. If a
+transaction isn't executed, it and the later ones of its sender wait for another epoch.
 
 If the shard has the epoch's turn (`turn`), one more submission follows all others. It has the transactions that want
 a turn and share their destination with the first of them.
@@ -18,6 +20,7 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import count, zip_longest
+from math import inf
 from typing import Final
 
 from msgspec.structs import replace
@@ -27,6 +30,7 @@ from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
 from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Finding, Kind, Stage, kind_of
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.lanes import (
@@ -64,7 +68,12 @@ class _Sent:
 class Submitter:
     """The submissions of one shard in a round."""
 
-    def __init__(self, work: Worklist, lane_router: LaneRouter, lane_ms: int) -> None:
+    def __init__(
+        self, work: Worklist, lane_router: LaneRouter, lane_ms: int, busy: set[ShardId]
+    ) -> None:
+        """`busy`: the destinations that had no time for a light call. This round replaces them."""
+        self._was_busy, self._busy = busy.copy(), busy
+        busy.clear()
         self._work: Final = work
         self._draft: Final = work.draft
         self._lane_router: Final = lane_router
@@ -202,6 +211,9 @@ class Submitter:
         """Take the transactions of a submission. The senders of which it has none stay in line."""
         router, chosen, again = self._lane_router, list[Candidate](), deque[Recipient]()
         gas, size = self._gas_left[destination], 0
+        share = BATCH_MAX // len(router.present) if destination in self._was_busy else inf
+        calls, later = share + 2 * self._executed[destination, Kind.LIGHT], []
+        calls = 0 if destination in self._busy else calls
         while (senders or again) and gas > 0:
             line = senders or again
             queue = self._work.deferred[line[0]]
@@ -210,6 +222,9 @@ class Submitter:
             if chosen and size + more > SUBMISSION_BYTES_MAX:
                 break
             line.popleft()
+            if _is_plain_call(queue[0]) and not is_turn and (calls := calls - 1) < 0:
+                later += [transaction.sender] * (line is senders)
+                continue
             if transaction.gas_limit > self._gas_left[destination]:
                 queue.clear()
                 continue
@@ -220,6 +235,7 @@ class Submitter:
             )
             if is_alike and (is_turn or not queue[0].needs_turn):
                 again.append(transaction.sender)
+        senders.extendleft(reversed(later))
         return chosen
 
     def _submitted(self, candidate: Candidate) -> Submitted:
@@ -253,6 +269,7 @@ class Submitter:
             if sent.item.is_turn and not refusal.index:
                 known = _after_turn(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
+            self._busy.update([source] * _is_plain_call(candidate))
             known = _late(known, is_served=self._executed[source, kind_of(transaction)] > 0)
         elif obstacle is Obstacle.NO_ROOM and not is_behind:
             known = _without_room(known)
@@ -271,6 +288,10 @@ class Submitter:
             self._work.refuse(transaction, refusal.reason or ALWAYS_NEW)
         elif known is not candidate:
             self._work.learn(known)
+
+
+def _is_plain_call(candidate: Candidate) -> bool:
+    return kind_of(candidate.transaction) is Kind.LIGHT and not candidate.is_ranked
 
 
 def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> list[Recipient]:

@@ -4,7 +4,7 @@ from itertools import product
 from random import Random
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
-from quarkparsec.shard.lanes.predicting.pattern import Pattern
+from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.shard.lanes.sums import lane
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.types import WORD_MAX

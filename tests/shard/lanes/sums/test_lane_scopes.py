@@ -6,10 +6,10 @@ import pytest
 from msgspec.structs import replace
 
 from quarkparsec.errors import InvalidBlock, InvariantBroken
+from quarkparsec.runners.patterns.word_runner import WordRunner
 from quarkparsec.shard.lanes.sums import lane
 from quarkparsec.shard.lanes.sums.borrower import Borrower
 from quarkparsec.shard.lanes.sums.owner import agreeing_legs
-from quarkparsec.shard.lanes.word_runner import WordRunner
 from tests.plants import Symptom, expect
 from tests.settings import amount
 from tests.shard.lanes.sums.scopes import CONTRACTS, GUESSES, LIMITS, Scope, sample

@@ -96,6 +96,8 @@ def test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs(runs):
 
 def test_the_highest_tips_get_the_room():
     town = Town(gas_limit=400_000)
+    for _ in range(2):  # these small blocks must have enough runs for a study
+        practised(crowd(lambda _: dapps.swap(9)), town)
     wishes = [(it, dapps.swap(9), LIGHT | {"tip": 2 + 7 * n}) for n, it in enumerate(CROWD)]
     ways = practised(wishes, town).ways
     assert ways == "".join(sorted(ways))

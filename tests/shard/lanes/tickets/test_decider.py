@@ -32,7 +32,7 @@ from quarkparsec.wire.borrowing import Need, code_key_of
 from quarkparsec.wire.lanes import NotExecuted, Obstacle
 from tests.broker.lock_keys import read, write
 from tests.runners.assembler import assemble
-from tests.shard.lanes.predicting.given import predict
+from tests.shard.lanes.given_patterns import predict
 from tests.shard.lanes.tickets.deciding import (
     ALL_SHARDS,
     AWAY,

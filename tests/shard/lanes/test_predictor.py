@@ -4,7 +4,7 @@ import pytest
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.predicting.predictor import STUDIES_MAX, Predictor
+from quarkparsec.shard.lanes.predictor import STUDIES_MAX, Predictor
 from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import LockType, home_key
 from quarkparsec.wire.borrowing import Need, is_slot

@@ -1,8 +1,8 @@
 """Gives a shard's predictor a pattern that no run has shown it."""
 
+from quarkparsec.runners.patterns.pattern import Amount, Pattern, Use
 from quarkparsec.runners.prediction import Formulas
-from quarkparsec.shard.lanes.predicting.pattern import Amount, Pattern, Use
-from quarkparsec.shard.lanes.predicting.predictor import function_of
+from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.types import RECIPIENT_BYTES, LockType
 
 

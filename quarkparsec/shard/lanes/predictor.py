@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.patterns.pattern import Pattern, Sample
+from quarkparsec.runners.patterns.study import Study
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.predicting.pattern import Pattern, Sample
-from quarkparsec.shard.lanes.predicting.study import Study
 from quarkparsec.state.word_table import WordTable
 from quarkparsec.structures.cache import Cache
 from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, WORD_MAX, LockType, Recipient
@@ -26,7 +26,10 @@ VARIANTS_MAX: Final = 4
 """The patterns of a layout that are tried before a call is studied."""
 
 STUDIES_MAX: Final = 4
-"""The studies of a shard in a block. Each takes as long as dozens of runs."""
+"""The studies of a shard in a block."""
+
+STUDY_RUNS: Final = 16
+"""A study costs about so many runs, and so does a miss under a ticket."""
 
 
 class Predictor:
@@ -62,13 +65,14 @@ class Predictor:
         """What the calls have in common that get the same pattern."""
         return _name(call, self._patterns.get(function_of(call)))
 
-    def is_due(self, call: Transaction) -> bool:
-        """Count a wrong prediction, and say whether to `learn` from it. That gets ever rarer."""
+    def is_due(self, call: Transaction, runs: int = STUDY_RUNS) -> bool:
+        """Count mispredicted runs. Returns whether they are worth a study, and have doubled since the last one."""
         if self._studies >= STUDIES_MAX:
             return False
         name = self.name_of(call)
-        self._misses.put(name, count := (self._misses.get(name) or 0) + 1)
-        return count.bit_count() == 1
+        before = self._misses.get(name) or 0
+        self._misses.put(name, after := before + min(runs, STUDY_RUNS))
+        return (after // STUDY_RUNS).bit_length() > (before // STUDY_RUNS).bit_length()
 
     def learn(
         self, samples: Sequence[Sample], study: Study, *, lacks_anchor: bool = False

@@ -9,14 +9,16 @@ from msgspec.structs import replace
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.patterns.pattern import Amount, Pattern, Sample, Use
+from quarkparsec.runners.patterns.word_runner import WordRun, WordRunner
 from quarkparsec.runners.prediction import COUNTER_STEP_MAX, Finder
 from quarkparsec.runners.trial import Trial
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN
-from quarkparsec.shard.lanes.predicting.pattern import Amount, Pattern, Sample, Use
-from quarkparsec.shard.lanes.word_runner import WordRun, WordRunner
 from quarkparsec.state.missing import is_variable
 from quarkparsec.state.word_table import MASKS, NONCE, SLOT_KEY_BYTES, WordTable
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, WORD_MAX, Recipient, Slot
+
+STUDY_GAS_MAX: Final = 500_000
+"""Recording takes the slow interpreter, so a study follows a heavy call only this far."""
 
 USES_MAX: Final = 128
 """The keys in a pattern. A run finds the others."""
@@ -32,8 +34,7 @@ class Study:
     """The runs of one call on a table that nobody else uses."""
 
     def __init__(self, call: Transaction, table: WordTable, block: BlockContext) -> None:
-        # Recording takes the slow interpreter, so it gets only the gas of a light call.
-        self._call: Final = replace(call, gas_limit=min(call.gas_limit, HEAVY_GAS_MIN))
+        self._call: Final = replace(call, gas_limit=min(call.gas_limit, STUDY_GAS_MAX))
         # In the next block the call is the first, and so also does what happens once a block, as interest does.
         later = block._replace(number=block.number + 1, timestamp=block.timestamp + 1)
         self._runner: Final = WordRunner(table, later)

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.patterns.word_runner import WordRun
 from quarkparsec.runners.prediction import Formulas, Values
-from quarkparsec.shard.lanes.word_runner import WordRun
 from quarkparsec.state.missing import is_variable
 from quarkparsec.state.word_table import MASKS, WordTable
 from quarkparsec.types import RECIPIENT_BYTES, SLOT_BYTES, Recipient, Slot
