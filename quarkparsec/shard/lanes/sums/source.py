@@ -16,16 +16,17 @@ from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.runners.patterns.pattern import Pattern
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES, Candidate, Finding, kind_of
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES, Candidate, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.predictor import function_of
+from quarkparsec.shard.lanes.predictor import function_of, layout_of
 from quarkparsec.shard.lanes.sums.leg import Call
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.word_table import WordTable
-from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, ShardKey
+from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardId, ShardKey
+from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.census import NO_GROUP, SEVERAL_GROUPS, UNKNOWN_GROUP, Census, LegPlan
 from quarkparsec.wire.sums import Fate
 
@@ -162,8 +163,9 @@ class Source:
                 continue  # the next epoch knows its group
             function, sender = function_of(call.transaction), call.transaction.sender
             if call.transaction.gas_limit >= HEAVY_GAS_MIN and call.fate is Fate.UNSETTLED:
-                ranked = deferred[sender][0].after(Finding.KEEPS_MISSING)
-                deferred[sender][0] = ranked = ranked.counted(misses=REPEATED_MISSES)
+                needs = (Need(sender, call.transaction.origin_key, LockType.WRITE),)
+                ranked = deferred[sender][0].counted(misses=REPEATED_MISSES, needs=needs)
+                deferred[sender][0] = ranked
                 self._work.learn(ranked)
             if failures[function] > 1 + successes[function] // 4:
                 fallbacks[function] = Fate.BARRED if function in before else call.fate
@@ -205,6 +207,7 @@ class Source:
         base_fee, match = self._work.draft.context.base_fee, self._caches.predictor.match
         by_sender = defaultdict[Recipient, list[tuple[Call, Sequence[bytes]]]](list)
         counts, fallbacks = Counter[bytes](), self._caches.fallbacks
+        layouts = Counter([layout_of(each.transaction) for each in self.offered])
         for candidate in self.offered:
             transaction, anchors = candidate.transaction, list[bytes]()
             (pattern, is_own), earlier = match(transaction), by_sender[transaction.sender]
@@ -214,10 +217,13 @@ class Source:
             call = Call(transaction, gas, _class_of(tip), group, pattern)
             if earlier:
                 call.tip_class = min(call.tip_class, earlier[-1][0].tip_class)
+            # A few calls without a pattern are cheapest beside their contract.
+            is_unknown = pattern is None and candidate.runs_code
+            is_rare = is_unknown and layouts[layout_of(transaction)] < self._calls_min
             if transaction.sender in fallbacks:
                 call.group = SEVERAL_GROUPS
-            elif fallbacks and transaction.to and function_of(transaction) in fallbacks:
-                anchors = [transaction.to]
+            elif is_rare or (fallbacks and function_of(transaction) in fallbacks):
+                anchors = [transaction.to or b""]
             elif pattern and is_own and pattern.anchor_names:
                 anchors = pattern.anchors(transaction)
             for anchor in anchors:
@@ -228,11 +234,12 @@ class Source:
         homes = {group: home for home, _ in usual for group in (NO_GROUP, SEVERAL_GROUPS)}
         table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
         count = self._lane_router.shard_count
+        keys: dict[object, ShardKey] = {it.transaction.to: it.frame_key for it in self.offered}
         for anchor in counts:
             # Contracts that live at their addresses' homes share a group only with their neighbours.
             contract, number = anchor[:RECIPIENT_BYTES], crc32(anchor) % GROUPS_PER_SHARD
             group = groups[anchor] = contract[-1] % count + count * number
-            homes[group] = ShardId(table.place(contract)[1] % count)
+            homes[group] = ShardId(keys.get(contract, table.place(contract)[1]) % count)
         for calls in by_sender.values() if counts else ():
             _join_groups(calls, groups, counts)
         return {it: homes[it] for it in {max(NO_GROUP, call.group) for call in self._calls}}
