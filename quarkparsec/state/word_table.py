@@ -77,6 +77,8 @@ class WordTable:
         self.wanted_codes: Final[set[Recipient]] = set()
         self.read: Final[set[bytes]] = set()
         """The keys that the running call has read, apart from those that the interpreter had cached."""
+        self.predicted: Final[dict[object, dict[int, bytes]]] = {}
+        """What predictions have computed for several calls alike."""
         self.entries: Final[dict[Recipient, Entry]] = {}
         self.named: Final[dict[Recipient, ShardKey]] = {}
         self.spread_slots: Final[dict[bytes, Recipient]] = {}
@@ -219,7 +221,8 @@ class WordJournal(Journal):
         return self.storage(part_of(contract, slot), slot)
 
     def set_storage(self, recipient: Recipient, slot: Slot, value: int) -> None:
-        words, key, old = self.table.words, recipient + slot, self.storage(recipient, slot)
+        words, key = self.table.words, recipient + slot
+        old = words[key] if key in words else self.table.word(key)
         self.originals.setdefault(key, old)
         self.overwritten.setdefault(key, old)
         self.undo.append((words, key, old))

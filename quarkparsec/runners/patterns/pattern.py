@@ -58,6 +58,9 @@ class Pattern:
         offsets = {formulas.offset_of(each) for each in callees}
         self.named: Final = sorted([each for each in offsets if each is not None])
         """Where the data names contracts. Two tokens may keep their balances in different slots."""
+        self._named_inputs: Final = frozenset(
+            [it for it in callees if formulas.offset_of(it) is not None]
+        )
         self._studied: Final = uses
         self._samples = 1
         self.reads_storage = False
@@ -66,10 +69,7 @@ class Pattern:
 
     def promise(self, call: Transaction, table: WordTable, *, reads: bool) -> dict[bytes, int]:
         """What a call adds to each key. Keys that follow from stored words are only among them if this `reads`."""
-        values, promised = (
-            self.formulas.values(call, lambda key, _: table.word(key)),
-            dict[bytes, int](),
-        )
+        values, promised = self._values(call, table), dict[bytes, int]()
         callees, uses = (self.callees, self.uses) if reads else self._direct
         for number in callees:
             if (callee := values[number]) not in table.at_hand:
@@ -81,20 +81,19 @@ class Pattern:
             promised[key] = promised.get(key, 0) + (amount.of(call) if amount else 0)
         return promised
 
-    def anchors(self, call: Transaction) -> list[bytes]:
+    def anchors(self, call: Transaction, table: WordTable) -> list[bytes]:
         """Names for a call's anchors: a contract ‖ the arguments that choose the slot, such as a market's number.
 
         So a market has one name, whichever of its words a function depends on.
         """
-        values = self.formulas.values(call)
+        values = self._values(call, table)
         return [b"".join([values[each] for each in name]) for name in self.anchor_names]
 
     def holder_of(self, call: Transaction, key: bytes) -> bytes:
         """The address whose entry of a mapping a call's contract ‖ slot is; b"" if no formula knows one."""
         values, holders = self.formulas.values(call), self.formulas.holders
-        return next(
-            (values[it] for slot, it in holders.items() if key.endswith(values[slot])), b""
-        )
+        found = [values[it] for slot, it in holders.items() if key.endswith(values[slot])]
+        return found[0] if found else b""
 
     def errors(self, samples: Sequence[Sample]) -> int:
         """How many keys and writes of these runs the pattern lacks, and how many anchors it has in vain."""
@@ -102,9 +101,8 @@ class Pattern:
         for call, run in samples:
             values = self.formulas.values(call, run.seen.get)
             keys = {use.key(values): use for use in self.uses}
-            count += len(
-                run.seen.keys() - keys - {call.sender, *[values[it] for it in self.callees]}
-            )
+            accounts = {call.sender, *[values[each] for each in self.callees]}
+            count += len(run.seen.keys() - keys - accounts)
             count += sum([keys[key].is_anchor for key in keys.keys() - run.seen])
             count += sum([not keys[key].amount for key in keys if run.added.get(key)])
         return count
@@ -122,21 +120,28 @@ class Pattern:
                 filled += bool(run.seen.get(key))
                 if use.amount:
                     right += use.amount.of(call) & MASKS[len(key)] == run.added.get(key)
-            self.reads_storage |= 3 * filled > 2 * len(runs) and self.formulas.reads_storage(
-                use.account, use.slot
-            )
-            # Only a block's first call may need a variable, and asking for one costs next to nothing.
-            is_cheap = (
-                key[RECIPIENT_BYTES:]
-                and is_variable(Slot(key[RECIPIENT_BYTES:]))
-                and not self.formulas.is_constant(use.account)
-            )
-            if 3 * used < len(runs) and is_cheap:
-                kept.append(Use(use.account, use.slot, use.amount and Amount(0)))
-            elif 3 * used >= len(runs):
-                is_wrong = use.amount and 2 * right <= len(runs)
-                kept.append(use._replace(amount=Amount(0)) if is_wrong else use)
+            if 3 * filled > 2 * len(runs) and self.formulas.reads_storage(use.account, use.slot):
+                self.reads_storage = True
+            if use.amount and 2 * right <= len(runs):
+                use = use._replace(amount=Amount(0))
+            slot = Slot(key[RECIPIENT_BYTES:])
+            if 3 * used >= len(runs):
+                kept.append(use)
+            elif is_variable(slot) and not self.formulas.is_constant(use.account):
+                # Only a block's first call may need a variable, and asking for one costs next to nothing.
+                kept.append(use._replace(is_anchor=False))
         self._adopt(kept)
+
+    def _values(self, call: Transaction, table: WordTable) -> Values:
+        """What follows from the named contracts alone, such as a pair's address, is computed once for a table."""
+        known = None
+        if self.named:
+            name = self, *[call.data[at : at + RECIPIENT_BYTES] for at in self.named]
+            if (known := table.predicted.get(name)) is None:
+                known = table.predicted[name] = self.formulas.shared_values(
+                    call, self._named_inputs
+                )
+        return self.formulas.values(call, lambda key, _: table.word(key), known)
 
     def _adopt(self, uses: list[Use]) -> None:
         formulas, self.uses = self.formulas, uses

@@ -60,10 +60,11 @@ class WordRunner:
                 # Writing a zero creates and deletes a missing part or row, and that would end the leg.
                 read.add(holder + EXISTS)
                 table.word(holder + EXISTS)
-        read |= journal.accessed
+        read.update(journal.accessed, journal.overwritten)
         if block.coinbase in read:  # always warm, so the next run could use its cached code unseen
             journal.version = object()
-        seen = {key: words[key] for key in read if key in words} | journal.overwritten
+        seen = {key: words[key] for key in read if key in words}
+        seen.update(journal.overwritten)
         for recipient in journal.touched:
             entry, mask = table.entries[recipient], MASKS[RECIPIENT_BYTES]
             new = (entry.nonce * NONCE + entry.balance) & mask

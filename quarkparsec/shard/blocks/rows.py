@@ -183,6 +183,15 @@ def decode_header_row(row: bytes, reader: Reader | None = None) -> StoredHeader:
         raise Corrupt(f"header row: {error}") from error
 
 
+def header_in(row: bytes) -> Header:
+    """Read only the header of its row. The legs of a busy block would take far longer. Raises Corrupt."""
+    try:
+        header, *_ = rlp.split_list(row)
+        return Header.decode(header)
+    except (InvalidInput, ValueError) as error:
+        raise Corrupt(f"header row: {error}") from error
+
+
 def transaction_count_in(row: bytes) -> int:
     """Read only this field of a header's row. Raises Corrupt."""
     try:

@@ -49,7 +49,7 @@ class BlockStore:
         A new half that has made no block yet goes on from the last block of the shard that was split.
         """
         row = self._reader.get(rows.epoch_key(rows.HEADER, head.epoch))
-        header = None if row is None else rows.decode_header_row(row, self._reader).header
+        header = None if row is None else rows.header_in(row)
         if header is None or header.state_root != head.root:
             raise Corrupt("the last block is missing, or has another state root")
         return header

@@ -207,6 +207,7 @@ class Source:
         base_fee, match = self._work.draft.context.base_fee, self._caches.predictor.match
         by_sender = defaultdict[Recipient, list[tuple[Call, Sequence[bytes]]]](list)
         counts, fallbacks = Counter[bytes](), self._caches.fallbacks
+        table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
         layouts = Counter([layout_of(each.transaction) for each in self.offered])
         for candidate in self.offered:
             transaction, anchors = candidate.transaction, list[bytes]()
@@ -225,14 +226,13 @@ class Source:
             elif is_rare or (fallbacks and function_of(transaction) in fallbacks):
                 anchors = [transaction.to or b""]
             elif pattern and is_own and pattern.anchor_names:
-                anchors = pattern.anchors(transaction)
+                anchors = pattern.anchors(transaction, table)
             for anchor in anchors:
                 counts[anchor] += 1
             earlier.append((call, anchors))
             self._calls.append(call)
         usual = Counter(map(self._lane_router.destination_of, self.offered)).most_common(1)
         homes = {group: home for home, _ in usual for group in (NO_GROUP, SEVERAL_GROUPS)}
-        table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
         count = self._lane_router.shard_count
         keys: dict[object, ShardKey] = {it.transaction.to: it.frame_key for it in self.offered}
         for anchor in counts:
