@@ -18,7 +18,7 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.participant import FETCHED_CODE_BYTES_MAX
 from quarkparsec.state.account import Account, Spread, is_portable
 from quarkparsec.state.entry import Entry
-from quarkparsec.state.word_table import WordTable
+from quarkparsec.state.word_table import SLOT_KEY_BYTES, WordTable
 from quarkparsec.types import RECIPIENT_BYTES, Nonce, Recipient, ShardId, Wei
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.sums import ContractFacts, Promise, Standing, Words
@@ -43,16 +43,18 @@ class Borrower:
         table, promised, has_changed = self._table, self._promised, False
         amounts = defaultdict[ShardId, dict[bytes, bytes]](dict)
         withdrawn, new_owners = defaultdict[ShardId, list[bytes]](list), set()
+        before, whole = promised.items(), dict[bytes, ShardId]()
         for key in promised.keys() - sums.keys():
             has_changed |= promised.pop(key) != 0
             withdrawn[self._owners.pop(key)].append(key)
             if key not in table.barred:
                 table.guessed.add(key)
-        for key in [key for key, amount in sums.items() if promised.get(key) != amount]:
-            owner, has_changed = self._owners[key] if key in promised else self._find(key), True
+        for key, amount in [each for each in sums.items() if each not in before]:
+            owner = self._owners.get(key) if key in promised else whole.get(key[:RECIPIENT_BYTES])
+            owner, has_changed = self._find(key, whole) if owner is None else owner, True
             if owner in owners:
-                promised[key], self._owners[key] = sums[key], owner
-                amounts[owner][key] = scalar_bytes(sums[key])
+                promised[key], self._owners[key] = amount, owner
+                amounts[owner][key] = scalar_bytes(amount) if amount else b""
             elif owner in self._lane_router.present:
                 new_owners.add(owner)
             else:
@@ -107,13 +109,15 @@ class Borrower:
         leg = ExecutionLeg(position, standing.ticket, tuple(borrowed), standing.size)
         insort(self._draft.ticket_legs, leg, key=attrgetter("position"))
 
-    def _find(self, key: bytes) -> ShardId:
-        """The probable owner of a new key."""
-        table = self._table
-        holder, shard_key = table.place(key)
+    def _find(self, key: bytes, whole: dict[bytes, ShardId]) -> ShardId:
+        """The probable owner of a new key. `whole` gets the accounts whose keys all have one owner."""
+        holder, shard_key = self._table.place(key)
+        owner = ShardId(shard_key % self._lane_router.shard_count)
         if not key.startswith(holder):
             self._spread.add(Recipient(key[:RECIPIENT_BYTES]))
-        return ShardId(shard_key % table.shard.shard_count)
+        elif len(key) == SLOT_KEY_BYTES:
+            whole[holder] = owner
+        return owner
 
     def _bar(self, key: bytes) -> None:
         self._table.barred.add(key)

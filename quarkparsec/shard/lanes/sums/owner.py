@@ -16,7 +16,7 @@ from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.readers.shard import as_lent
 from quarkparsec.state.spreading import part_of
-from quarkparsec.state.word_table import EXISTS, MASKS, NONCE
+from quarkparsec.state.word_table import EXISTS, MASKS, NONCE, SLOT_KEY_BYTES
 from quarkparsec.types import RECIPIENT_BYTES, WORD_MAX, Recipient, Slot
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.sums import CLEARED, Promise, Standing, Words
@@ -45,6 +45,8 @@ class Owner:
         self._first: Final[dict[bytes, int]] = {}
         """The words after lane 1."""
         self._rows: Final[dict[bytes, Entry]] = {}
+        self._contracts: Final[dict[bytes, Entry]] = {}
+        """The contracts that are known to have their slots here."""
         self._holders: Final[set[Recipient]] = set()
         """The missing parts and rows whose slots a leg uses."""
         self._lent: Final[dict[Entry, bytes]] = {}
@@ -61,7 +63,7 @@ class Owner:
             for key in promised.keys() & sums.keys():
                 word = sums[key]
                 if told.get(key) != word:
-                    told[key], answer.words[key] = word, scalar_bytes(word)
+                    told[key], answer.words[key] = word, scalar_bytes(word) if word else b""
                 if amount := promised[key]:
                     sums[key] = (word + amount) & MASKS[len(key)]
         return answers
@@ -99,12 +101,12 @@ class Owner:
                 invariant(word == row.nonce * NONCE + row.balance, _SERIAL)
                 fields = (word + amount) & MASKS[RECIPIENT_BYTES] if amount else None
             elif slot != EXISTS:
-                invariant(word == row.storage[slot], _SERIAL)
                 before[slot] = word
                 if amount and not row.exists:
                     fields = 0
                 if 0 < amount < CLEARED:
                     after[slot] = (word + amount) & WORD_MAX
+        invariant(before.items() <= row.storage.items(), _SERIAL)
         if fields is not None:
             journal.adopt_account(row, fields >> 256, fields & WORD_MAX)
             self._lent.pop(row, None)
@@ -122,19 +124,19 @@ class Owner:
 
     def _note(self, leg: int, promise: Promise, answer: Words) -> dict[bytes, int]:
         """Adopt a promise. Returns the first words of the keys whose sums it concerns."""
-        promised, first, spread, concerned = (
-            self._promised[leg],
-            self._first,
-            {*promise.spread},
-            {},
-        )
+        promised, first, concerned = self._promised[leg], self._first, {}
+        spread, word_of = {*promise.spread}, self._shard.word
         for key in promise.withdrawn:
             self._told[leg].pop(key, None)
             if promised.pop(key, 0):
                 concerned[key] = first[key]
         for key, amount in promise.amounts.items():
-            if key in promised or self._load(key, spread, answer):
-                promised[key], concerned[key] = int.from_bytes(amount), first[key]
+            row = None if key in first else self._contracts.get(key[:RECIPIENT_BYTES])
+            if row and len(key) == SLOT_KEY_BYTES and row.recipient not in spread:  # most keys
+                self._rows[key], first[key] = row, word_of(row, Slot(key[RECIPIENT_BYTES:]))
+            elif not (key in promised or self._load(key, spread, answer)):
+                continue
+            promised[key], concerned[key] = int.from_bytes(amount) if amount else 0, first[key]
         return concerned
 
     def _load(self, key: bytes, spread: set[Recipient], answer: Words) -> bool:
@@ -159,7 +161,9 @@ class Owner:
             self._first.setdefault(key, row.nonce * NONCE + row.balance)
         elif key not in self._first:
             self._first[key] = 0 if slot == EXISTS else shard.word(row, slot)
-            if not row.exists:
+            if row.has_code:
+                self._contracts[holder] = row
+            elif not row.exists:
                 self._holders.add(holder)
         return True
 
@@ -173,4 +177,4 @@ class Owner:
 
 
 def _scalars(words: dict[Slot, int]) -> tuple[tuple[Slot, bytes], ...]:
-    return tuple(zip(words, map(scalar_bytes, words.values()), strict=True))
+    return tuple([(slot, scalar_bytes(word) if word else b"") for slot, word in words.items()])
