@@ -66,11 +66,15 @@ def test_calls_that_take_tickets_keep_four_fifths_of_their_rate_with_ten_times_t
 @pytest.mark.parametrize(
     ("load", "bug"),
     [
-        ("pairs", Patch(Study, "_is_anchor", lambda *_: False)),
-        ("spread counter", Patch(Study, "_is_anchor", lambda *_: True)),
+        ("pairs", Patch(Study, "_is_conflict_key", lambda *_: False)),
+        ("spread counter", Patch(Study, "_is_conflict_key", lambda *_: True)),
         ("spread counter", Patch(Pattern, "promise", lambda *_, **__: {})),
     ],
-    ids=["knows no anchor", "takes every shared word for an anchor", "predicts nothing"],
+    ids=[
+        "knows no conflict key",
+        "takes every shared word for a conflict key",
+        "predicts nothing",
+    ],
 )
 def test_a_planted_bug_lowers_the_rate(load, bug, monkeypatch):
     best = usual_rate(load)

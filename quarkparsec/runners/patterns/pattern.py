@@ -39,7 +39,7 @@ class Use(NamedTuple):
     slot: int
     amount: Amount | None
     """None if the calls only read the word."""
-    is_anchor: bool = False
+    is_conflict_key: bool = False
     """Whether the calls change the word, and what they add anywhere depends on it, as on a pool's reserves."""
 
     def key(self, values: Values) -> bytes:
@@ -81,13 +81,13 @@ class Pattern:
             promised[key] = promised.get(key, 0) + (amount.of(call) if amount else 0)
         return promised
 
-    def anchors(self, call: Transaction, table: WordTable) -> list[bytes]:
-        """Names for a call's anchors: a contract ‖ the arguments that choose the slot, such as a market's number.
+    def conflict_keys(self, call: Transaction, table: WordTable) -> list[bytes]:
+        """Names for a call's conflict keys: a contract ‖ the arguments that choose the slot, such as a market.
 
         So a market has one name, whichever of its words a function depends on.
         """
         values = self._values(call, table)
-        return [b"".join([values[each] for each in name]) for name in self.anchor_names]
+        return [b"".join([values[each] for each in name]) for name in self.conflict_names]
 
     def holder_of(self, call: Transaction, key: bytes) -> bytes:
         """The address whose entry of a mapping a call's contract ‖ slot is; b"" if no formula knows one."""
@@ -96,14 +96,14 @@ class Pattern:
         return found[0] if found else b""
 
     def errors(self, samples: Sequence[Sample]) -> int:
-        """How many keys and writes of these runs the pattern lacks, and how many anchors it has in vain."""
+        """How many keys and writes of these runs the pattern lacks, and how many conflict keys it has in vain."""
         count = 0
         for call, run in samples:
             values = self.formulas.values(call, run.seen.get)
             keys = {use.key(values): use for use in self.uses}
             accounts = {call.sender, *[values[each] for each in self.callees]}
             count += len(run.seen.keys() - keys - accounts)
-            count += sum([keys[key].is_anchor for key in keys.keys() - run.seen])
+            count += sum([keys[key].is_conflict_key for key in keys.keys() - run.seen])
             count += sum([not keys[key].amount for key in keys if run.added.get(key)])
         return count
 
@@ -129,7 +129,7 @@ class Pattern:
                 kept.append(use)
             elif is_variable(slot) and not self.formulas.is_constant(use.account):
                 # Only a block's first call may need a variable, and asking for one costs next to nothing.
-                kept.append(use._replace(is_anchor=False))
+                kept.append(use._replace(is_conflict_key=False))
         self._adopt(kept)
 
     def _values(self, call: Transaction, table: WordTable) -> Values:
@@ -147,10 +147,12 @@ class Pattern:
         formulas, self.uses = self.formulas, uses
         direct = [use for use in uses if not formulas.reads_storage(use.account, use.slot)]
         self._direct = [each for each in self.callees if not formulas.reads_storage(each)], direct
-        # Calls that agree in more arguments share an anchor with fewer, too. So that one stands for both.
+        # Calls that agree in more arguments share a conflict key with fewer, too. So that one stands for both.
         names: dict[frozenset[int], list[int]] = {}
-        anchors = [(formulas.inputs(it.account, it.slot), it) for it in uses if it.is_anchor]
-        for inputs, use in sorted(anchors, key=lambda each: len(each[0])):
+        conflict_keys = [
+            (formulas.inputs(it.account, it.slot), it) for it in uses if it.is_conflict_key
+        ]
+        for inputs, use in sorted(conflict_keys, key=lambda each: len(each[0])):
             if not any(fewer <= inputs for fewer in names):
                 names[inputs] = [use.account, *sorted(formulas.inputs(use.slot))]
-        self.anchor_names = [*names.values()]
+        self.conflict_names = [*names.values()]

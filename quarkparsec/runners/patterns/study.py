@@ -1,4 +1,4 @@
-"""Derives a pattern from one call: a run records what it hashes, and runs on altered words find its anchors."""
+"""Derives a pattern from one call: a run records what it hashes, and runs on altered words find its conflict keys."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ USES_MAX: Final = 128
 """The keys in a pattern. A run finds the others."""
 
 PROBES_MAX: Final = 12
-"""The words of a call that are tried as anchors: those of a swap over three pools."""
+"""The words of a call that are tried as conflict keys: those of a swap over three pools."""
 
 _CALLS_BEFORE: Final = 4_099
 """A word is altered as by so many such calls, which is about a busy epoch. A prime changes every remainder."""
@@ -76,11 +76,11 @@ class Study:
                 and is_shared
                 and (probes := probes + 1) <= PROBES_MAX
             ):
-                use = use._replace(is_anchor=self._is_anchor(key, run, amount.factor))
+                use = use._replace(is_conflict_key=self._is_conflict_key(key, run, amount.factor))
             uses.append(use)
         return Pattern(formulas, uses, [*map(finder.account, callees)])
 
-    def _is_anchor(self, key: bytes, run: WordRun, amount: int) -> bool:
+    def _is_conflict_key(self, key: bytes, run: WordRun, amount: int) -> bool:
         other = self._run({key: _CALLS_BEFORE * amount})
         fee: dict[bytes, int] = {self._call.sender: 0}
         before, after = run.added | fee, other.added | fee
@@ -105,7 +105,7 @@ class Study:
 
 
 def _by_slot(key: bytes) -> tuple[bytes, bytes]:
-    """Variables come first, so that they name the anchors."""
+    """Variables come first, so that they name the conflict keys."""
     return key[RECIPIENT_BYTES:], key
 
 

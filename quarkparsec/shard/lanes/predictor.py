@@ -53,13 +53,13 @@ class Predictor:
         self._studies = 0
 
     def match(self, call: Transaction) -> tuple[Pattern | None, bool]:
-        """A call's pattern, and whether that is its function's own. Another contract may have other anchors."""
+        """A call's pattern, and whether that is its function's own. Another contract may have other conflict keys."""
         function = function_of(call)
         if (pattern := self._patterns.get(function)) is None:
             variants = self._variants.get(function[RECIPIENT_BYTES:])
             return variants[0] if variants else None, False
         special = (pattern.named and self._patterns.get(_name(call, pattern))) or pattern
-        return special if special.anchor_names or not pattern.anchor_names else pattern, True
+        return special if special.conflict_names or not pattern.conflict_names else pattern, True
 
     def name_of(self, call: Transaction) -> bytes:
         """What the calls have in common that get the same pattern."""
@@ -75,22 +75,24 @@ class Predictor:
         return (after // STUDY_RUNS).bit_length() > (before // STUDY_RUNS).bit_length()
 
     def learn(
-        self, samples: Sequence[Sample], study: Study, *, lacks_anchor: bool = False
+        self, samples: Sequence[Sample], study: Study, *, lacks_conflict_key: bool = False
     ) -> None:
         """Give calls like these the pattern that fits their runs best: a known one, or else a new one."""
         call, function = samples[0][0], function_of(samples[0][0])
         variants = self._variants.get(layout_of(call)) or []
         errors = {it: it.errors(samples) for it in filter(None, [self.match(call)[0], *variants])}
-        if lacks_anchor or all(errors.values()):
+        if lacks_conflict_key or all(errors.values()):
             self._studies += 1
             (new := study.pattern()).check(samples)
             new.gas = max([run.done.gas_used for _, run in samples if run.done])
             errors[new] = new.errors(samples)
-        pattern = min(errors, key=lambda it: (lacks_anchor and not it.anchor_names, errors[it]))
+        pattern = min(
+            errors, key=lambda it: (lacks_conflict_key and not it.conflict_names, errors[it])
+        )
         self._variants.put(layout_of(call), [*dict.fromkeys([pattern, *variants])][:VARIANTS_MAX])
         general = self._patterns.get(function)
-        # A function may have several paths, and only some may show its anchors.
-        if general is None or pattern.anchor_names or not general.anchor_names:
+        # A function may have several paths, and only some may show its conflict keys.
+        if general is None or pattern.conflict_names or not general.conflict_names:
             self._patterns.put(function, general := pattern)
         if general.named:
             self._patterns.put(_name(call, general), pattern)

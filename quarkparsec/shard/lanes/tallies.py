@@ -111,7 +111,7 @@ class Tallies:
         tallies, has_sums = [], context.any_key and context.checks_places
         for (contract, slot, home), calls in groups.items():
             pattern, _ = predictor.match(calls[0].transaction)
-            is_sum = has_sums and pattern is not None and not pattern.anchor_names
+            is_sum = has_sums and pattern is not None and not pattern.conflict_names
             time_us = int(1_000 * sum([each.weight * each.took_ms for each in calls]))
             hindered = sum([each.weight * each.was_hindered for each in calls])
             holder = pattern.holder_of(calls[0].transaction, slot) if pattern and slot else b""

@@ -34,7 +34,7 @@ PLANNED_SHARE: Final = 0.96
 """The share of a block's gas that is planned. A call that doesn't fit after all breaks its leg's promise."""
 
 GROUPS_PER_SHARD: Final = 64
-"""Anchors are hashed into so many groups, so that the master's work doesn't grow with the calls."""
+"""Conflict keys are hashed into so many groups, so that the master's work doesn't grow with the calls."""
 
 
 class Source:
@@ -159,7 +159,7 @@ class Source:
         failures = Counter([function_of(call.transaction) for call in failed])
         before = fallbacks.copy()
         for call in failed:
-            if call.group == UNKNOWN_GROUP and call.pattern and call.pattern.anchor_names:
+            if call.group == UNKNOWN_GROUP and call.pattern and call.pattern.conflict_names:
                 continue  # the next epoch knows its group
             function, sender = function_of(call.transaction), call.transaction.sender
             if call.transaction.gas_limit >= HEAVY_GAS_MIN and call.fate is Fate.UNSETTLED:
@@ -210,7 +210,7 @@ class Source:
         table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
         layouts = Counter([layout_of(each.transaction) for each in self.offered])
         for candidate in self.offered:
-            transaction, anchors = candidate.transaction, list[bytes]()
+            transaction, conflict_keys = candidate.transaction, list[bytes]()
             (pattern, is_own), earlier = match(transaction), by_sender[transaction.sender]
             tip = min(transaction.max_priority_fee_per_gas, transaction.max_fee_per_gas - base_fee)
             gas = min(pattern.gas, transaction.gas_limit) if pattern else transaction.gas_limit
@@ -224,21 +224,24 @@ class Source:
             if transaction.sender in fallbacks:
                 call.group = SEVERAL_GROUPS
             elif is_rare or (fallbacks and function_of(transaction) in fallbacks):
-                anchors = [transaction.to or b""]
-            elif pattern and is_own and pattern.anchor_names:
-                anchors = pattern.anchors(transaction, table)
-            for anchor in anchors:
-                counts[anchor] += 1
-            earlier.append((call, anchors))
+                conflict_keys = [transaction.to or b""]
+            elif pattern and is_own and pattern.conflict_names:
+                conflict_keys = pattern.conflict_keys(transaction, table)
+            for conflict_key in conflict_keys:
+                counts[conflict_key] += 1
+            earlier.append((call, conflict_keys))
             self._calls.append(call)
         usual = Counter(map(self._lane_router.destination_of, self.offered)).most_common(1)
         homes = {group: home for home, _ in usual for group in (NO_GROUP, SEVERAL_GROUPS)}
         count = self._lane_router.shard_count
         keys: dict[object, ShardKey] = {it.transaction.to: it.frame_key for it in self.offered}
-        for anchor in counts:
+        for conflict_key in counts:
             # Contracts that live at their addresses' homes share a group only with their neighbours.
-            contract, number = anchor[:RECIPIENT_BYTES], crc32(anchor) % GROUPS_PER_SHARD
-            group = groups[anchor] = contract[-1] % count + count * number
+            contract, number = (
+                conflict_key[:RECIPIENT_BYTES],
+                crc32(conflict_key) % GROUPS_PER_SHARD,
+            )
+            group = groups[conflict_key] = contract[-1] % count + count * number
             homes[group] = ShardId(keys.get(contract, table.place(contract)[1]) % count)
         for calls in by_sender.values() if counts else ():
             _join_groups(calls, groups, counts)
@@ -250,14 +253,20 @@ def _join_groups(
     groups: Mapping[bytes, int],
     counts: Mapping[bytes, int],
 ) -> None:
-    """Give one sender's calls the group of its first anchor, and SEVERAL_GROUPS from its second one on."""
-    anchors = [anchor for _, some in calls for anchor in some]
-    if len(anchors) > 1:  # an anchor of a single call, such as a sold item, isn't worth that
-        anchors = [anchor for anchor in anchors if counts[anchor] > 1]
-    if anchors:
-        group = groups[anchors[0]]
+    """Give one sender's calls the group of its first conflict key, and SEVERAL_GROUPS from its second one on."""
+    conflict_keys = [conflict_key for _, some in calls for conflict_key in some]
+    if (
+        len(conflict_keys) > 1
+    ):  # a conflict key of a single call, such as a sold item, isn't worth that
+        conflict_keys = [
+            conflict_key for conflict_key in conflict_keys if counts[conflict_key] > 1
+        ]
+    if conflict_keys:
+        group = groups[conflict_keys[0]]
         for call, some in calls:
-            if len(anchors) > 1 and any(counts[it] > 1 and groups[it] != group for it in some):
+            if len(conflict_keys) > 1 and any(
+                counts[it] > 1 and groups[it] != group for it in some
+            ):
                 group = SEVERAL_GROUPS
             call.group = group
 

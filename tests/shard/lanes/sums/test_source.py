@@ -60,7 +60,7 @@ def practised(wishes, town=None):
         pytest.param([(LONER, call, LIGHT) for _, call, _ in PAYMENTS[:18]], 4, id="one sender"),
     ],
 )
-def test_known_calls_run_once_and_share_a_leg_only_for_an_anchor(wishes, legs, runs):
+def test_known_calls_run_once_and_share_a_leg_only_for_a_conflict_key(wishes, legs, runs):
     played = practised(wishes)
     assert (set(played.ways), set(played.statuses)) == ({"s"}, {1})
     assert len(set(played.shards)) == legs
@@ -110,7 +110,7 @@ def test_the_highest_tips_get_the_room():
         pytest.param((chase(1, 40), LIGHT), id="unsettled"),
         pytest.param((robot((Do.CREATE,)), LIGHT), id="barred"),
         pytest.param((PAYMENTS[0][1], {"gas_limit": 400_000}), id="with a block's gas limit"),
-        pytest.param((dapps.swap(5), LIGHT), id="with an anchor"),
+        pytest.param((dapps.swap(5), LIGHT), id="with a conflict key"),
     ],
 )
 def test_no_call_starves_while_the_legs_are_full(wish):
