@@ -58,7 +58,7 @@ class TicketLane:
         self._turn: Final = Turn(
             work, lane_router, broker, participant.locks, decider, time, lane_ms
         )
-        self._submitter: Final = Submitter(work, lane_router, lane_ms, caches.busy_shards)
+        self._submitter: Final = Submitter(work, lane_router, lane_ms, caches)
         self._now_ms = 0
         self.take_number: Final = broker.youngest_number
         self.skip_to: Final = participant.locks.skip_to

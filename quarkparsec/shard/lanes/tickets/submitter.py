@@ -29,7 +29,9 @@ from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
 from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Finding, Kind, Stage, kind_of
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import Recipient, ShardId
@@ -41,6 +43,7 @@ from quarkparsec.wire.lanes import (
     SubmitResponse,
     Submitted,
 )
+from quarkparsec.wire.sums import Fate
 
 SUBMISSION_BYTES_MAX: Final = TRANSACTION_BYTES_MAX
 """The size of a submission with several transactions. It fits in a frame wherever a single transaction does."""
@@ -69,11 +72,11 @@ class Submitter:
     """The submissions of one shard in a round."""
 
     def __init__(
-        self, work: Worklist, lane_router: LaneRouter, lane_ms: int, busy: set[ShardId]
+        self, work: Worklist, lane_router: LaneRouter, lane_ms: int, caches: LaneCaches
     ) -> None:
-        """`busy`: the destinations that had no time for a light call. This round replaces them."""
-        self._was_busy, self._busy = busy.copy(), busy
-        busy.clear()
+        self._was_busy, self._busy = caches.busy_shards.copy(), caches.busy_shards
+        self._busy.clear()
+        self._fallbacks: Final = caches.fallbacks
         self._work: Final = work
         self._draft: Final = work.draft
         self._lane_router: Final = lane_router
@@ -122,14 +125,13 @@ class Submitter:
             if now_ms - sent.said_ms >= RESEND_MS:
                 sent.said_ms = now_ms
                 said.append((destination, sent.item))
-        for destination in sorted(self._ready.keys() - self._sent.keys()):
-            senders = self._ready.pop(destination)
+        while free := self._ready.keys() - self._sent.keys():
+            senders = self._ready.pop(destination := min(free))
             if now_ms < self._deadline_ms and (candidates := self._choose(destination, senders)):
                 said.append(self._send(now_ms, destination, candidates))
             else:
-                for sender in senders:
-                    self._work.deferred[sender].clear()
-                senders.clear()
+                while senders:
+                    self._overflow(senders.popleft(), destination)
             if senders:
                 self._ready[destination] = senders
         if self._for_turn and not (self._sent or self._ready):
@@ -226,7 +228,7 @@ class Submitter:
                 later += [transaction.sender] * (line is senders)
                 continue
             if transaction.gas_limit > self._gas_left[destination]:
-                queue.clear()
+                self._overflow(transaction.sender, destination)
                 continue
             gas, size = gas - transaction.gas_limit, size + more
             chosen.append(queue.pop(0))
@@ -237,6 +239,22 @@ class Submitter:
                 again.append(transaction.sender)
         senders.extendleft(reversed(later))
         return chosen
+
+    def _overflow(self, sender: Recipient, destination: ShardId) -> None:
+        """A destination takes no more calls. A factory's call runs here if only gas was lacking; others wait."""
+        queue, here = self._work.deferred[sender], self._lane_router.shard_id
+        call = queue[0].transaction
+        if (
+            destination != here
+            and call.gas_limit > self._gas_left[destination]
+            and self._fallbacks.get(function_of(call)) is Fate.BARRED
+            and self._draft.context.creates_at_home(call)
+            and not (queue[0].is_pinned or queue[0].stage)
+        ):
+            queue[0] = queue[0].pinned(call.origin_key)
+            self._ready[here].append(sender)
+        else:
+            queue.clear()
 
     def _submitted(self, candidate: Candidate) -> Submitted:
         transaction = candidate.transaction

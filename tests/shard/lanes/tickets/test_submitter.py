@@ -34,7 +34,7 @@ def test_ranked_transactions_get_every_second_place_in_the_order_of_their_ranks(
     )
     router = LaneRouter(ShardId(0), 4, frozenset(shards.states))
     run_in_shard(work := Worklist(draft), offered, router, BlockTime(), LaneCaches())
-    ((_, item),) = Submitter(work, router, 200, set()).submit(0)
+    ((_, item),) = Submitter(work, router, 200, LaneCaches()).submit(0)
     order = [senders[index].recipient for index in (1, 4, 3, 5, 2, 0)]
     assert [each.sender for each in item.transactions] == order
 
@@ -62,7 +62,7 @@ class Source:
         work = Worklist(BlockDraft(context.working_state(state, state.place), context))
         for each in self.waiting:
             work.defer(each)
-        submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200, set())
+        submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200, LaneCaches())
         ((_, item),) = submitter.submit(0)
         late = range(executed, len(item.transactions))
         refusals = tuple([NotExecuted(index, obstacle) for index in late])

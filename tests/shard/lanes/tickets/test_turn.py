@@ -182,7 +182,7 @@ def test_the_turn_goes_by_rank_and_then_by_arrival_whatever_others_pay(old_place
         LaneRouter(ShardId(0), 4, frozenset(shards.states)),
     )
     run_in_shard(work, by_tip, router, BlockTime(), LaneCaches())
-    submitter = Submitter(work, router, 200, set())
+    submitter = Submitter(work, router, 200, LaneCaches())
     ((destination, item),) = submitter.submit(0)
     assert (destination, item.is_turn) == (2, False)
     submitter.hear(destination, lanes.SubmitResponse(item.number, 0, ()))
