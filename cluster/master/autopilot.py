@@ -13,7 +13,7 @@ from cluster.master.moves import MasterMoves
 from cluster.master.splits import MasterSplits
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.rules import CHECKED_PLACES
+from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.placement.autopilot import Autopilot, Situation, Split
 from quarkparsec.placement.planner import Step
@@ -76,7 +76,7 @@ class MasterAutopilot:
             eligibility.preferred(now_ms(), machine.topology.groups),
             is_moving or machine.is_rearranging,
             self._why_no_split(),
-            self._genesis.contract_calls == "any_key" and machine.head.revision >= CHECKED_PLACES,
+            allows_sums(machine.head.revision, any_key=self._genesis.contract_calls == "any_key"),
         )
         if step := self._autopilot.look(now_ms(), int(time.time()), situation):
             self._task = asyncio.create_task(self._take(step))

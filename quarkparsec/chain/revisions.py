@@ -62,6 +62,11 @@ LATEST_REVISION: Final = GROWING_LIMITS
 """The revision to which this release takes a chain."""
 
 
+def allows_sums(revision: int, *, any_key: bool) -> bool:
+    """Whether a chain's followers accept a call in any shard, as sums need (`shard.lanes.sums`)."""
+    return any_key and revision >= CHECKED_PLACES
+
+
 def upgrade_advice(revision: int, known: int) -> str:
     """What a node is told, or says, when the chain has a revision that it doesn't know."""
     return (

@@ -25,7 +25,8 @@ transaction or receipt, its gateway says so, and the epoch opens when it otherwi
 All shards wait for the slowest one, and only heavy transactions and turns are slow (`shard/candidate.py`). So an
 epoch that had a turn, or was long because of heavy transactions, is followed by *light* ones for as long as it took.
 All other transactions thus have half of the time for themselves, whatever arrives. An epoch that is only long because
-the hosts are slow changes nothing. Shards get turns in the order in which they have asked.
+the hosts are slow changes nothing. Shards get turns in the order in which they have asked, and less often
+while blocks are busy.
 
 For a minute after a long epoch with slow work, the pace is *cautious*. The shards of one slave share one interpreter,
 so their times would add up: only one of them takes heavy transactions in each epoch. An epoch with a turn takes none.
@@ -45,7 +46,8 @@ from quarkparsec.broker.ticket_machine import TicketMachine
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import is_outdated
 from quarkparsec.chain.genesis import Genesis
-from quarkparsec.chain.rules import CHECKED_PLACES, RUNS_ANYWHERE, revision_of
+from quarkparsec.chain.revisions import allows_sums
+from quarkparsec.chain.rules import RUNS_ANYWHERE, revision_of
 from quarkparsec.interfaces.effects import Effects
 from quarkparsec.limits import POLLED_EPOCH_MS
 from quarkparsec.root.blocks import coinbase_home
@@ -70,6 +72,10 @@ that counts, because on a slow host all turns are long."""
 
 TURN_PAUSES_MAX: Final = 8
 """The most such pauses after a turn. With these, turns still get a tenth of the time."""
+
+BUSY_TURN_PAUSES: Final = 6
+"""While blocks are busy, a turn waits for so many times the epoch of the last one. So a sender whose calls all need
+turns costs the others at most a seventh of their time."""
 
 LONG_EPOCH_MS: Final = 500
 """An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long. At a slow
@@ -149,6 +155,10 @@ class Pace:
         """The gas that the last turn has asked for."""
         self._turn_due_ms = 0
         """Until when the cautious pace prefers other waiting transactions to the next turn."""
+        self._busy_turn_due_ms = 0
+        """Until when busy blocks put the next turn off."""
+        self._is_busy = False
+        """Whether the last block was busy without a turn."""
         self._wanting: Final[dict[ShardId, int]] = {}
         """The shards that have asked for a turn, in that order, with the gas that they have last asked for."""
         self._reports: Collection[LaneEnded] = ()
@@ -164,7 +174,8 @@ class Pace:
             return SlowWork()
         is_cautious = now_ms < self._cautious_until_ms
         gives_way = self._had_turn or (bool(self._behind) and now_ms < self._turn_due_ms)
-        turn = None if is_cautious and gives_way else self._next_turn(present)
+        is_early = self._is_busy and now_ms < self._busy_turn_due_ms
+        turn = None if is_early or (is_cautious and gives_way) else self._next_turn(present)
         self._had_turn = turn is not None
         if turn is not None:
             takes_heavy = frozenset(() if is_cautious else present)
@@ -233,7 +244,9 @@ class Pace:
         is_long = took_ms >= self._long_ms and (was_heavy or had_turn)
         if is_long or had_turn:
             self._light_until_ms = now_ms + took_ms
+        self._is_busy = busy_ms > 0 and not had_turn
         if had_turn:
+            self._busy_turn_due_ms = now_ms + took_ms * BUSY_TURN_PAUSES
             pauses = min(TURN_PAUSES_MAX, self._turn_gas // TURN_PAUSE_GAS)
             self._turn_due_ms = self._light_until_ms + took_ms * pauses
         if is_long:
@@ -390,10 +403,10 @@ class Schedule:
         slow = self.pace.slow_work(now_ms, self._shards.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
         plan = plan._replace(turn=slow.turn, turn_gas=slow.turn_gas)
-        runs_anywhere = (
-            self._genesis.contract_calls == "any_key" and revision_of(rules) >= CHECKED_PLACES
+        has_sums = allows_sums(
+            revision_of(rules), any_key=self._genesis.contract_calls == "any_key"
         )
-        if runs_anywhere and self._rule_changes.is_upgraded and head.shard_count > 1:
+        if has_sums and self._rule_changes.is_upgraded and head.shard_count > 1:
             plan = plan._replace(summed_calls_min=leg_plan.SUMMED_CALLS_MIN)
         return plan.under(rules, head)
 

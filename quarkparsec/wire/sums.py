@@ -57,7 +57,7 @@ class Fate(IntEnum):
 
 
 class Outcomes(Struct, frozen=True, tag=True, array_like=True):
-    """For each call of a Deal, its fate and the gas that it has used."""
+    """For each call of a Deal, its fate and its gas. Unless it was executed, that of its costly runs on guesses."""
 
     calls: list[tuple[Fate, int]]
 

@@ -5,11 +5,12 @@ from unittest.mock import patch
 
 import pytest
 
+from quarkparsec.root import schedule
 from quarkparsec.root.load import leg_plan
 from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.study import Study
 from tests.serializability.violation import Violation, require
-from tests.simulation.backlog.loads import LOADS
+from tests.simulation.backlog.loads import LOADS, unsettled_calls
 from tests.simulation.backlog.world import BacklogWorld
 from tests.simulation.sabotage_lanes import Patch
 
@@ -61,6 +62,19 @@ def test_a_dapp_under_one_key_is_twice_as_fast_as_in_its_own_shard(load):
 
 def test_calls_that_take_tickets_keep_four_fifths_of_their_rate_with_ten_times_the_backlog():
     assert rate_of_tickets("one pool", 10 * BACKLOG) >= 0.8 * rate_of_tickets("one pool", BACKLOG)
+
+
+def test_a_sender_whose_calls_never_settle_costs_the_others_less_than_a_fifth():
+    alone = BacklogWorld("total", BACKLOG).run().per_s
+    world = BacklogWorld("total", BACKLOG, unsettled_calls(BACKLOG), blocks=30)
+    require(world.run().per_s >= 0.8 * alone, "one sender takes the others' time")
+    assert 0 < world.extra_done < BACKLOG
+
+
+def test_a_master_that_gives_turns_without_a_pause_is_found(monkeypatch):
+    monkeypatch.setattr(schedule, "BUSY_TURN_PAUSES", 0)
+    with pytest.raises(Violation, match="one sender takes the others' time"):
+        test_a_sender_whose_calls_never_settle_costs_the_others_less_than_a_fifth()
 
 
 @pytest.mark.parametrize(

@@ -41,6 +41,7 @@ def wait(size, target, arrival, seed):
         (Target.OWN, Arrival.BEFORE),
         (Target.OWN, Arrival.AFTER),
         (Target.SAME, Arrival.AFTER),
+        (Target.MAZES, Arrival.AMID),
     ],
 )
 def test_ordinary_heavy_calls_wait_for_few_blocks_beside_a_crowd(size, target, arrival):

@@ -50,7 +50,7 @@ from quarkparsec.shard.checks.loans import (
     has_new_nonce,
 )
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.frame_keys import FrameKeys, can_route
+from quarkparsec.shard.lanes.frame_keys import FrameKeys, can_run_anywhere
 from quarkparsec.shard.lanes.legs import sweep
 from quarkparsec.shard.lanes.open_round import OpenRound
 from quarkparsec.shard.lanes.opening import Opening
@@ -193,7 +193,7 @@ class _Import:
             return True
         if transaction.to is None:
             return transaction.to_key in (None, frame_key)
-        if can_route(transaction, draft.context):
+        if can_run_anywhere(transaction, draft.context):
             return True
         contract = draft.state.shard.contract(transaction.to)
         if contract is None or not contract.has_code:

@@ -102,7 +102,7 @@ class FrameKeys:
         return None if key == had else key
 
 
-def can_route(transaction: Transaction, block: BlockContext) -> bool:
+def can_run_anywhere(transaction: Transaction, block: BlockContext) -> bool:
     """Whether a transaction is a call that may run under any key, as long as no new contract gets that."""
     return transaction.to is not None and transaction.from_key is None and block.runs_anywhere
 

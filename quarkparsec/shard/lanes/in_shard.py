@@ -56,7 +56,7 @@ from quarkparsec.runners.outcome import Done, Failed, NeedKeys
 from quarkparsec.shard.candidate import Candidate, Finding, Kind, kind_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
-from quarkparsec.shard.lanes.frame_keys import can_route
+from quarkparsec.shard.lanes.frame_keys import can_run_anywhere
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
@@ -181,7 +181,11 @@ class Taker:
         elif not candidate.runs_code:
             return self._choose_lane(candidate, label)
         key = requested_key(transaction) if transaction.access_list else None
-        if key is not None and not candidate.is_pinned and can_route(transaction, draft.context):
+        if (
+            key is not None
+            and not candidate.is_pinned
+            and can_run_anywhere(transaction, draft.context)
+        ):
             candidate = candidate.pinned(key)
         if self._will_borrow(candidate):
             return self._defer(candidate)

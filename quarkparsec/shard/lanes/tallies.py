@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
+from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.predictor import Predictor
@@ -108,7 +109,7 @@ class Tallies:
             home = ShardId(max(keys, key=keys.count, default=here) % self._draft.state.shard_count)
             to = each.transaction.to
             groups[to if to in named else OTHER_CONTRACTS, slot, home].append(each)
-        tallies, has_sums = [], context.any_key and context.checks_places
+        tallies, has_sums = [], allows_sums(context.revision, any_key=context.any_key)
         for (contract, slot, home), calls in groups.items():
             pattern, _ = predictor.match(calls[0].transaction)
             is_sum = has_sums and pattern is not None and not pattern.conflict_names

@@ -11,7 +11,7 @@ from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.types import home_key
 from tests.runners.assembler import assemble
-from tests.simulation.contracts import ROUTER, words
+from tests.simulation.contracts import ROUTER, labelled, words
 from tests.simulation.scenery import genesis_of
 from tests.simulation.wallet import wallets
 
@@ -39,6 +39,14 @@ PAIRS = [(_random.randbytes(20), _random.randbytes(20)) for _ in range(2 * SHARD
 PLAIN_COIN, SPREAD_COLLECTION, *SHOPS = (_random.randbytes(20) for _ in range(7))
 CHILDREN = [_random.randbytes(20) for _ in PAIRS]
 """Markets that all have the key of their entrance, as those of one factory."""
+MAZE = _random.randbytes(20)
+_MAZE_CODE = labelled(
+    """CALLDATASIZE @walk JUMPI 1 @pay JUMP
+    :walk 5000 SLOAD 0 MSTORE 30
+    :step 32 0 SHA3 3000 DUP2 MOD SLOAD ADD 0 MSTORE 1 SWAP1 SUB DUP1 @step JUMPI 0 MLOAD 0xffff AND
+    :pay 5000 SLOAD ADD 5000 SSTORE"""
+)
+"""Adds 1 to a total. With data, it adds what it finds at the end of a walk through all shards that begins there."""
 
 LOADS = {
     "pairs": lambda random: (ENTRANCE, words(*random.choice(PAIRS))),
@@ -49,6 +57,7 @@ LOADS = {
     "shops": lambda random: (PLAIN_COIN, words(_payee(random))),
     "children": lambda random: (ENTRANCE, words(random.choice(CHILDREN), PAIRS[0][1])),
     "spread counter": lambda _: (SPREAD_COLLECTION, b""),
+    "total": lambda _: (MAZE, b""),
 }
 """Each draws the target and the data of a call."""
 
@@ -66,6 +75,7 @@ def genesis():
     held = {words(each): 1 for each in range(3_000)}
     spread = GenesisEntry(home_key(SPREAD_TOKEN), 1, 0, TOKEN, held, Spread.STORAGE)
     alloc = contract(ENTRANCE, ROUTER) | {SPREAD_TOKEN: spread}
+    alloc[MAZE] = GenesisEntry(home_key(MAZE), 1, 0, _MAZE_CODE, held, Spread.STORAGE)
     alloc |= contract(PLAIN_COIN, COIN)
     key, held = home_key(SPREAD_COLLECTION), {**held, words(0): 10_000}
     alloc[SPREAD_COLLECTION] = GenesisEntry(key, 1, 0, COLLECTION, held, Spread.STORAGE)
@@ -78,6 +88,13 @@ def genesis():
             alloc[each.recipient] = GenesisEntry(home_key(each.recipient), 0, 10**20, b"", {})
     small = genesis_of(SHARD_COUNT, 0, 0, spreads=True)
     return replace(small, gas_limit=GAS_LIMIT, alloc=sum_up(alloc))
+
+
+def unsettled_calls(count):
+    """Calls of one user of shard 0. Each depends on all earlier calls of the load "total", and changes their word."""
+    wallet = wallets(SHARD_COUNT, USERS)[0][-1]
+    signed = [wallet.sign(nonce, MAZE, 0, b"walk", 2 * CALL_GAS) for nonce in range(count)]
+    return [Candidate(call, home_key(MAZE), True) for call in signed]
 
 
 def calls(load, shard_id):

@@ -70,11 +70,15 @@ def _boot(shard_id, disk):
 
 
 class BacklogWorld:
-    """One run. `backlog`: the calls that wait in each shard."""
+    """One run. `backlog`: the calls that wait in each shard.
+
+    `extra`: calls that reach shard 0 first. They count neither as backlog nor for the rate.
+    """
 
     reads = 0
 
-    def __init__(self, load, backlog):
+    def __init__(self, load, backlog, extra=(), blocks=COUNTED_BLOCKS):
+        self._extra, self._counted_blocks, self.extra_done = extra, blocks, 0
         self.random, self.faults, self.now_ms = Random(0), Faults(delay_ms_max=1), 1_000
         self.network = Network(self)
         master, shards = _first_disks()
@@ -94,14 +98,15 @@ class BacklogWorld:
             self._count_work(stack)
             for process in (self.master, *self.shards.values()):
                 process.start()
+            self.at(self.now_ms + 100, partial(self._admit, self.shards[0], self._extra))
             for process in self.shards.values():
                 self.at(self.now_ms + 100, partial(self._fill, process))
-            while len(self._blocks) < WARM_BLOCKS + COUNTED_BLOCKS:
+            while len(self._blocks) < WARM_BLOCKS + self._counted_blocks:
                 self.now_ms, _, act = heappop(self._queue)
                 act()
         (began_ms, before), (ended_ms, after) = self._blocks[WARM_BLOCKS - 1], self._blocks[-1]
         counts = after - before
-        done = counts["included"]
+        done = counts["included"] - self.extra_done
         return Result(1_000 * done / (ended_ms - began_ms), counts["runs"] / done, counts["turns"])
 
     def _count_work(self, stack):
@@ -128,8 +133,14 @@ class BacklogWorld:
             stack.enter_context(patch.object(owner, method, counted))
 
     def _fill(self, process):
-        more = list(islice(self._calls[process], self._backlog - len(process.machine.pool)))
-        process.do(lambda machine: machine.admit(self.now_ms, more)[1])
+        pool = process.machine.pool
+        left = sum(pool.find(call.transaction.hash) is not None for call in self._extra)
+        if process is self.shards[0]:
+            self.extra_done = len(self._extra) - left
+        self._admit(process, [*islice(self._calls[process], self._backlog + left - len(pool))])
+
+    def _admit(self, process, candidates):
+        process.do(lambda machine: machine.admit(self.now_ms, candidates)[1])
 
     # --- what the processes ask of their world
 

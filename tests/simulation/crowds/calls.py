@@ -32,6 +32,8 @@ class Target(Enum):
     """Another contract with each call."""
     SAME = auto()
     """The contract of the ordinary calls."""
+    MAZES = auto()
+    """One contract in each shard, whose calls enter legs of sums and never settle there."""
 
 
 def _address(kind, shard_id, number=0):
@@ -44,6 +46,11 @@ _WALK = """NUMBER 0 MSTORE CALLER 32 MSTORE
     :step 64 0 SHA3 DUP1 BALANCE ADD 0 MSTORE 45000 GAS GT @step JUMPI 0 0 0 CREATE STOP"""
 """Reads the balances of other accounts in each block, until its gas is used up.
 Then it creates a contract. Otherwise a leg of sums would guess the empty balances, and the call would pay."""
+
+_FUNDED = range(0x100000, 0x104000)
+_MAZE = f"""NUMBER 0 MSTORE CALLER 32 MSTORE
+    :step 64 0 SHA3 {len(_FUNDED)} DUP2 MOD {_FUNDED.start} ADD BALANCE ADD 0 MSTORE 9000 GAS GT @step JUMPI"""
+"""A walk through accounts with money, so that every guess is wrong."""
 
 _DAPP = f"""CALLVALUE @pay JUMPI CALLDATASIZE @count JUMPI {_WALK}
     :count 0 0 0 0 0 0x{COUNTER.hex()} GAS CALL STOP
@@ -61,7 +68,9 @@ def genesis():
     codes |= dict.fromkeys(
         [_target(Target.OWN, each) for each in range(CROWD_MAX)], labelled(_WALK)
     )
+    codes |= {_address(0xE2, shard_id): labelled(_MAZE) for shard_id in range(SHARD_COUNT)}
     alloc = {at: GenesisEntry(at[-1], 1, 0, code, {}) for at, code in codes.items()}
+    alloc |= {key.to_bytes(20): GenesisEntry(key, 0, key, b"", {}) for key in _FUNDED}
     for group in _senders().values():
         for each in group:
             alloc[each.recipient] = GenesisEntry(home_key(each.recipient), 0, 10**27, b"", {})
@@ -72,6 +81,8 @@ def genesis():
 def _target(target, index):
     if target is Target.SAME:
         return DAPP
+    if target is Target.MAZES:
+        return _address(0xE2, index // SHARD_COUNT % SHARD_COUNT)
     number = index if target is Target.OWN else index // SHARD_COUNT % SHARD_COUNT * SHARD_COUNT
     return _address(0xE1, index // SHARD_COUNT % SHARD_COUNT, number)
 

@@ -73,10 +73,11 @@ class Borrower:
     def hear(self, answers: Iterable[Words]) -> set[bytes]:
         """Take the answers of all owners. Returns the accounts that have turned out to have code."""
         table, revised = self._table, set[bytes]()
+        remembered = {*filter(table.contracts.get, table.guessed & table.contracts.keys())}
         for answer in answers:
             table.codes.update({keccak(code): code for code in answer.codes})
-            new = table.guessed & table.contracts.keys() & {*answer.words, *answer.refused}
-            for account in sorted({*filter(table.contracts.get, new), *answer.contracts}):
+            heard = answer.words.keys() & remembered | remembered.intersection(answer.refused)
+            for account in sorted({*heard, *answer.contracts}):
                 recipient = Recipient(account)
                 if self._revise(recipient, answer.contracts.get(recipient)):
                     revised.add(recipient)
@@ -86,9 +87,8 @@ class Borrower:
             table.guessed.difference_update(answer.words)
             for key in answer.refused:
                 self._bar(key)
-        for key in (
-            table.guessed & self._promised.keys()
-        ):  # the next promise goes to the true owner
+        # These keys live elsewhere, so the next promise goes to their true owners.
+        for key in table.guessed & self._promised.keys():
             del self._promised[key], self._owners[key]
         return revised
 
@@ -112,7 +112,7 @@ class Borrower:
     def _find(self, key: bytes, whole: dict[bytes, ShardId]) -> ShardId:
         """The probable owner of a new key. `whole` gets the accounts whose keys all have one owner."""
         holder, shard_key = self._table.place(key)
-        owner = ShardId(shard_key % self._lane_router.shard_count)
+        owner = self._lane_router.shard_of_key(shard_key)
         if not key.startswith(holder):
             self._spread.add(Recipient(key[:RECIPIENT_BYTES]))
         elif len(key) == SLOT_KEY_BYTES:

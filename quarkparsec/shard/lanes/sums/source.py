@@ -16,7 +16,13 @@ from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.runners.patterns.pattern import Pattern
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES, Candidate, kind_of
+from quarkparsec.shard.candidate import (
+    HEAVY_GAS_MIN,
+    MISSES_MAX,
+    REPEATED_MISSES,
+    Candidate,
+    kind_of,
+)
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
@@ -127,15 +133,20 @@ class Source:
 
     def settle(self, outcomes: Iterable[tuple[Call, tuple[Fate, int]]]) -> None:
         """Take the outcomes of all dealt calls. Only transactions for tickets or lane 3 stay deferred."""
-        gases = defaultdict[Pattern | None, list[int]](list)
+        gases = defaultdict[Pattern | bytes, list[int]](list)
         for call, (fate, gas) in outcomes:
             call.fate = fate
-            if gas:
-                gases[call.pattern].append(gas)
-        for pattern, some in gases.items():
-            self._work.tickets.endings[TicketEnding.EXECUTED] += len(some)
-            if pattern is not None:
-                pattern.gas = (pattern.gas + sum(some)) // (1 + len(some))
+            if fate is not Fate.EXECUTED:
+                call.unpaid_gas = gas
+            else:
+                gases[call.pattern or function_of(call.transaction)].append(gas)
+        self._caches.unstudied_gas.clear()
+        for kind, used in gases.items():
+            self._work.tickets.endings[TicketEnding.EXECUTED] += len(used)
+            if isinstance(kind, Pattern):
+                kind.gas = (kind.gas + sum(used)) // (1 + len(used))
+            else:
+                self._caches.unstudied_gas[kind] = sum(used) // len(used)
         deferred, stopped = self._work.deferred, dict[Recipient, Call]()
         for call in self._calls:
             sender = call.transaction.sender
@@ -159,12 +170,11 @@ class Source:
         failures = Counter([function_of(call.transaction) for call in failed])
         before = fallbacks.copy()
         for call in failed:
-            if call.group == UNKNOWN_GROUP and call.pattern and call.pattern.conflict_names:
-                continue  # the next epoch knows its group
             function, sender = function_of(call.transaction), call.transaction.sender
             if call.transaction.gas_limit >= HEAVY_GAS_MIN and call.fate is Fate.UNSETTLED:
                 needs = (Need(sender, call.transaction.origin_key, LockType.WRITE),)
-                ranked = deferred[sender][0].counted(misses=REPEATED_MISSES, needs=needs)
+                misses = MISSES_MAX if call.unpaid_gas else REPEATED_MISSES
+                ranked = deferred[sender][0].counted(misses=misses, needs=needs)
                 deferred[sender][0] = ranked
                 self._work.learn(ranked)
             if failures[function] > 1 + successes[function] // 4:
@@ -208,12 +218,14 @@ class Source:
         by_sender = defaultdict[Recipient, list[tuple[Call, Sequence[bytes]]]](list)
         counts, fallbacks = Counter[bytes](), self._caches.fallbacks
         table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
+        unstudied_gas = self._caches.unstudied_gas
         layouts = Counter([layout_of(each.transaction) for each in self.offered])
         for candidate in self.offered:
             transaction, conflict_keys = candidate.transaction, list[bytes]()
             (pattern, is_own), earlier = match(transaction), by_sender[transaction.sender]
             tip = min(transaction.max_priority_fee_per_gas, transaction.max_fee_per_gas - base_fee)
-            gas = min(pattern.gas, transaction.gas_limit) if pattern else transaction.gas_limit
+            usual_gas = pattern.gas if pattern else unstudied_gas.get(function_of(transaction))
+            gas = min(usual_gas or transaction.gas_limit, transaction.gas_limit)
             group = NO_GROUP if is_own else UNKNOWN_GROUP
             call = Call(transaction, gas, _class_of(tip), group, pattern)
             if earlier:

@@ -21,6 +21,7 @@ DELEGATING, WHALE = USERS[2][3], USERS[3][3]
 TOKEN, SPREAD_TOKEN, POOL, MINT, CHASE, GOLD = (contract_at(it, 1) for it in (1, 2, 3, 4, 5, 6))
 ROBOT, SPREAD_ROBOT, AWAY_ROBOT, TWIN_ROBOT = (contract_at(it, 2) for it in (1, 2, 3, 4))
 NOBODY, EMPTY, NO_CODE, MERCHANT = (contract_at(it, 3) for it in (1, 2, 3, 4))
+PAYING_CHASE = contract_at(5, 3)
 TOKENS = 1_000
 """What everybody has of both tokens."""
 
@@ -87,6 +88,11 @@ _CHASE = labelled(
     """4 CALLDATALOAD 0 MSTORE 36 CALLDATALOAD
     :step 0 MLOAD SLOAD 0 MSTORE 1 SWAP1 SUB DUP1 @step JUMPI 32 0 LOG0"""
 )
+_PAYING_CHASE = labelled(
+    f"""1 0 MSTORE 40 :step 0 MLOAD SLOAD DUP1 0 MSTORE 36 MLOAD ADD 36 MSTORE 1 SWAP1 SUB DUP1 @step JUMPI
+    0x{MERCHANT.hex()} 4 MSTORE 0 0 68 0 0 0x{SPREAD_TOKEN.hex()} GAS CALL"""
+)
+"""Follows a list, and pays the sum of its links to the merchant."""
 
 
 def orders(*steps):
@@ -135,6 +141,7 @@ ACCOUNTS = dict(
         _contract(POOL, _POOL, {0: 10**9, 1: 10**15}),
         _contract(MINT, _MINT),
         _contract(CHASE, _CHASE, {each: each + 1 for each in range(1, 400)}),
+        _contract(PAYING_CHASE, _PAYING_CHASE, {link: link + 1 for link in range(1, 41)}),
         _contract(GOLD, PREFIX + SOURCE),
         _contract(ROBOT, ROBOT_CODE, {1: 2}),
         _contract(TWIN_ROBOT, ROBOT_CODE),

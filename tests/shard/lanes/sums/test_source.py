@@ -1,6 +1,7 @@
 """Where the master's plan lets calls run, how often they run, and that each gets into a block."""
 
 from functools import partial
+from itertools import chain
 
 import pytest
 
@@ -8,13 +9,14 @@ from quarkparsec.root.load.leg_plan import plan_legs
 from quarkparsec.shard.lanes.caches import FALLBACK_EPOCHS
 from quarkparsec.shard.lanes.sums import lane
 from quarkparsec.shard.lanes.sums.lane import EXCHANGES_MAX
+from quarkparsec.shard.lanes.sums.leg import Leg
 from quarkparsec.shard.lanes.sums.source import Source
 from quarkparsec.wire.sums import Fate
 from tests.plants import Symptom, expect
 from tests.serializability.violation import require
 from tests.shard.lanes.sums import dapps
 from tests.shard.lanes.sums.dapps import MERCHANT, SPREAD_TOKEN, USERS, Do, chase, robot, transfer
-from tests.shard.lanes.sums.town import Town
+from tests.shard.lanes.sums.town import Town, legs_at
 from tests.shard.neighbours import SHARDS
 
 pytestmark = pytest.mark.slow
@@ -92,6 +94,38 @@ def test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs(runs):
     assert usual < exchanges[0]
     require(max(exchanges[2:4]) <= usual, "one sender slows every epoch")
     assert exchanges[4] > usual, "it gets another chance"
+
+
+def test_a_call_that_keeps_changing_a_shared_word_makes_the_others_run_three_times_at_most(runs):
+    town = Town()
+    practised(PAYMENTS, town)
+    played = town.play((LONER, (dapps.PAYING_CHASE, b""), LIGHT | {"tip": 50}), *PAYMENTS)
+    assert played.ways[0] != "s"
+    assert set(played.ways[1:]) == {"s"}
+    # At first, in the first closing pass, and once the call has left.
+    require(max(runs[call.hash] for call in played.calls[1:]) <= 3, "the others run in every pass")
+    assert [*chain(*[town.caches[shard].fallbacks for shard in SHARDS])] == [LONER.recipient]
+
+
+def test_a_leg_that_runs_outdated_calls_at_once_is_found(runs, monkeypatch):
+    monkeypatch.setattr(Leg, "_is_too_early", lambda *_: False)
+    check = test_a_call_that_keeps_changing_a_shared_word_makes_the_others_run_three_times_at_most
+    expect(Symptom("the others run in every pass"), lambda _: check(runs), [0])
+
+
+def test_a_source_without_a_pattern_fills_the_leg_although_gas_limits_are_generous():
+    town, swaps = Town(gas_limit=1_000_000), [(LONER, dapps.swap(9), LIGHT)] * 15
+    counts = []
+    for _ in range(2):
+        counts.append(town.play(*swaps, plan=legs_at(3)).ways.count("s"))
+    assert counts == [5, 15]
+
+
+def test_the_calls_for_which_a_factorys_block_has_no_gas_run_in_their_senders_shards():
+    town = Town(gas_limit=400_000, children_at_home=True)
+    played = practised([(user, robot((Do.CREATE,)), LIGHT) for user in CROWD], town)
+    executed = [call for call, way in zip(played.calls, played.ways, strict=True) if way == "t"]
+    assert len({played.settled.done(call).shard_id for call in executed}) > 1
 
 
 def test_the_highest_tips_get_the_room():
