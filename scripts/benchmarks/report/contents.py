@@ -22,15 +22,37 @@ class Source(NamedTuple):
     parts: Mapping[str, PagePart]
     pictures: tuple[str, ...] = ()
     """Files that it writes into its working directory, and that belong in docs/pictures."""
+    benchmark: str = ""
+    """The command to run, if it isn't the source's name."""
+
+
+_MODELLED: Final = PagePart(without=("of linear", "master busy", "wait, p50, ms"))
+
+
+def _further_model(name: str, loads: str, options: str) -> dict[str, Source]:
+    """A short run of the model beside one shard. At half the usual pace, blocks are half as large."""
+    chosen = " ".join(f"--load {each}" for each in loads.split())
+    words = f"{chosen} --slaves 1 {options} --min-epoch-ms 250 --warm 4 --epochs 4 --no-check"
+    return {name: Source(words, {name: _MODELLED}, benchmark="scale")}
 
 
 SOURCES: Final = {
     "sustained": Source("", {"sustained": PagePart()}),
     "scale": Source(
         "--warm 10 --epochs 5 --chart scale.svg",
-        {"scale": PagePart(without=("of linear", "master busy", "wait, p50, ms"))},
+        {"scale": _MODELLED},
         pictures=("scale.svg",),
     ),
+    **_further_model(
+        "scale-spread", "coin-spread safes-spread relayers-spread swaps-spread", "--slaves 16"
+    ),
+    **_further_model(
+        "scale-hot", "mint-spread fee-spread payroll-spread book-spread", "--slaves 4"
+    ),
+    **_further_model("scale-64", "coin-spread", "--slaves 64"),
+    **_further_model("scale-distant", "coin-spread", "--slaves 16 --round-trip-ms 50"),
+    **_further_model("scale-replicas", "coin-spread", "--slaves 16 --replicas 3"),
+    "call-cost": Source("--load coin-spread", {"call-cost": PagePart()}),
     "growth": Source("--load swaps --jobs 1", {"growth": PagePart()}),
     "against-anvil": Source(
         "--rounds 5 --only writes --only reads --only single --only token --only v2 --only v3 --only v2-spread",
@@ -91,7 +113,7 @@ SOURCES: Final = {
 }
 """In the order in which they run."""
 
-SLOW: Final = ("growth", "index", "aged")
+SLOW: Final = ("scale-64", "growth", "index", "aged")
 """What the report runs only if it is asked to."""
 
 PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each.parts)
@@ -99,4 +121,4 @@ PART_NAMES: Final = frozenset(name for each in SOURCES.values() for name in each
 
 def command_of(name: str, source: Source) -> str:
     """The words after `scripts/bench`."""
-    return f"{name} {source.options}".strip()
+    return f"{source.benchmark or name} {source.options}".strip()
