@@ -29,9 +29,6 @@ from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Recipient
 
-YOUNG_OBJECTS_MAX: Final = 50_000
-NEVER: Final = 10**6
-"""The old generations hold the objects of all processes, so searching them would take each one too long."""
 SETTLING_S: Final = 1
 """The slaves connect to each other within this time."""
 _IN_ALL_LANES: Final = Metric.SHARD_TRANSACTIONS_TOTAL.full_name
@@ -50,7 +47,7 @@ class _Mark(NamedTuple):
 def measure(world: World, folder: Path, setting: Setting, runs: Counter[int]) -> Modelled:
     """Run a cluster in a folder. Raises Rejected, Unavailable."""
     allow_open_files()
-    gc.disable()
+    gc.disable()  # the world charges each process for its own collections
     users = [Recipient(keccak(each.to_bytes(64))[12:]) for each in range(setting.users)]
     traffic = traffic_of(LOADS[setting.load], setting.slaves, users, setting.min_epoch_ms)
     cluster = VirtualCluster(
@@ -89,9 +86,6 @@ async def _load(
         await cluster.until_ready(session)
         await asyncio.sleep(SETTLING_S)
         await traffic.set_up(RpcClient(session, cluster.watched))
-        gc.freeze()
-        gc.set_threshold(YOUNG_OBJECTS_MAX, NEVER, NEVER)
-        gc.enable()
         world.is_timed = True
         await flood.run(cluster.urls, cluster.watched, is_over)
         first, last = marks

@@ -15,6 +15,8 @@ JOB_S: Final = 40e-6
 RECOVERY_S: Final = 63e-6
 """Finding the key of a signature."""
 SYNC_S: Final = 100e-6
+COLLECTION_S: Final = 35e-3
+"""A collection of the garbage collector's youngest generation, in a busy slave."""
 
 # These are assumptions about the hardware.
 SYNC_WAIT_S: Final = 1e-3

@@ -6,8 +6,10 @@ Work is done in pieces. A piece begins at its process's clock, and lasts as long
 from __future__ import annotations
 
 import asyncio
+import gc
 import itertools
 import signal
+from collections import Counter
 from collections.abc import Callable
 from heapq import heappop, heappush
 from time import thread_time
@@ -23,6 +25,9 @@ if TYPE_CHECKING:
 
 CALIBRATION_S: Final = 0.012
 """The CPU time between two measurements of the machine's speed."""
+
+YOUNG_OBJECTS_MAX: Final = 50_000
+"""The node's threshold for collecting garbage. The node can't be imported before its clocks are replaced."""
 
 _Result = TypeVar("_Result")
 
@@ -52,6 +57,9 @@ class World:
         self._began_s = 0.0
         self._is_running = False
         """Whether the clock runs."""
+        self._young_objects: Final[Counter[VirtualProcess]] = Counter()
+        """By how many objects each process has grown since its last collection of garbage."""
+        self._objects_before = 0
 
     @property
     def running(self) -> VirtualProcess:
@@ -85,12 +93,24 @@ class World:
 
     def begin_piece(self, at_s: float) -> None:
         self._is_running = self.is_timed and not self.running.is_free
+        self._objects_before = gc.get_count()[0]
         self._base_s, self._began_s = at_s, self._cpu_time()
 
     def end_piece(self) -> float:
         """Stop the clock, and return its time."""
+        if self._is_running:
+            self._charge_collection()
         self._base_s, self._is_running = self.now(), False
         return self._base_s
+
+    def _charge_collection(self) -> None:
+        """Count a collection of garbage when the running process's own collector would begin one.
+
+        The real collector counts the objects of all processes together, so it would pause them far too often.
+        """
+        count = self._young_objects[self.running] + gc.get_count()[0] - self._objects_before
+        collections, self._young_objects[self.running] = divmod(max(0, count), YOUNG_OBJECTS_MAX)
+        self.charge(collections * costs.COLLECTION_S)
 
     def schedule(self, process: VirtualProcess, at_s: float) -> None:
         heappush(self._queue, (at_s, next(self.order), process))

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 
 import pytest
 from benchmarks.scale.virtual import costs
 from benchmarks.scale.virtual.loop import VirtualProcess
 from benchmarks.scale.virtual.threads import VirtualPool
 from benchmarks.scale.virtual.world import World
+
+from cluster.__main__ import GARBAGE_THRESHOLDS
 
 PORT = 7
 
@@ -59,6 +62,19 @@ def test_cpu_time_passes_only_for_a_process_that_is_timed():
     world.is_timed = True
     assert seconds_of(world, work()) == about(3)
     assert seconds_of(world, work(), is_free=True) == 0
+
+
+def test_a_process_collects_garbage_only_after_its_own_allocations(world, request):
+    gc.disable()
+    request.addfinalizer(gc.enable)
+    one, other, kept = VirtualProcess(world, "a"), VirtualProcess(world, "b"), []
+
+    async def allocate():
+        kept.extend([[] for _ in range(GARBAGE_THRESHOLDS[0] * 6 // 10)])
+
+    for process in one, other, one:
+        world.run(process.start(allocate()))
+    assert [one.busy_s, other.busy_s] == about([costs.COLLECTION_S, 0])
 
 
 @pytest.mark.parametrize(("threads", "ends"), [(1, [3, 4]), (2, [4, 2])])
