@@ -89,7 +89,9 @@ class WordTable:
         other = WordTable(self.shard, self.stale, self.words)
         other.words.update(words)
         other.codes.update(self.codes)
-        other.contracts.update({it: self.contracts[it] for it in words if it in self.contracts})
+        other.contracts.update(
+            {key: self.contracts[key] for key in words if key in self.contracts}
+        )
         return other
 
     def word(self, key: bytes) -> int:

@@ -36,7 +36,7 @@ def plan_legs(
     calls_min: int = SUMMED_CALLS_MIN,
 ) -> dict[ShardId, LegPlan]:
     """The plan for each shard that takes part from the start; empty if all calls take tickets."""
-    calls = sum(each.calls for each in census.values())
+    calls = sum(shard.calls for shard in census.values())
     if not calls or calls < calls_min:
         return {}
     # A leg exchanges messages with every participant, and each costs about as much as a call.
@@ -44,19 +44,26 @@ def plan_legs(
     places = _place(census, rooms)
     grouped, admitted = _admit(census, rooms, places)
     free = _deal(admitted, rooms, sum(grouped.values(), _Gas()))
-    sources = {leg: [it for it in census if grouped[it][leg] or free[it][leg]] for leg in rooms}
+    sources = {
+        leg: [source for source in census if grouped[source][leg] or free[source][leg]]
+        for leg in rooms
+    }
     legs = _rotated([leg for leg in rooms if sources[leg]], rotation)
     legs.sort(key=lambda leg: leg == places.get(SEVERAL_GROUPS))
     owners = tuple(sorted({*participants, *legs})) if legs else ()
-    others = sum(each.ticket_senders for each in census.values())
-    share = others / (others + sum(each.summing_senders for each in census.values()))
+    others = sum(shard.ticket_senders for shard in census.values())
+    share = others / (others + sum(shard.summing_senders for shard in census.values()))
     return {
         owner: LegPlan(
             tuple(legs),
             owners,
             max(TICKET_SHARE_MIN, share),
             tuple(_rotated(sources.get(owner, []), rotation)),
-            {it: places[it] for it in census.get(owner, Census(0)).homes if it != NO_GROUP},
+            {
+                group: places[group]
+                for group in census.get(owner, Census(0)).homes
+                if group != NO_GROUP
+            },
             dict(+grouped[owner]),
             dict(+free[owner]),
         )
@@ -77,14 +84,14 @@ def _choose(
 ) -> _Gas:
     """The legs with their rooms. A dormant shard is only woken if the others would be more than half full."""
     nearby, reserved, total = _Gas(), _Gas(), 0
-    for source, each in census.items():
-        reserved.update(each.reserved)
-        for _, group, gas in each.demands:
+    for source, shard in census.items():
+        reserved.update(shard.reserved)
+        for _, group, gas in shard.demands:
             total += gas
-            nearby[each.homes[group]] += gas
+            nearby[shard.homes[group]] += gas
             nearby[source] += gas // 2 * (group == NO_GROUP)
-    usual, rooms = max(each.room for each in census.values()), _Gas()
-    for shard_id in sorted(present, key=lambda it: (-nearby[it], it not in participants)):
+    usual, rooms = max(shard.room for shard in census.values()), _Gas()
+    for shard_id in sorted(present, key=lambda shard: (-nearby[shard], shard not in participants)):
         is_worthwhile = len(rooms) < count and (nearby[shard_id] or shard_id in participants)
         if not is_worthwhile and rooms.total() >= 2 * total:
             break
@@ -96,9 +103,9 @@ def _choose(
 def _place(census: Mapping[ShardId, Census], rooms: _Gas) -> dict[int, ShardId]:
     """The leg of each group. The largest groups choose first."""
     gases, homes = Counter[int](), dict[int, ShardId]()
-    for each in census.values():
-        homes |= each.homes
-        for _, group, gas in each.demands:
+    for shard in census.values():
+        homes |= shard.homes
+        for _, group, gas in shard.demands:
             gases[group] += gas
     even = EVEN_RATIO * gases.total() / len(rooms)
     del gases[NO_GROUP]
@@ -119,8 +126,8 @@ def _admit(
 ) -> tuple[Mapping[ShardId, _Gas], _Gas]:
     """For each source, the gas of its groups that each leg takes, and that of its other calls."""
     by_tip = defaultdict[int, defaultdict[ShardId | None, _Gas]](lambda: defaultdict(_Gas))
-    for source, each in census.items():
-        for tip_class, group, gas in each.demands:
+    for source, shard in census.items():
+        for tip_class, group, gas in shard.demands:
             by_tip[tip_class][places.get(group)][source] += gas
     grouped, free = defaultdict[ShardId, _Gas](_Gas), _Gas()
     left, all_left = rooms.copy(), rooms.total()

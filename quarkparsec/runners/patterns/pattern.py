@@ -55,11 +55,11 @@ class Pattern:
         """The contracts whose code the calls need."""
         self.gas = 0
         """What such a call has lately used, on average."""
-        offsets = {formulas.offset_of(each) for each in callees}
-        self.named: Final = sorted([each for each in offsets if each is not None])
+        offsets = {formulas.offset_of(callee) for callee in callees}
+        self.named: Final = sorted([offset for offset in offsets if offset is not None])
         """Where the data names contracts. Two tokens may keep their balances in different slots."""
         self._named_inputs: Final = frozenset(
-            [it for it in callees if formulas.offset_of(it) is not None]
+            [callee for callee in callees if formulas.offset_of(callee) is not None]
         )
         self._studied: Final = uses
         self._samples = 1
@@ -87,12 +87,12 @@ class Pattern:
         So a market has one name, whichever of its words a function depends on.
         """
         values = self._values(call, table)
-        return [b"".join([values[each] for each in name]) for name in self.conflict_names]
+        return [b"".join([values[number] for number in name]) for name in self.conflict_names]
 
     def holder_of(self, call: Transaction, key: bytes) -> bytes:
         """The address whose entry of a mapping a call's contract ‖ slot is; b"" if no formula knows one."""
         values, holders = self.formulas.values(call), self.formulas.holders
-        found = [values[it] for slot, it in holders.items() if key.endswith(values[slot])]
+        found = [values[holder] for slot, holder in holders.items() if key.endswith(values[slot])]
         return found[0] if found else b""
 
     def errors(self, samples: Sequence[Sample]) -> int:
@@ -101,7 +101,7 @@ class Pattern:
         for call, run in samples:
             values = self.formulas.values(call, run.seen.get)
             keys = {use.key(values): use for use in self.uses}
-            accounts = {call.sender, *[values[each] for each in self.callees]}
+            accounts = {call.sender, *[values[callee] for callee in self.callees]}
             count += len(run.seen.keys() - keys - accounts)
             count += sum([keys[key].is_conflict_key for key in keys.keys() - run.seen])
             count += sum([not keys[key].amount for key in keys if run.added.get(key)])
@@ -146,13 +146,16 @@ class Pattern:
     def _adopt(self, uses: list[Use]) -> None:
         formulas, self.uses = self.formulas, uses
         direct = [use for use in uses if not formulas.reads_storage(use.account, use.slot)]
-        self._direct = [each for each in self.callees if not formulas.reads_storage(each)], direct
+        self._direct = (
+            [callee for callee in self.callees if not formulas.reads_storage(callee)],
+            direct,
+        )
         # Calls that agree in more arguments share a conflict key with fewer, too. So that one stands for both.
         names: dict[frozenset[int], list[int]] = {}
         conflict_keys = [
-            (formulas.inputs(it.account, it.slot), it) for it in uses if it.is_conflict_key
+            (formulas.inputs(use.account, use.slot), use) for use in uses if use.is_conflict_key
         ]
-        for inputs, use in sorted(conflict_keys, key=lambda each: len(each[0])):
+        for inputs, use in sorted(conflict_keys, key=lambda pair: len(pair[0])):
             if not any(fewer <= inputs for fewer in names):
                 names[inputs] = [use.account, *sorted(formulas.inputs(use.slot))]
         self.conflict_names = [*names.values()]

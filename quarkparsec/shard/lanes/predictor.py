@@ -80,14 +80,18 @@ class Predictor:
         """Give calls like these the pattern that fits their runs best: a known one, or else a new one."""
         call, function = samples[0][0], function_of(samples[0][0])
         variants = self._variants.get(layout_of(call)) or []
-        errors = {it: it.errors(samples) for it in filter(None, [self.match(call)[0], *variants])}
+        errors = {
+            known: known.errors(samples)
+            for known in filter(None, [self.match(call)[0], *variants])
+        }
         if lacks_conflict_key or all(errors.values()):
             self._studies += 1
             (new := study.pattern()).check(samples)
             new.gas = max([run.done.gas_used for _, run in samples if run.done])
             errors[new] = new.errors(samples)
         pattern = min(
-            errors, key=lambda it: (lacks_conflict_key and not it.conflict_names, errors[it])
+            errors,
+            key=lambda known: (lacks_conflict_key and not known.conflict_names, errors[known]),
         )
         self._variants.put(layout_of(call), [*dict.fromkeys([pattern, *variants])][:VARIANTS_MAX])
         general = self._patterns.get(function)
@@ -130,12 +134,14 @@ class Predictor:
         values, needs = pattern.formulas.values(call, read), []
         # The accounts that another contract always uses say nothing about this one.
         is_alien = (lambda _: False) if is_own else pattern.formulas.is_constant
-        for callee in [Recipient(values[it]) for it in pattern.callees if not is_alien(it)]:
+        for callee in [
+            Recipient(values[number]) for number in pattern.callees if not is_alien(number)
+        ]:
             contract, (_, key) = table.look_up(callee), table.place(callee)
             if callee not in table.at_hand:
                 has_code = contract is not None and table.shard.code(contract)
                 needs.append(Need(callee if has_code else code_key_of(callee), key))
-        for use in [it for it in pattern.uses if not is_alien(it.account)]:
+        for use in [use for use in pattern.uses if not is_alien(use.account)]:
             holder, key = table.place(use.key(values))
             needs.append(Need(holder + values[use.slot], key, LockType(use.amount is not None)))
         return [need for need in needs if not table.shard.owns(need.shard_key)]

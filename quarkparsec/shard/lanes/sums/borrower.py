@@ -49,7 +49,7 @@ class Borrower:
             withdrawn[self._owners.pop(key)].append(key)
             if key not in table.barred:
                 table.guessed.add(key)
-        for key, amount in [each for each in sums.items() if each not in before]:
+        for key, amount in [item for item in sums.items() if item not in before]:
             owner = self._owners.get(key) if key in promised else whole.get(key[:RECIPIENT_BYTES])
             owner, has_changed = self._find(key, whole) if owner is None else owner, True
             if owner in owners:
@@ -66,8 +66,10 @@ class Borrower:
         standing = replace(standing, has_changed=has_changed, new_owners=(*sorted(new_owners),))
         spread = sorted(self._spread)
         return {
-            it: Promise(exchange, standing, amounts[it], withdrawn[it], spread, codes[it])
-            for it in sorted(owners)
+            owner: Promise(
+                exchange, standing, amounts[owner], withdrawn[owner], spread, codes[owner]
+            )
+            for owner in sorted(owners)
         }
 
     def hear(self, answers: Iterable[Words]) -> set[bytes]:

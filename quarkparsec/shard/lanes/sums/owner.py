@@ -53,7 +53,9 @@ class Owner:
 
     def answer(self, promises: Sequence[Promise]) -> list[Words]:
         """Take a promise of each leg, and say what is new for each."""
-        answers = [Words(each.exchange, {}, {}, self._codes(each), []) for each in promises]
+        answers = [
+            Words(promise.exchange, {}, {}, self._codes(promise), []) for promise in promises
+        ]
         sums: dict[bytes, int] = {}
         for leg, (promise, answer) in enumerate(zip(promises, answers, strict=True)):
             sums |= self._note(leg, promise, answer)

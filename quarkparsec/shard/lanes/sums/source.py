@@ -66,14 +66,14 @@ class Source:
 
     def hold_back(self, pooled: Sequence[Pooled]) -> Sequence[Pooled]:
         """The candidates for lane 1. If there are enough calls for sums, all skip it, or other shards would wait."""
-        offered = self._summable([each.candidate for each in pooled]) if self._calls_min else []
+        offered = self._summable([item.candidate for item in pooled]) if self._calls_min else []
         if not offered or len(offered) < self._calls_min:
             return pooled
-        self.offered, held = offered, {each.transaction.hash for each in offered}
+        self.offered, held = offered, {call.transaction.hash for call in offered}
         for candidate in offered:
             self._work.defer(candidate)
         self._work.probation.tried.update(held)
-        return [each for each in pooled if each.hash not in held]
+        return [item for item in pooled if item.hash not in held]
 
     def take_census(self) -> None:
         """Count what lane 1 has left."""
@@ -87,14 +87,14 @@ class Source:
         counts = Counter([call.transaction.sender for call in self._calls])
         reserved, ticket_senders = Counter[ShardId](), set()
         for sender, queue in work.deferred.items():
-            for each in queue[counts.get(sender, 0) :]:
-                if router.is_transfer(each):
-                    reserved[router.shard_id] += each.transaction.gas_limit
+            for candidate in queue[counts.get(sender, 0) :]:
+                if router.is_transfer(candidate):
+                    reserved[router.shard_id] += candidate.transaction.gas_limit
                 else:
-                    reserved[router.destination_of(each)] += each.transaction.gas_limit
+                    reserved[router.destination_of(candidate)] += candidate.transaction.gas_limit
                     ticket_senders.add(sender)
         # The last call must find room for its gas limit, whatever it uses.
-        unused = median_low([it.transaction.gas_limit - it.gas for it in self._calls] or [0])
+        unused = median_low([call.transaction.gas_limit - call.gas for call in self._calls] or [0])
         room = max(0, int(PLANNED_SHARE * work.draft.gas_left) - unused)
         self.census = Census(
             min(room, self._caches.leg_gas or room),
@@ -166,7 +166,7 @@ class Source:
         """Spare the next epochs the senders and functions that have mostly failed. Each sender has one vote."""
         fallbacks, deferred = self._caches.fallbacks, self._work.deferred
         executed = [call.transaction for call in self._calls if call.fate is Fate.EXECUTED]
-        successes = Counter([*map(function_of, executed), *[each.sender for each in executed]])
+        successes = Counter([*map(function_of, executed), *[call.sender for call in executed]])
         failures = Counter([function_of(call.transaction) for call in failed])
         before = fallbacks.copy()
         for call in failed:
@@ -186,11 +186,15 @@ class Source:
 
     def _summable(self, candidates: Sequence[Candidate]) -> list[Candidate]:
         """Each sender's first calls that sums can take, and the payments between them."""
-        last = {it.transaction.sender: it.transaction.nonce for it in candidates if it.runs_code}
+        last = {
+            call.transaction.sender: call.transaction.nonce
+            for call in candidates
+            if call.runs_code
+        }
         found, size, suspects = [], 0, self._work.probation.weights
         barred = {name for name, fate in self._caches.fallbacks.items() if fate is Fate.BARRED}
-        for each in candidates if last else ():
-            call = each.transaction
+        for candidate in candidates if last else ():
+            call = candidate.transaction
             if call.nonce > last.get(call.sender, -1):
                 continue
             size += len(call.raw)
@@ -198,18 +202,18 @@ class Source:
                 call.to is None
                 or call.from_key is not None
                 or call.authorizations
-                or each.stage
-                or each.is_pinned
+                or candidate.stage
+                or candidate.is_pinned
                 or call.hash in suspects
                 or size > FRAME_BYTES_MAX // 4
                 or (call.access_list and requested_key(call) is not None)
                 or (barred and (call.sender in barred or function_of(call) in barred))
                 or self._time.puts_off(kind_of(call))
-                or not self._lane_router.can_serve(each)
+                or not self._lane_router.can_serve(candidate)
             ):
                 del last[call.sender]
             else:
-                found.append(each)
+                found.append(candidate)
         return found
 
     def _form_groups(self) -> dict[int, ShardId]:
@@ -219,7 +223,7 @@ class Source:
         counts, fallbacks = Counter[bytes](), self._caches.fallbacks
         table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
         unstudied_gas = self._caches.unstudied_gas
-        layouts = Counter([layout_of(each.transaction) for each in self.offered])
+        layouts = Counter([layout_of(call.transaction) for call in self.offered])
         for candidate in self.offered:
             transaction, conflict_keys = candidate.transaction, list[bytes]()
             (pattern, is_own), earlier = match(transaction), by_sender[transaction.sender]
@@ -246,7 +250,9 @@ class Source:
         usual = Counter(map(self._lane_router.destination_of, self.offered)).most_common(1)
         homes = {group: home for home, _ in usual for group in (NO_GROUP, SEVERAL_GROUPS)}
         count = self._lane_router.shard_count
-        keys: dict[object, ShardKey] = {it.transaction.to: it.frame_key for it in self.offered}
+        keys: dict[object, ShardKey] = {
+            call.transaction.to: call.frame_key for call in self.offered
+        }
         for conflict_key in counts:
             # Contracts that live at their addresses' homes share a group only with their neighbours.
             contract, number = (
@@ -257,7 +263,9 @@ class Source:
             homes[group] = ShardId(keys.get(contract, table.place(contract)[1]) % count)
         for calls in by_sender.values() if counts else ():
             _join_groups(calls, groups, counts)
-        return {it: homes[it] for it in {max(NO_GROUP, call.group) for call in self._calls}}
+        return {
+            group: homes[group] for group in {max(NO_GROUP, call.group) for call in self._calls}
+        }
 
 
 def _join_groups(
@@ -277,7 +285,7 @@ def _join_groups(
         group = groups[conflict_keys[0]]
         for call, some in calls:
             if len(conflict_keys) > 1 and any(
-                counts[it] > 1 and groups[it] != group for it in some
+                counts[key] > 1 and groups[key] != group for key in some
             ):
                 group = SEVERAL_GROUPS
             call.group = group
