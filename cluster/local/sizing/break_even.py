@@ -4,5 +4,5 @@ from __future__ import annotations
 
 from typing import Final
 
-BREAK_EVEN_CORES: Final[int | None] = 6
+BREAK_EVEN_CORES: Final[int | None] = 3
 """With fewer cores, most loads gain little or nothing over one shard. None if they gain at no modelled size."""
