@@ -6,9 +6,9 @@ from tests.scripts.benchmarks.small_run import results_of
 
 
 @pytest.mark.processes
-def test_a_stablecoin_gets_a_second_shard_and_one_hot_counter_does_not(tmp_path):
-    options = "--load coin --load mint --slaves 2 --backlog 20 --min-epoch-ms 2000"
+def test_a_stablecoin_gets_a_second_shard_and_one_pool_does_not(tmp_path):
+    options = "--load coin --load pool --slaves 2 --backlog 20 --min-epoch-ms 2000"
     found = results_of(f"growth {options}", tmp_path)["growth"]
     assert [stage["shards"] for stage in found["coin"][0]] == [1, 2]
-    assert [stage["shards"] for stage in found["mint"][0]] == [1]
-    assert found["mint"][1].endswith("run one after another")
+    assert [stage["shards"] for stage in found["pool"][0]] == [1]
+    assert found["pool"][1].endswith("run one after another")
