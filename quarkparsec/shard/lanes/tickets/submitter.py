@@ -156,10 +156,17 @@ class Submitter:
             ]
         )
         put_off: set[Recipient] = set()
+        returned = Counter[Recipient]()
         for refusal in answer.refusals:
-            sender = sent.candidates[refusal.index].transaction.sender
-            self._put_off(source, sent, refusal, is_behind=sender in put_off)
-            put_off.add(sender)
+            candidate = sent.candidates[refusal.index]
+            sender = candidate.transaction.sender
+            is_late = refusal.obstacle is Obstacle.OUT_OF_TIME and sender not in put_off
+            if sender in returned or (is_late and self._can_overflow(candidate, source)):
+                self._work.deferred[sender].insert(returned[sender], candidate)
+                returned[sender] += 1
+            else:
+                self._put_off(source, sent, refusal, is_behind=sender in put_off)
+                put_off.add(sender)
         for sender in dict.fromkeys([each.transaction.sender for each in sent.candidates]):
             self._line_up(sender)
 
@@ -241,20 +248,24 @@ class Submitter:
         return chosen
 
     def _overflow(self, sender: Recipient, destination: ShardId) -> None:
-        """A destination takes no more calls. A factory's call runs here if only gas was lacking; others wait."""
-        queue, here = self._work.deferred[sender], self._lane_router.shard_id
-        call = queue[0].transaction
-        if (
-            destination != here
+        """A destination takes no more calls. A sender's next ones run here if they can, and otherwise wait."""
+        queue = self._work.deferred[sender]
+        if self._can_overflow(queue[0], destination):
+            queue[0] = queue[0].pinned(queue[0].transaction.origin_key)
+            self._ready[self._lane_router.shard_id].append(sender)
+        else:
+            queue.clear()
+
+    def _can_overflow(self, candidate: Candidate, destination: ShardId) -> bool:
+        """Whether this is a factory's call that may run in any shard, and its destination lacks the gas."""
+        call = candidate.transaction
+        return (
+            destination != self._lane_router.shard_id
             and call.gas_limit > self._gas_left[destination]
             and self._fallbacks.get(function_of(call)) is Fate.BARRED
             and self._draft.context.creates_at_home(call)
-            and not (queue[0].is_pinned or queue[0].stage)
-        ):
-            queue[0] = queue[0].pinned(call.origin_key)
-            self._ready[here].append(sender)
-        else:
-            queue.clear()
+            and not (candidate.is_pinned or candidate.stage)
+        )
 
     def _submitted(self, candidate: Candidate) -> Submitted:
         transaction = candidate.transaction
