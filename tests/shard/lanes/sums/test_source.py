@@ -113,6 +113,19 @@ def test_a_leg_that_runs_outdated_calls_at_once_is_found(runs, monkeypatch):
     expect(Symptom("the others run in every pass"), lambda _: check(runs), [0])
 
 
+def test_calls_that_each_change_once_do_so_in_the_same_pass():
+    def stores(slots):
+        return [(USERS[1][0], robot((Do.STORE, slot, 1_000 + slot)), LIGHT) for slot in slots]
+
+    town, slots = Town(), range(500, 512)
+    for first in 100, 200:
+        town.play(*stores(range(first, first + 16)))
+    surprise = LONER, robot(*[(Do.ADD, slot, 7) for slot in slots]), {"gas_limit": 400_000}
+    played = town.play(surprise, *stores(slots))
+    assert set(played.ways) == {"s"}
+    assert played.exchanges <= 7
+
+
 def test_a_source_without_a_pattern_fills_the_leg_although_gas_limits_are_generous():
     town, swaps = Town(gas_limit=1_000_000), [(LONER, dapps.swap(9), LIGHT)] * 15
     counts = []
