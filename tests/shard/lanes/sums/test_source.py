@@ -114,15 +114,12 @@ def test_a_leg_that_runs_outdated_calls_at_once_is_found(runs, monkeypatch):
 
 
 def test_calls_that_each_change_once_do_so_in_the_same_pass():
-    def stores(slots):
-        return [(USERS[1][0], robot((Do.STORE, slot, 1_000 + slot)), LIGHT) for slot in slots]
-
-    town, slots = Town(), range(500, 512)
-    for first in 100, 200:
-        town.play(*stores(range(first, first + 16)))
-    surprise = LONER, robot(*[(Do.ADD, slot, 7) for slot in slots]), {"gas_limit": 400_000}
-    played = town.play(surprise, *stores(slots))
-    assert set(played.ways) == {"s"}
+    town, payer = Town(), USERS[1][3]
+    practised(PAYMENTS, town)
+    uncovered = LONER, transfer(payer.recipient, 20 * dapps.TOKENS, SPREAD_TOKEN), LIGHT
+    payments = 12 * [(payer, transfer(MERCHANT, dapps.TOKENS, SPREAD_TOKEN), LIGHT)]
+    played = town.play(uncovered, *payments)
+    assert played.statuses == [0, 1, *[0] * 11]
     assert played.exchanges <= 7
 
 
