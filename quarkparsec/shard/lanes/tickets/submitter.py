@@ -235,7 +235,8 @@ class Submitter:
                 later += [transaction.sender] * (line is senders)
                 continue
             if transaction.gas_limit > self._gas_left[destination]:
-                self._overflow(transaction.sender, destination)
+                if line is senders:  # otherwise the sender's earlier call must be answered first
+                    self._overflow(transaction.sender, destination)
                 continue
             gas, size = gas - transaction.gas_limit, size + more
             chosen.append(queue.pop(0))

@@ -11,11 +11,13 @@ from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.in_shard import run_in_shard
 from quarkparsec.shard.lanes.lane_router import LaneRouter
+from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.shard.lanes.tickets.submitter import Submitter
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.lanes import NotExecuted, Obstacle, SubmitResponse
+from quarkparsec.wire.sums import Fate
 from tests.shard.lanes.tickets.scenes import CROWD, GAS
 from tests.shard.neighbours import PEOPLE, RULES, Neighbours, contract_at, sign
 from tests.shard.programs import COUNTER
@@ -46,6 +48,30 @@ def test_a_shard_asks_for_another_turn_only_if_a_call_cannot_join_this_one(desti
     settled = shards.run(*calls, turn=0)
     assert [len(settled.places(each)) for each in calls] == [1, 1]
     assert shards.wanting_turns == ([0] if asks else [])
+
+
+def test_calls_of_a_full_factory_move_to_their_senders_shard_in_the_order_of_their_nonces():
+    shards, caches = Neighbours({contract_at(1): COUNTER}), LaneCaches()
+    state, context = shards.states[0], shards.context()._replace(children_at_home=True)
+    work = Worklist(BlockDraft(context.working_state(state, state.place), context))
+    limits = enumerate([context.gas_limit, 100_000, 300_000])
+    calls = [sign(PEOPLE[0][0], nonce, contract_at(1), gas_limit=gas) for nonce, gas in limits]
+    for call in calls:
+        work.defer(shards.candidate(call))
+    caches.fallbacks[function_of(calls[0])] = Fate.BARRED
+    submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200, caches)
+    refused = (NotExecuted(0, Obstacle.OUT_OF_TIME),)
+    for nonce, shard_id, gas_left, refusals in [
+        (0, 1, 200_000, ()),
+        (1, 1, 0, refused),
+        (1, 0, 10**6, ()),
+        (2, 0, 10**6, ()),
+    ]:
+        ((destination, item),) = submitter.submit(0)
+        assert destination == shard_id
+        assert [call.raw for call in item.transactions] == [calls[nonce].raw]
+        submitter.hear(destination, SubmitResponse(item.number, gas_left, refusals))
+    assert submitter.is_idle
 
 
 class Source:
