@@ -10,7 +10,7 @@ from quarkparsec.chain.chain_ids import key_chain_id
 from quarkparsec.chain.creation import PLACEMENT, create2_address, create_address
 from quarkparsec.chain.genesis import sum_up
 from quarkparsec.chain.rows import row_of
-from quarkparsec.root.load.leg_plan import plan_legs
+from quarkparsec.root.load.leg_plan import SUMMED_CALLS_MIN, plan_legs
 from quarkparsec.runners.lua.machine import PREFIX
 from quarkparsec.shard.candidate import Candidate, Stage
 from quarkparsec.state.account import Spread
@@ -179,8 +179,9 @@ def _dealing():
 
 
 @cache
+@patch("quarkparsec.root.load.leg_plan.SUMMED_CALLS_MIN", SUMMED_CALLS_MIN)
 def scenes():
-    """All scenes by name."""
+    """All scenes by name. All tests share them, so they ignore the threshold of the test that asks first."""
     genesis = genesis_with(4)
     disks = new_disks(genesis)
     both = Cluster(genesis, disks), Cluster(genesis, disks, follows=True)
