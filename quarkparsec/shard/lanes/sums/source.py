@@ -255,10 +255,8 @@ class Source:
         }
         for conflict_key in counts:
             # Contracts that live at their addresses' homes share a group only with their neighbours.
-            contract, number = (
-                conflict_key[:RECIPIENT_BYTES],
-                crc32(conflict_key) % GROUPS_PER_SHARD,
-            )
+            contract = conflict_key[:RECIPIENT_BYTES]
+            number = crc32(conflict_key) % GROUPS_PER_SHARD
             group = groups[conflict_key] = contract[-1] % count + count * number
             homes[group] = ShardId(keys.get(contract, table.place(contract)[1]) % count)
         for calls in by_sender.values() if counts else ():
@@ -274,19 +272,13 @@ def _join_groups(
     counts: Mapping[bytes, int],
 ) -> None:
     """Give one sender's calls the group of its first conflict key, and SEVERAL_GROUPS from its second one on."""
-    conflict_keys = [conflict_key for _, some in calls for conflict_key in some]
-    if (
-        len(conflict_keys) > 1
-    ):  # a conflict key of a single call, such as a sold item, isn't worth that
-        conflict_keys = [
-            conflict_key for conflict_key in conflict_keys if counts[conflict_key] > 1
-        ]
-    if conflict_keys:
-        group = groups[conflict_keys[0]]
-        for call, some in calls:
-            if len(conflict_keys) > 1 and any(
-                counts[key] > 1 and groups[key] != group for key in some
-            ):
+    keys = [key for _, own in calls for key in own]
+    if len(keys) > 1:  # the key of a single call, such as a sold item, isn't worth that
+        keys = [key for key in keys if counts[key] > 1]
+    if keys:
+        group = groups[keys[0]]
+        for call, own in calls:
+            if len(keys) > 1 and any(counts[key] > 1 and groups[key] != group for key in own):
                 group = SEVERAL_GROUPS
             call.group = group
 
